@@ -2,7 +2,8 @@
 // cannot block or end the user's test runner. Only a call that contains functions, and so cannot be
 // sent there, executes in this process.
 //
-// Every file that defines a system imports this one, so it loads the harness only when called.
+// Every module that defines a system imports this file indirectly. To keep that import cheap, the
+// rest of the harness is imported dynamically, once a call is made.
 
 import { ChaosError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
@@ -14,9 +15,9 @@ import type { ApiEvent } from './progress.ts';
 /** Lets the caller of a function of the API follow its progress, and stop it. */
 export interface CallControls<Event = ApiEvent> {
   /**
-   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, and
-   * is never valid. The promise resolves to what was done until then. `check` has no partial
-   * result, and rejects.
+   * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, but
+   * its verdict cannot be "valid". The promise resolves to what was done until then. The API
+   * function `check` has no partial result, so it rejects instead.
    */
   readonly signal?: AbortSignal | undefined;
   /** Receives progress events. If it throws, the call stops and rejects with that error. */
@@ -30,7 +31,8 @@ interface WorkerCall<Task, Event> extends CallControls<Event> {
   /** Imports the same module into this process. */
   readonly importWorker: () => Promise<{ default: (task: Task, context: TaskContext<Event>) => Promise<unknown> }>;
   /**
-   * Whether the task may record or restore `process.env`, for a system's module or a stored run.
+   * Whether the task may record the environment variables that a system's module reads, or replace
+   * them with those of a stored run.
    */
   readonly usesEnvironment: boolean;
   /** If false, the task has nothing to clean up and no partial result, so `signal` kills it. */
@@ -130,8 +132,9 @@ function isCloneable(task: unknown): boolean {
 }
 
 /**
- * Test runners show only an error's message and the first line of its stack. This appends the
- * remedy, and makes the stack start in the test.
+ * Test runners show only an error's message and the first line of its stack. So this function
+ * appends the error's `remedy`, its advice to the user, to the message, and makes the stack start
+ * in the test.
  */
 export function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
   const { message, remedy } = error;

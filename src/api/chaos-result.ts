@@ -1,5 +1,7 @@
 // Condenses the result of a single run, a series or a swarm into the one shape that `runChaos`
-// returns, so that a test need not know which of them it got.
+// returns, so that a test need not know which of them it got. A *series* is several runs, one after
+// another. A result's `status` is the exit status that the CLI would have, which is that of the
+// worst run.
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
@@ -47,6 +49,7 @@ type Summary = Omit<ChaosResult, 'details' | 'assertValid'> & {
 };
 
 export function summarize(details: RunsResult): Summary {
+  // Only a swarm's result has `notValid`, its list of the runs that did not pass.
   if ('notValid' in details) {
     return summarizeSwarm(details);
   }
@@ -85,7 +88,8 @@ function summarizeSwarm(swarm: SwarmResult): Summary {
   });
   const counts = `${swarm.completed} of ${swarm.requested} runs${verdicts && `: ${verdicts}`}.`;
 
-  // A swarm stores only some of its runs, so a failure may be known from `notValid` alone.
+  // A swarm stores only some of its runs, so a failed run may be listed in `notValid` but be
+  // missing from `runs`.
   const failure = swarm.notValid.find((run) => run.valid !== 'unknown');
   const stored = summarizeSeries(swarm, failure ?? { summary: counts, seed: swarm.firstSeed });
   const shrunk = asChecked(swarm.shrunk?.run);
@@ -122,6 +126,7 @@ function worstRun({ status, runs }: SeriesResult): RunResult | undefined {
   return runs.find((run) => run.status === status);
 }
 
+/** Returns the run if it was checked and stored, and null if an error ended it before that. */
 function asChecked(run: RunResult | null | undefined): CheckedRun | null {
   return run != null && 'folder' in run ? run : null;
 }

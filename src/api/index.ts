@@ -14,10 +14,10 @@ import type { ShrinkResult } from './shrink/shrink.ts';
 import type { ApiCall } from './worker.ts';
 
 /**
- * Starts a cluster, runs clients while injecting faults, and checks the history, like
- * `raft-chaos run`. With `seeds` above 1 it runs a swarm and shrinks the first failure, unless
- * `backend` names Docker or the system cannot be simulated. Rejects with a ChaosError if an option
- * is invalid, or if the harness fails before an anomaly is found.
+ * Starts a cluster, runs clients while injecting faults, and checks the history, like `raft-chaos
+ * run`. With `seeds` above 1 it runs a swarm and shrinks the first failure, provided that the
+ * system can be simulated and `backend` does not name Docker. Rejects with a ChaosError if an
+ * option is invalid, or if the harness fails before an anomaly is found.
  */
 export async function runChaos({
   signal,
@@ -76,8 +76,9 @@ export async function shrink(
 
 /**
  * Checks a stored run or a history file, like `raft-chaos check`. Rejects with a ChaosError if it
- * cannot be read. If the check runs out of memory, the verdict is unknown, unless `workload` is a
- * definition object, which must be checked in the caller's process.
+ * cannot be read. If the check runs out of memory, the verdict is unknown, because only a
+ * subprocess dies. That protection is missing if `workload` is a definition object, since the check
+ * must then run in the caller's process.
  */
 export async function check(
   path: string,
@@ -94,6 +95,8 @@ async function call<Result>(task: ApiCall, controls: CallControls, callerStack: 
     task,
     workerUrl: new URL('./worker.js', import.meta.url),
     importWorker: () => import('./worker.ts'),
+    // A run records the environment variables that a system's module reads, if the system is given
+    // by name or path. A replay or a shrink may restore the recorded values.
     usesEnvironment: task.name !== 'run' || typeof task.options.system === 'string',
     stopsGracefully: true,
     callerStack,

@@ -1,5 +1,9 @@
-// The options of the API's functions, and of the commands that call them. Each table gives the
-// flags, their help, the types of the API and the validation (see base/options.ts).
+// The options of the API's functions, and of the commands that call them. The command line's flags
+// and help, the API's types and the validation are all derived from these tables (see
+// base/options.ts).
+//
+// `name` is what the user writes, and an entry's key names the parsed value. For example, the
+// user's `shrink: 60` (seconds) becomes `shrinkMs: 60_000`. Defaults are given as parsed values.
 
 import {
   booleanType,
@@ -17,6 +21,7 @@ export const runsDirOption = {
   runsDir: { name: 'runsDir', type: stringType('directory'), description: 'where runs are stored', default: 'runs' },
 } as const satisfies OptionTable;
 
+/** The options for a series of runs with consecutive seeds. */
 export const seriesOptions = {
   seeds: {
     name: 'seeds',

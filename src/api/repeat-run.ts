@@ -1,5 +1,5 @@
-// Swarms and shrinking keep their runs in memory only. To give one of them a folder and a report,
-// it is simulated again from its spec, this time with tracing.
+// Swarms and shrinking keep their runs in memory only. To give one of those runs a folder and a
+// report, it is simulated again from its spec, this time with tracing.
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import type { Definitions } from '../controller/spec/definitions.ts';
@@ -50,6 +50,7 @@ function differenceOf({ original, options }: RepeatTask, { historySha256 }: Stor
   if (original === undefined || original.historySha256 === historySha256) {
     return null;
   }
+  // `valid` is null if the original run ended with an error instead of a verdict.
   const problem =
     original.valid === null
       ? `failed in the swarm (${original.summary}), but not when it was repeated`

@@ -24,6 +24,7 @@ export interface ReplayAttempt {
   readonly signatures: readonly string[];
 }
 
+/** The options of a run to try, and the failure to look for in it. */
 interface Candidate {
   readonly options: RunSpec;
   readonly failure: TargetFailure;
@@ -102,9 +103,10 @@ export async function searchNearby(
 }
 
 /**
- * Combines the attempts into one outcome. Any attempt can prove that the failure recurs. Only one
- * can show that it is gone: the run before shrinking if that was tried, and otherwise the replay. A
- * nearby seed that passes proves nothing, because it may have passed with the old code too.
+ * Combines the attempts into one outcome. Any attempt can prove that the failure recurs. But just
+ * one particular attempt can show that it is gone: the run before shrinking if that was tried, and
+ * otherwise the replay. A nearby seed that passes proves nothing, because it may have passed with
+ * the old code too.
  */
 export function outcomeOf(attempts: readonly ReplayAttempt[], { interrupt }: Context): Recurrence {
   if (attempts.some(({ outcome }) => outcome === 'recurred')) {

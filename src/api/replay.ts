@@ -1,6 +1,10 @@
 // `raft-chaos replay`. A simulated run is deterministic, so its replay must have the same history
 // unless the code has changed. A run in Docker is not: its replays get the same faults at the same
 // times, and the result says how often the verdict recurred.
+//
+// Changed code may shift a simulation's timing, so that a bug is missed by chance. If the replay of
+// a failed simulation has a different history, `searchNearby` therefore also looks for the failure
+// with neighboring seeds and, for a shrunk (minimized) run, in the run from before shrinking.
 
 import * as v from 'valibot';
 import { ChaosError, UsageError } from '../base/errors.ts';
@@ -77,6 +81,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const definitions = definitionsOf(code);
   const original = readRunToReplay(source, definitions);
 
+  // Only a simulated original has the field `history`. It is an error if the file is damaged.
   const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, spec);
   for (const warning of [...caveatsOf(test), ...method.warnings]) {
     context.emit({ type: 'warning', message: warning });
@@ -103,7 +108,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const first = attemptOf('replay', replayed, replays[0]!.run);
   let search: SearchResult = { attempts: [first], stored: [] };
   if (divergedRun(original, replays) !== undefined) {
-    // Loading the code a second time would repeat the messages about the restored environment.
+    // `loadStoredCode` logs the environment variables that it restores. Do not log them twice.
     const quiet = { ...context, emit: () => {} };
     const beforeShrinking = shrunkFrom && {
       options: (await loadStoredCode({ ...test, options: shrunkFrom.options }, values, quiet)).spec,
@@ -130,7 +135,10 @@ function mergeRuns(reported: readonly ReportedRun[], outcome?: Recurrence): Pick
   return { status: mergeStatuses(outcome === 'unknown' ? [...statuses, exitStatus.unknown] : statuses), runs };
 }
 
-/** A stored run is untrusted, so only the user names the Kubernetes context of its replay. */
+/**
+ * Applies `--kubernetes`. A run on Kubernetes can be replayed only with this flag, because a stored
+ * run may come from someone else, and must not choose the cluster that gets the faults.
+ */
 function withKubernetes(test: TestRecord, kubernetes: string | undefined): TestRecord {
   if (kubernetes === undefined) {
     requireNamedCode({ kubernetes: test.options.kubernetes }, [], 'the run');
@@ -177,6 +185,7 @@ function summarizeDockerReplays(original: DockerOriginal, replays: readonly Repo
   const [low, high] = interval;
   const estimate = `${percent(rate)}; 95 % interval ${percent(low)} to ${percent(high)}`;
   const { failure } = original;
+  // A signature identifies a kind of failure, so that it can be recognized in other runs.
   const ids = new Set(replays.flatMap(({ result }) => result.signatures.map(({ id }) => id)));
   const others = [...ids].filter((id) => id !== failure?.signature);
   const unknownCount = replays.filter(({ result }) => result.valid === 'unknown').length;
@@ -225,7 +234,8 @@ const dumpsSchema = v.fallback(v.record(v.string(), v.object({ project: v.string
 
 /**
  * Lists the databases whose initial data differs between the original run and the replay. That data
- * is a dump, taken after the project's migration command has run.
+ * is a dump, taken after the project's migration command has run. Each dump is recorded with a hash
+ * of its contents (`data`) and a hash of the project's files (`project`).
  */
 function changedDumps(original: TestRecord, replay: TestRecord) {
   const recorded = v.parse(dumpsSchema, original.cluster['dumps']);

@@ -22,9 +22,12 @@ import type { CheckedRun, RunResult } from './run-result.ts';
 import { errorToJson, exitStatusOf, statusOfError } from './status.ts';
 
 export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | 'interrupt' | 'log' | 'onProgress'> {
-  /** The command that repeats the run, if its options do not suffice. */
+  /** The command line that repeats the run. By default, it is derived from the run's options. */
   readonly command?: string;
-  /** The options in the current folder's configuration file, if it has been read. */
+  /**
+   * The options in the current folder's configuration file, if it has been read. They are used to
+   * shorten the default `command`.
+   */
   readonly configured?: Fields | undefined;
   /**
    * Whether to delete a valid run's traces once its report is written. Traces account for 90% of a
@@ -36,7 +39,10 @@ export interface ReportedRunRequest extends Omit<StoredRunRequest, 'command' | '
    * harness failed during the run.
    */
   readonly compare?: (run: StoredRun) => ChaosError | null;
-  /** Called if the run fails before its history begins. Returns a spec to run instead, or null. */
+  /**
+   * Called if the run fails before its history begins. Returns a spec to run instead, such as one
+   * without the faults that this machine cannot inject, or null to report the error.
+   */
   readonly replan?: (error: ChaosError) => RunSpec | null;
 }
 
@@ -79,14 +85,19 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
   return reported;
 }
 
+/**
+ * Returns the result of a run that ended with an error instead of a history. If nodes crashed
+ * during startup, `signatures` identifies those crashes, so that equal ones can be grouped.
+ */
 export function failedResult(error: ChaosError, seed: number): RunResult {
   const signatures = startupSignaturesOf(error);
   return { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error), signatures };
 }
 
 /**
- * Writes a run's report. If a file cannot be written, the failure is recorded in the run's other
- * files and reflected in the status.
+ * Compares a repeated run with its original, if requested, and writes the report. A difference
+ * between the runs, or an error in writing the report, is added to the run's stored results as a
+ * harness failure.
  */
 async function writeRunReport(
   stored: StoredRun,

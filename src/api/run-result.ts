@@ -5,7 +5,7 @@ import type { RunDigest } from '../report/digest.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
 import type { ErrorJson } from './status.ts';
 
-/** The result of one run. Its `status` is the exit status that the command line has for it. */
+/** The result of one run. Its `status` is the exit status that `raft-chaos run` would return. */
 export type RunResult = CheckedRun | FailedRun;
 
 /** A run that has a history and a folder. */
@@ -29,8 +29,8 @@ export interface CheckedRun extends Results {
    */
   readonly signatures: readonly Signature[];
   /**
-   * Describes the event that caused the first finding, in the words of the report. Absent if the
-   * traces show no cause.
+   * Describes the event that caused the first reported anomaly, in the words of the report. Absent
+   * if the traces show no cause.
    */
   readonly cause?: string;
   /** The lines with which the terminal and the report sum up the run. */
@@ -53,7 +53,7 @@ export interface FailedRun {
   readonly signatures: readonly Signature[];
 }
 
-/** A run of a swarm that was not valid. */
+/** One of a swarm's runs whose verdict was invalid or unknown. */
 export interface SwarmRunResult
   extends Pick<SwarmRun, 'valid' | 'summary' | 'anomalies' | 'signatures' | 'historySha256' | 'options'> {
   readonly seed: number;

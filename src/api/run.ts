@@ -1,5 +1,6 @@
-// `raft-chaos run` and `runChaos`. One seed gives a single run. Several seeds give a series in
-// Docker, whose runs execute in turn and are all stored, or a swarm in the simulator (swarm.ts).
+// `raft-chaos run` and `runChaos`. One seed gives a single run. In Docker, several seeds give a
+// *series*, whose runs execute in turn and are all stored. In the simulator, they give a swarm
+// (swarm.ts).
 
 import { type ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
@@ -28,6 +29,7 @@ import { runSwarm, type SwarmResult } from './swarm.ts';
 
 /** The results of runs that were executed one after another. */
 export interface SeriesResult {
+  /** The exit status for all runs together. */
   readonly status: number;
   readonly runs: readonly RunResult[];
 }
@@ -65,6 +67,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   const loaded = await loadRequest(values);
   const backend = await chooseBackend(loaded, values, count, context);
   const request = { ...loaded, backend, isSeries: values.seeds !== undefined };
+  // The seed selects the scenario. `period` consecutive seeds cover all scenarios.
   const period = scenarioPeriodOf(request, isSwarm(request.backend, count) ? 'swarm' : 'single');
   const seeds = { firstSeed: values.seed ?? randomSeed(period), count };
   if (request.nodeCount !== undefined && request.nodeCount % 2 === 0) {
@@ -144,14 +147,17 @@ async function chooseBackend(
     return backends[0];
   }
 
-  // `runChaos` without a backend prefers a swarm. The command line passes `auto`, which does not.
+  // Both backends are possible. `runChaos` with several seeds and no backend uses the simulator.
+  // Otherwise the choice depends on whether Docker is available. That includes the command line,
+  // whose default backend is `auto`.
   const prefersSwarm = values.backend === undefined && count > 1;
   return prefersSwarm ? 'sim' : detectBackend(loggerOf(context));
 }
 
 /**
  * Rejects `--shrink` for runs that are not a swarm. It only warns if there are several seeds and
- * Docker was chosen automatically, because the same options start a swarm on another machine.
+ * Docker was chosen automatically, because the same options start a swarm on a machine without
+ * Docker.
  */
 function refuseShrinking({ shrinkMs = 0, backend }: RunValues, seeds: SeedRange, context: Context): void {
   if (shrinkMs === 0) {
@@ -174,7 +180,7 @@ async function runSeries(
   do {
     const result = await runSeed((firstSeed + runs.length) % 2 ** 32);
     runs.push(result);
-    // The user wants to inspect the nodes that were left running.
+    // A detached run has left its nodes running (`--keep`) for the user to inspect, so stop here.
     if ('detached' in result) {
       break;
     }

@@ -1,7 +1,10 @@
-// Keeps stored files from choosing which code is executed. They may come from anyone, so the user
-// must name every module and Kubernetes context again. `loadStoredCode` loads the named modules for
-// a stored run. Options from other files, such as a nightly run's ledger.json or manifest.json,
-// must pass `requireNamedCode` before anything is loaded for them.
+// Keeps stored files from choosing which code is executed. Such files may come from anyone, so a
+// module or a Kubernetes context that they mention is used only if the user names it too, in a flag
+// or in the configuration.
+//
+// To repeat a stored run, `loadStoredCode` loads only the modules that the user has named. Options
+// from other files, such as a nightly run's ledger.json or manifest.json, must pass
+// `requireNamedCode` before anything is loaded for them.
 
 import { existsSync, realpathSync } from 'node:fs';
 import { relative, resolve } from 'node:path';
@@ -25,7 +28,10 @@ import type { SystemOptions } from '../system/tuning.ts';
 import type { storedCodeOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
 
-/** Resolves symbolic links, because the next run changes `runs/latest`. */
+/**
+ * Resolves symbolic links, so that a path such as `runs/latest` keeps meaning the same run after a
+ * new run has moved that link.
+ */
 export function resolveSymlinks(path: string): string {
   return existsSync(path) ? relative(process.cwd(), realpathSync(path)) || '.' : path;
 }
@@ -45,7 +51,8 @@ export function requireNamedCode(stored: GuardedOptions, named: readonly Guarded
     const allowed = named.flatMap((options) => referencesOf(options, name)).filter((each) => typeof each === 'string');
 
     for (const reference of referencesOf(stored, name)) {
-      // Even a definition without functions can name a program or an image.
+      // An object is an inline definition. Stored JSON has no functions, but the definition could
+      // still name a program or an image to execute.
       if (typeof reference !== 'string') {
         const remedy = 'Delete that entry. It was not written by raft-chaos.';
         throw new UsageError('bad-option', `${source} has an inline definition of a ${name}`, { remedy });
@@ -79,8 +86,9 @@ export async function loadStoredCode(
   values: ValuesOf<typeof storedCodeOptions>,
   context: Context,
 ): Promise<{ readonly spec: RunSpec; readonly code: PoolCode }> {
-  // Restore the values of environment variables only for simulations. A Docker run never records
-  // values, and forged ones could reach build tools. `true` only says that a variable was set.
+  // For each environment variable, a run records either its value, or just `true` to say that it
+  // was set. Only simulations record values. So a value in a Docker run's record must be forged,
+  // and is dropped before it can reach the tools that build images.
   const environment = Object.fromEntries(
     Object.entries(recorded).filter(([, value]) => stored.backend === 'sim' || value === true),
   );
@@ -98,6 +106,8 @@ export async function loadStoredCode(
   const code = { ...(await loadCode(values)), environment };
   const system = systemOf(stored, definitionsOf(code));
   const options = restoreSystemOptions(stored, system, context);
+  // A simulation can run some dependencies, such as PostgreSQL, on several kinds of server. Choose
+  // the same kinds as the stored run did.
   const servers = stored.backend === 'sim' && chooseServers(system, stored.nemeses, stored.system.servers);
   const spec = { ...stored, system: { ...stored.system, options, ...servers } };
   validateSpec(spec, definitionsOf(code));

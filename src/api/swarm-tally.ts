@@ -41,12 +41,13 @@ export interface SwarmCounts {
   readonly livenessChecked: number;
   readonly simulatedSeconds: number;
   readonly seconds: number;
+  /** The number of events that the simulator has processed in all runs. */
   readonly events: number;
   /** The number of runs of each scenario. Empty if the user has scheduled the faults. */
   readonly scenarios: Readonly<Record<string, number>>;
   /**
-   * The number of runs that reached each coverage target: a block of the program's code, or a rare
-   * state.
+   * The number of runs that reached each coverage target: a block of the program's code, or an
+   * internal state that the system's observer lists as rare.
    */
   readonly coverage: Readonly<Record<string, number>>;
 }
@@ -62,7 +63,11 @@ export class SwarmTally {
   readonly notValid: SwarmRun[] = [];
   /** How dependencies were provided, such as `db: installed` for a locally installed server. */
   readonly servers = new Set<string>();
+  /** How many runs tested each *situation*, such as a workload, a kind of fault or a scenario. */
   readonly situations = new Map<string, SituationCount>();
+  /**
+   * The number of valid runs for each combination of a workload and the faults that took effect.
+   */
   readonly passed = new Map<string, PassedRuns>();
   readonly outcomes: OutcomeCounts = { ok: 0, fail: 0, info: 0 };
   errors: readonly SwarmError[] = [];
@@ -70,9 +75,13 @@ export class SwarmTally {
   readonly #startMs = Date.now();
   /** When the last run ended. Time spent shrinking afterwards is not counted. */
   #endMs = this.#startMs;
+  /** The exit status of each finished run. */
   readonly #statuses: number[] = [];
   readonly #warnings = new Map<string, SwarmWarning>();
-  /** The kinds of faults that took effect in some run, as both `network` and `network (cache)`. */
+  /**
+   * The kinds of faults that took effect in some run. A network fault that was limited to the node
+   * `cache` is listed twice: as `network`, and as `network (cache)`.
+   */
   readonly #effectiveFaults = new Set<string>();
   /** The kinds of faults that the user asked for. */
   readonly #namedFaults: ReadonlySet<string>;
@@ -207,9 +216,10 @@ export class SwarmTally {
   }
 
   /**
-   * Whether a run lacks a verdict only because its random faults had no effect in any run of the
-   * swarm, while other faults did. For example, nodes that do not talk to each other notice no
-   * partition. Such a run causes a warning, but does not make the swarm unknown.
+   * Whether a run's verdict is unknown only because its seed chose faults that cannot affect this
+   * system. For example, nodes that do not talk to each other notice no partition. This is assumed
+   * if those kinds of faults took effect in no run of the swarm, while other kinds did. Such a run
+   * causes a warning, but does not make the swarm unknown.
    */
   #drewIrrelevantFaults({ options, hasPassedChecks, faultKinds = {} }: SwarmRun): boolean {
     const kinds = Object.keys(faultKinds);

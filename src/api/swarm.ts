@@ -27,11 +27,13 @@ import { type RunShrinkResult, shrinkRun } from './shrink/run.ts';
 import { errorToJson, exitStatus, mergeStatuses } from './status.ts';
 import { type SwarmCounts, type SwarmError, SwarmTally, type SwarmWarning } from './swarm-tally.ts';
 
+/** `configured` holds the options from the project's configuration file. */
 interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
   readonly request: RunRequest;
   readonly pool: SimulationPool;
   readonly firstSeed: number;
   readonly count: number;
+  /** Whether to continue after the first failure. */
   readonly keepGoing: boolean;
   readonly runsDirectory: string;
   /** The time limit for shrinking the first stored invalid run; 0 to skip it. */
@@ -44,22 +46,35 @@ export interface SwarmResult extends SwarmCounts {
   readonly kind: SystemKind;
   readonly firstSeed: number;
   readonly interrupted: boolean;
-  /** Why the runs with an unknown verdict make the whole swarm unknown. Null if they do not. */
+  /**
+   * If runs with an unknown verdict make the swarm's verdict unknown too, the reason. Else null.
+   */
   readonly unknownReason: string | null;
-  /** The seeds of the runs that are unknown only because their faults never affect this system. */
+  /**
+   * The seeds of the runs whose verdict is unknown only because they drew faults that had no effect
+   * in any run, such as partitions between nodes that never communicate. These runs do not make the
+   * swarm's verdict unknown.
+   */
   readonly excusedSeeds: readonly number[];
   readonly warnings: readonly SwarmWarning[];
-  /** The scenarios that were skipped because the user fixed a rate or time limit that they set. */
+  /**
+   * The scenarios that were skipped because they need their own rate or time limit, and the user
+   * has specified that option.
+   */
   readonly skippedScenarios: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
   readonly errors: readonly SwarmError[];
   /** How dependencies were provided, such as `db: installed` for a locally installed server. */
   readonly servers: readonly string[];
-  /** The hard-to-reach internal states that the system defines. `coverage` has their counts. */
+  /**
+   * The hard-to-reach internal states that the system defines. The inherited field `coverage`
+   * counts how often they were reached.
+   */
   readonly rareStates: readonly string[];
   /** The workloads, faults, scenarios, hard cases and rare states that the runs tested. */
   readonly situations: readonly SituationCount[];
+  /** The number of valid runs for each combination of a workload and kinds of faults. */
   readonly passed: readonly PassedRuns[];
   readonly notValid: readonly SwarmRunResult[];
   /** The results of the runs in `notValid` that were stored, failures first. */
@@ -142,7 +157,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
   };
 }
 
-/** The stored run that explains a swarm's status. */
+/** Returns the run to show to the user: the first stored run with the swarm's exit status. */
 export function shownRunOf({ status, runs }: Pick<SwarmResult, 'status' | 'runs'>): CheckedRun | undefined {
   return runs.find((run): run is CheckedRun => run.status === status && 'folder' in run && run.error === undefined);
 }
@@ -174,8 +189,9 @@ async function shrinkExample(
 }
 
 /**
- * Repeats some of the runs without a valid verdict, and stores them. If the swarm was interrupted,
- * only one is repeated, and only `force` stops it.
+ * Stores some of the runs whose verdict was not valid. A swarm's runs write no files, so they are
+ * executed again for that. If the user has interrupted the swarm, one run is still stored, unless
+ * the user then forces an immediate stop.
  */
 async function storeExamples(
   { pool, runsDirectory, configured }: SwarmOptions,

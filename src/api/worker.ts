@@ -15,7 +15,8 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'run':
       return (await import('./run.ts')).executeRuns(call.options, context);
     case 'batch':
-      // A nightly run executes many batches, so the traces of valid runs would fill the disk.
+      // A batch is a group of runs within a nightly run. There are so many that the traces of valid
+      // runs would fill the disk, so those are discarded.
       return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true });
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);

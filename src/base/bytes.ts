@@ -125,7 +125,10 @@ export class ByteWriter {
   }
 }
 
-/** Copies a view that would keep a buffer of more than twice its size alive. */
+/**
+ * Returns a copy of `view` if it covers less than half of its buffer, so that the buffer can be
+ * garbage-collected. Otherwise returns `view` itself.
+ */
 export function unpinned(view: Uint8Array): Uint8Array {
   return view.buffer.byteLength > 2 * view.length ? new Uint8Array(view) : view;
 }

@@ -35,7 +35,7 @@ export function formatSeconds(seconds: number, maxDecimals = 3): string {
   return `${formatDecimal(seconds, maxDecimals)} s`;
 }
 
-/** A time of a run to a tenth of a second, such as `15.0 s`. */
+/** Formats the time since the start of a run to a tenth of a second, such as `15.0 s`. */
 export function formatElapsed(ns: number): string {
   return `${(ns / 1e9).toFixed(1)} s`;
 }
@@ -50,7 +50,7 @@ export function formatBytes(bytes: number): string {
   return `${formatDecimal(bytes / 1e6, 1)} MB`;
 }
 
-/** These roles exist only in a joint configuration, and their names alone say little. */
+/** Descriptions of the roles that members have only during a joint-consensus membership change. */
 const jointRoles: ReadonlyMap<string, string> = new Map([
   ['incoming', 'voter in the new configuration only'],
   ['outgoing', 'voter in the old configuration only'],

@@ -1,12 +1,12 @@
 // Options as data. A command declares its options in a table, from which its flags, its help, the
 // types of its API and their validation all follow. One option goes by several names:
 //
-//   name      timeLimit               in the API and the configuration file, with an input: '2m'
+//   name      timeLimit               in the API and the configuration file: `timeLimit: '2m'`
 //   flag      --time-limit            on the command line
 //   variable  RAFT_CHAOS_TIME_LIMIT   in the environment
-//   key       timeLimitMs             in the table, and after parsing, with a value: 120000
+//   key       timeLimitMs             in the table, and after parsing: `timeLimitMs: 120000`
 //
-// The functions on tables come first, and the common types of options follow.
+// This file has the functions that work on such tables, followed by common option types.
 
 import * as v from 'valibot';
 import { parseDurationMs, parseDurationRangeUs, type Range } from './duration.ts';
@@ -38,7 +38,7 @@ export interface OptionType<Input, Value> {
 
 export interface OptionDefinition {
   /**
-   * The option's key in the API and the configuration file, such as `timeLimit`. The flag,
+   * The option's name in the API and the configuration file, such as `timeLimit`. The flag,
    * `--time-limit`, follows from it.
    */
   readonly name: string;
@@ -53,7 +53,10 @@ export interface OptionDefinition {
   readonly backend?: 'docker' | 'sim';
 }
 
-/** A table of option definitions, keyed by the name of the parsed value, such as `timeLimitMs`. */
+/**
+ * A table of option definitions, whose keys, such as `timeLimitMs`, are also those of the parsed
+ * values.
+ */
 export type OptionTable = Readonly<Record<string, OptionDefinition>>;
 
 /** The unparsed options that users may pass for an `OptionTable`. */
@@ -256,7 +259,7 @@ export function choiceType<const Choice extends string>(choices: readonly Choice
   return {
     placeholder: choices.join('|'),
     expected: `one of ${choices.join(', ')}`,
-    // `parse` checks the choice, because it can suggest a similar one.
+    // Accept any string here, so that `parse` can reject a typo and suggest a similar choice.
     input: v.custom<Choice>((input) => typeof input === 'string'),
     value: v.picklist(choices),
     parse: (input, flag) => {

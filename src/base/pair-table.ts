@@ -1,5 +1,5 @@
 /**
- * A fast map from pairs of 32-bit integers to nonzero ones, with no per-entry allocation.
+ * A fast map from pairs of 32-bit integers to nonzero integers, with no per-entry allocation.
  *
  * It is a hash table with linear probing. Each slot is three words, `first`, `second` and `value`,
  * and a value of 0 marks an empty slot.

@@ -88,8 +88,8 @@ function createStream(seed: number, nowNs: (() => number) | null): SeekableRando
 const goldenRatio = 0x9e3779b9;
 
 /**
- * Fills the generator's state with SplitMix. Seeded directly, its first outputs would follow the
- * seed, so the streams of consecutive seeds would be correlated.
+ * Fills the generator's state with SplitMix. If the seed itself were the state, consecutive seeds
+ * would produce similar first numbers.
  */
 function seededGenerator(seed: number): RandomGenerator {
   const key = mixBits(seed);

@@ -40,7 +40,10 @@ export function dictionary(value: v.GenericSchema, expected: string, key: v.Gene
 
 const unknownFieldMessage = 'unknown field';
 
-/** The input of an issue with `unknownFieldMessage`. */
+/**
+ * Describes an unknown field. `objectOf` passes it to `describeIssue` as the `input` of a Valibot
+ * issue whose message is `unknownFieldMessage`.
+ */
 interface UnknownField {
   readonly name: string;
   readonly suggestion: string | null;
@@ -53,7 +56,7 @@ interface UnknownField {
 
 /**
  * An object with the fields of `Type` and no others. Unlike `v.strictObject`, it reports every
- * unknown field, and takes an undefined field for an absent one.
+ * unknown field, and treats a field whose value is undefined as absent.
  */
 export function objectOf<Type = Fields>(
   entries: NoInfer<Readonly<Record<keyof Type, v.GenericSchema>>>,

@@ -1,6 +1,6 @@
 // Type guards for values that come from outside. Anything with a structure is validated with
-// valibot instead. This file must not import valibot: it is part of the Raft library and the
-// built-in node.
+// valibot instead. The Raft library and the built-in node import this file, and must not depend on
+// valibot, so this file must not import it.
 
 /** A JSON value that is neither an object nor an array. */
 export type Scalar = string | number | boolean | null;
@@ -18,8 +18,8 @@ export function recordOf(value: unknown): Fields {
 }
 
 /**
- * Looks up a name that users choose, which may be one that every object inherits, such as
- * `constructor`.
+ * Returns `record[name]`, but ignores inherited properties. Use it for names that users choose,
+ * because a name such as `constructor` would otherwise be found in every object.
  */
 export function ownValue<Value>(record: Readonly<Record<string, Value>>, name: string): Value | undefined {
   return Object.hasOwn(record, name) ? record[name] : undefined;

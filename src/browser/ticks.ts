@@ -15,7 +15,7 @@ export function logarithmicRange(values: readonly (number | null)[]): readonly [
   let low = Number.POSITIVE_INFINITY;
   let high = 0;
   for (const value of values) {
-    // An axis that includes zero would have endless ticks.
+    // A logarithmic axis cannot show zero or negative values.
     if (value !== null && value > 0) {
       low = Math.min(low, value);
       high = Math.max(high, value);

@@ -1,6 +1,9 @@
 import { formatDuration, formatSeconds } from '../base/format.ts';
 
-/** Whether the page shows a file whose times have no known unit. Each unit is drawn as a second. */
+/**
+ * Whether the page shows a history file whose times have no known unit. Each unit is drawn as a
+ * second.
+ */
 function isUnitless(): boolean {
   return document.getElementById('timeline')?.hasAttribute('data-unitless') === true;
 }

@@ -1,6 +1,9 @@
 // Runs checkers on a history and combines their results into one `Results`: the verdict, its
-// summary, the findings and the figures. One more checker always runs, `sanity`, so that a history
-// in which nothing was tested is never valid.
+// summary, the findings and the statistics. One more checker always runs, `sanity`, so that a
+// history in which nothing was tested is never valid.
+//
+// An *anomaly* is one violation, such as a lost write. A *finding* groups the anomalies that have
+// one cause. An `Overview` holds a history's faults and operation counts.
 
 import { recordOf } from '../base/value-checks.ts';
 import { hasOnly } from '../history/fault-events.ts';
@@ -75,32 +78,33 @@ function buildResults(
   overview: Overview,
   machine?: MachineLoad,
 ): Results {
+  // Add to each fault the longest time for which no request was served during it.
   const faults = withPauses(overview.faults(), overview.requests);
   const hardCases = extractHardCases([...overview.nemesis.values()], faults);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults, checked['progress']));
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
   // enforces that minimum itself.
   const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
-  const plainResults = { ...checked, sanity: sanityResult };
-  const valid = mergeValidity(Object.values(plainResults).map((result) => result.valid));
+  const rawResults = { ...checked, sanity: sanityResult };
+  const valid = mergeValidity(Object.values(rawResults).map((result) => result.valid));
 
   const annotatedResults = Object.fromEntries(
-    Object.entries(plainResults).map(([name, result]) => [name, withRefusals(result, overview)]),
+    Object.entries(rawResults).map(([name, result]) => [name, withRefusalNotes(result, overview)]),
   );
   const anomalies = sortRootCausesFirst(Object.values(annotatedResults).flatMap((result) => result.anomalies));
   const all = new AnomalyCollector();
-  for (const result of Object.values(plainResults)) {
+  for (const result of Object.values(rawResults)) {
     all.addAll(result);
   }
   const findings = groupFindings(anomalies, all, faults, overview);
 
-  // The summary needs the anomalies without the note from `withRefusals`, because it first shortens
-  // its example to one sentence, and then appends that note itself.
-  const plainAnomalies = sortRootCausesFirst(Object.values(plainResults).flatMap((result) => result.anomalies));
+  // The summary quotes the first sentence of one anomaly, and then adds the note about a refused
+  // operation itself. So it needs the anomalies without the notes that were appended above.
+  const rawAnomalies = sortRootCausesFirst(Object.values(rawResults).flatMap((result) => result.anomalies));
   const summary =
     valid === false && findings.length > 0
-      ? summarizeFindings(findings, plainAnomalies, overview)
-      : summarizeReasons(plainResults, valid, overview, machine);
+      ? summarizeFindings(findings, rawAnomalies, overview)
+      : summarizeReasons(rawResults, valid, overview, machine);
 
   return {
     valid,
@@ -121,10 +125,12 @@ function buildResults(
 /**
  * Appends the client's error to each anomaly that involves an operation reported as refused. The
  * checkers assume that a refused operation had no effect. If the client misclassified the error,
- * the anomaly may be a bug in the client rather than in the system under test. Also drops `marks`,
- * which `results.json` has in its findings only.
+ * the anomaly may be a bug in the client rather than in the system under test.
+ *
+ * Also drops `marks`, the operations at which the report's timeline shows the anomalies, because
+ * the findings already store them.
  */
-function withRefusals({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
+function withRefusalNotes({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
     const refusal = describeRefusal(anomaly, overview);
     return refusal === '' ? anomaly : { ...anomaly, sentence: `${anomaly.sentence} ${refusal}` };
@@ -182,7 +188,8 @@ function summarizeReasons(
 }
 
 /**
- * States the first finding with its cause or else an example, and then names the other findings.
+ * States the first finding and quotes one of its anomalies, and then names the other findings. It
+ * prefers to quote a violated protocol rule, since that is the cause of what the clients saw.
  */
 function summarizeFindings(findings: readonly Finding[], anomalies: readonly Anomaly[], overview: Overview): string {
   const [first, ...others] = findings as readonly [Finding, ...Finding[]];
@@ -234,6 +241,7 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   const stats = {
     succeeded,
     attempted,
+    // The list also has "plain" actions: an operator's actions during which no fault was injected.
     faults: faults.filter((fault) => !isPlainAction(fault)).length,
     effectiveFaults: effective.filter((fault) => !isPlainAction(fault)).length,
     withoutEffect: ineffective,
@@ -247,9 +255,9 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
     );
   }
 
-  // Delayed SQL writes and errors from stubbed services need not take effect, because a swarm
-  // injects them without knowing whether the workload uses SQL or a stub. The results only warn
-  // about them.
+  // Two kinds of faults need not take effect: delayed SQL writes (`delaying`) and errors from stubs
+  // of outside services (`failing`). A swarm injects them without knowing whether the workload uses
+  // SQL or a stub, so they cause only a warning if they have no effect.
   const needsEffect = faults.some((fault) => !hasOnly(fault, ({ kind }) => kind === 'delaying' || kind === 'failing'));
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
@@ -274,7 +282,10 @@ function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): bool
   return 'fault' in recordOf(injection?.value);
 }
 
-/** Whether operations succeeded and all checks passed, except perhaps that a fault took effect. */
+/**
+ * Whether all checkers passed. `sanity` counts as passed as long as some operation succeeded, so
+ * the result is true even for a run whose verdict is unknown only because no fault took effect.
+ */
 export function hasPassedChecks({ checkers }: Pick<Results, 'checkers'>): boolean {
   return Object.entries(checkers).every(
     ([name, check]) => check.valid === true || (name === 'sanity' && Number(check.stats?.['succeeded']) > 0),

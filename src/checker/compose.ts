@@ -47,7 +47,8 @@ function withoutAnomalies({ valid, reason, stats }: CheckerResult): Readonly<Rec
 
 /**
  * Runs a checker and returns its result, or `unknown` if it throws. Only a UsageError is rethrown,
- * because malformed input has its own exit status.
+ * because it means that the input is malformed, which the CLI reports with a different exit status
+ * than an unknown verdict.
  */
 export function checkSafely(check: () => CheckerResult): CheckerResult {
   try {
@@ -168,7 +169,7 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
 
 const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'could not be checked' };
 
-/** Says how many keys have the overall verdict, and quotes the reason of one. */
+/** Says how many keys have the overall verdict, and quotes the reason for one of those keys. */
 function describeKeys(all: readonly KeyResult[], valid: Validity): string {
   const matching = all.filter(({ result }) => result.valid === valid);
   // If the results say how long replicas took to converge, quote the slowest key, because the
@@ -186,6 +187,8 @@ function describeKeys(all: readonly KeyResult[], valid: Validity): string {
 const listingOrder: readonly Validity[] = [false, 'unknown', true];
 
 function keyStats(all: readonly KeyResult[]): Record<string, unknown> {
+  // `missing` counts values that the final reads lack. The total is passed on, because a run that
+  // waits for eventual consistency repeats those reads until it is zero.
   const missing = all.reduce((sum, entry) => sum + numericStat(entry, 'missing'), 0);
   const rankOf = ({ result }: KeyResult): number => listingOrder.indexOf(result.valid);
   const listed = all.toSorted((a, b) => rankOf(a) - rankOf(b)).slice(0, maxListedKeys);

@@ -22,7 +22,8 @@ export interface Episode {
   readonly index: number;
   readonly startNs: number;
   /**
-   * The end of the aftermath, when the episode becomes final. Infinity while a fault is unhealed.
+   * The end of the aftermath, after which later operations no longer change the episode. Infinity
+   * while a fault is unhealed.
    */
   readonly endNs: number;
   readonly isHardCase: boolean;
@@ -39,18 +40,25 @@ export interface Episode {
   readonly faults: readonly number[];
   /**
    * The time until a new leader was elected. Null unless the first fault hit the leader and left a
-   * majority, and the election came before the next change of faults.
+   * majority, and the election came before healing or another fault began.
    */
   readonly failoverNs: number | null;
   /** The longest time in which clients waited and no operation succeeded. */
   readonly stallNs: number;
 }
 
-/** An aftermath ends earlier if the nodes have caught up, or the next episode begins. */
+/**
+ * The maximum length of an aftermath. It ends earlier if the nodes have caught up, or the next
+ * episode begins.
+ */
 const maxAftermathNs = 3e9;
-const minToldStallNs = 1e9;
-/** Notes on how nodes caught up are added to a hard case's outcome only within this length. */
-const maxAccountChars = 88;
+/** An outcome mentions a time without successful operations only if it is at least this long. */
+const minReportedStallNs = 1e9;
+/**
+ * Notes on how nodes caught up are added to a hard case's outcome only if the whole text then has
+ * at most this many characters.
+ */
+const maxOutcomeChars = 88;
 const never = Number.POSITIVE_INFINITY;
 
 /** The faults of one episode. */
@@ -58,6 +66,7 @@ interface Group {
   readonly indices: readonly number[];
   readonly first: FaultRecord;
   readonly hardCase: HardCaseRecord | undefined;
+  /** The nodes that any of the faults hit. */
   readonly hit: readonly string[];
   /** When the first fault's healing began or the second fault started, whichever came first. */
   readonly changeNs: number;
@@ -66,13 +75,14 @@ interface Group {
   readonly healedNs: number;
 }
 
+/** Records that a node was elected, discarded conflicting log entries, or caught up. */
 type Reaction = HarnessEvent<'reaction'>;
 
 /** Returns the episodes of a run's history, or of a tail of it, in the order of their start. */
 export function findEpisodes(history: readonly Operation[], traits = traitsOf(history)): Episode[] {
   const events = history.filter(({ process }) => process === 'nemesis');
-  // A tail without a nemesis invocation has no new fault. `extractFaults` would mistake it for a
-  // Jepsen history, whose nemesis records no invocations.
+  // A tail without a nemesis invocation has no new fault. Do not pass it to `extractFaults`, which
+  // would mistake it for a Jepsen history, where the nemesis records no invocations.
   const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
@@ -82,6 +92,7 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
   return groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
+    // The `- 1` also finds an episode that starts at the very moment when this one is healed.
     const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
     const during = between(reactions, startNs, endNs);
@@ -118,6 +129,8 @@ function groupFaults(events: readonly Operation[]): Group[] {
   return faults.flatMap((first, index) => {
     const hardCase = hardCaseOf.get(index);
     const indices = hardCase?.faults ?? [index];
+    // Create a hard case's group only once, at its first fault. Skip an operator's action that no
+    // fault interrupted.
     if (index !== Math.min(...indices) || (hardCase === undefined && isPlainAction(first))) {
       return [];
     }
@@ -186,6 +199,8 @@ function clientsView(operations: readonly Operation[], traits: TraitTable): Clie
   let waitingSinceNs: number | null = null;
   for (const operation of operations) {
     const { process, type, time = 0 } = operation;
+    // Skip the operations that say nothing about the cluster's progress: those that need only one
+    // node or the client itself, and those that the harness failed to send.
     if (process === 'nemesis' || traits.isLocal(operation) || isUnsent(operation)) {
       continue;
     }
@@ -209,12 +224,12 @@ function describeOutcome(
   { counts, stallNs }: ClientsView,
 ): string {
   const { hardCase, first } = group;
-  // For a hard case, mention neither waiting clients, which are intended, nor elections, which its
-  // `outcome` already describes.
+  // A hard case stalls clients on purpose, and its `outcome` already describes the elections, so
+  // neither is added. `reached` says whether it produced the situation that it aims at.
   if (hardCase !== undefined) {
     const { reached, outcome } = hardCase;
     const withRepairs = [outcome, ...describeRepairs(group, during)].join('; ');
-    const account = withRepairs.length <= maxAccountChars ? withRepairs : outcome;
+    const account = withRepairs.length <= maxOutcomeChars ? withRepairs : outcome;
     return reached ? account : `not reached, because ${outcome}`;
   }
 
@@ -225,8 +240,8 @@ function describeOutcome(
     ...describeLostWrites(first),
     first.effective && !first.action && isUnchanged && 'the leader did not change',
     ...reactions,
-    stallNs >= minToldStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
-    reactions.length === 0 && stallNs < minToldStallNs && describeRequests(counts),
+    stallNs >= minReportedStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
+    reactions.length === 0 && stallNs < minReportedStallNs && describeRequests(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');
 }
@@ -253,8 +268,8 @@ function describeAction({ action }: FaultRecord): string | undefined {
 }
 
 /**
- * Describes an episode's elections. A failover is timed from the start of the fault, like the run's
- * "slowest failover". An election after healing is timed from the start of healing.
+ * Describes an episode's elections. A failover is timed from the start of the fault. An election
+ * after healing is timed from the start of healing.
  */
 function describeElections(
   { first, stopNs }: Group,
@@ -271,9 +286,10 @@ function describeElections(
   return [`${value.node} ${event}`, ...sequel];
 }
 
+/** Says which nodes discarded conflicting log entries or caught up after healing began. */
 function describeRepairs({ hit, first, stopNs }: Group, during: readonly Reaction[]): string[] {
-  // Count only the nodes that the faults hit. In a ring or bridge partition (which has a `hub`),
-  // count all nodes, because any of them may have lost its link to the leader.
+  // Count only the nodes that the faults hit. In a ring or bridge partition (the faults for which
+  // `hub` is defined), count all nodes, because any of them may have lost its link to the leader.
   const repairs = during.filter(
     ({ time = 0, value }) => time >= stopNs && (first.hub !== undefined || hit.includes(value.node)),
   );

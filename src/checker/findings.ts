@@ -2,7 +2,9 @@
 // writes, `split-brain` positions and a violation of `leader-completeness`. This file groups them
 // into one *finding*, named after the kind that users notice, here `lost`.
 //
-// The *mark* of an anomaly is the one operation at which a timeline shows it.
+// The *mark* of an anomaly is the one operation at which a timeline shows it. Only the first few
+// anomalies of each kind are *listed*, that is, described in full. Of the others, only the count
+// and the marks are known.
 
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
@@ -81,8 +83,8 @@ const families: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * Maps a family to the families that it can cause. They join its finding, unless they began before
- * it did.
+ * Maps a family to the families that it can cause. Such a consequence joins the finding of its
+ * cause, unless the consequence appeared first.
  */
 const consequences: Readonly<Record<string, readonly string[]>> = {
   loss: ['order', 'staleness', 'non-convergence', 'isolation', 'sessions'],
@@ -206,6 +208,7 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const activeFaults = faultsAt(faults, timesAt(marks, overview));
   const proofs = collectProofs(countedKinds, evidence);
   const nearby = activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined;
+  // Whether the anomaly appeared only after the power cut at the end of the run.
   const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.details?.['after'] === 'final-power-cut';
 
   return {
@@ -226,7 +229,9 @@ function collectProofs(kinds: readonly string[], { listed, all, overview }: Evid
   const proofs = listed
     .filter(({ kind }) => kinds.includes(kind))
     .map(({ kind, operations }) => {
-      // Only the end of the history proves a hang, or a loss that no read shows, as in a queue.
+      // Some anomalies are proven only when the history ends, so its last operation is added: a
+      // hang, and a loss that no read shows, such as an element that is never dequeued. In such a
+      // loss, the last cited operation is the lost write itself, which is also the mark.
       const lastIndex = operations.at(-1);
       const isUnreadLoss = kind === 'lost' && lastIndex !== undefined && all.marks(kind).includes(lastIndex);
       return isUnreadLoss || kind === 'hang' ? [...operations, overview.times.length - 1] : operations;
@@ -263,7 +268,8 @@ function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonl
   const groups = groupByFamily(kinds);
   mergeConsequences(groups, timesOf);
 
-  // A violated safety invariant is the cause of the wrong results that clients saw.
+  // If one of Raft's invariants was violated (`protocol`) and clients saw wrong results, assume
+  // that the violation caused them, and add it to the first finding about such results.
   const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
   if (seenByClients !== undefined) {
     mergeGroup(groups, { from: 'protocol', into: seenByClients });
@@ -355,7 +361,9 @@ function countedTitle(kind: string, { listed, all, overview: { acknowledged } }:
     return nodes.length < count ? `At least ${title}` : title;
   }
 
-  // A register has one `stale-read` for each key, but a log has one for each read of its end.
+  // The title of `stale-read` counts keys, because registers report that anomaly once per key. The
+  // log checker instead reports every stale read of a log's last position (`end`), so it needs the
+  // title of `stale`, which counts reads.
   const isOfLog = kind === 'stale-read' && examples.some(({ details }) => 'end' in recordOf(details));
   const marks = kindsOfReads.includes(kind) ? all.marks(kind) : [];
   const repeatCount = marks.length - new Set(marks).size;

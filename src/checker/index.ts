@@ -1,7 +1,8 @@
 /**
  * `raft-chaos/checker` checks histories from any source. A history is an array of operations, such
  * as the one `JsonlParser` reads from a `history.jsonl` file. A checker is a pure function of a
- * history. It validates the history like a file, and throws a `bad-history` UsageError.
+ * history. It validates the operations as the parsers do, and throws a `bad-history` UsageError if
+ * they are malformed.
  */
 export { ChaosError, UsageError } from '../base/errors.ts';
 export { EdnHistoryParser, JsonHistoryParser } from '../history/formats/edn-history.ts';

@@ -34,7 +34,8 @@ function countWrites({ f, value }: Operation): number {
     return steps.filter(([name]) => ['w', 'append', 'send'].includes(name)).length;
   }
   if (f === 'update') {
-    // An update is one entry of a watched log, unless it changed nothing.
+    // An `update` may change several keys, but watchers see it as one entry of the log of changes.
+    // So it counts as one write, or as none if it changed nothing.
     return Math.min(1, Object.keys(recordOf(recordOf(value)['changes'])).length);
   }
   return additiveOperations.includes(f) ? 1 : 0;
@@ -49,7 +50,7 @@ interface SuccessTally {
 /**
  * A summary of a history that is needed whichever checkers run: its faults, its operation counts,
  * and whether operations succeeded before the faults were healed. Consumes the history one
- * operation at a time, and retains only the nemesis operations and timestamps.
+ * operation at a time. Of the clients' operations, it retains only counts, timestamps and errors.
  */
 export class Overview {
   /**
@@ -77,6 +78,9 @@ export class Overview {
 
   /** The timestamp of each operation, by index. */
   readonly times = new TimeList();
+  /**
+   * The times from which outages are found. A request is *served* if it succeeds or is declined.
+   */
   readonly requests: RequestTimes = {
     began: new TimeList(),
     ended: new TimeList(),
@@ -108,6 +112,10 @@ export class Overview {
    */
   readonly #pendingTallies = new Map<Operation['process'], readonly SuccessTally[]>();
 
+  /**
+   * Describes each kind of operation, for example whether it is *local*: served without contacting
+   * other nodes. The defaults for imported histories apply unless the history has its own table.
+   */
   #traits = importedTraits;
   #completed = 0;
   /**
@@ -326,7 +334,10 @@ export class Overview {
     return invocation.index < this.#healedIndex && !this.#traits.isLocal(invocation);
   }
 
-  /** Corrects the counts of `#begin`, which assumed a call that was sent and never completes. */
+  /**
+   * Corrects the counts of `#begin`, which assumed a call that was sent and never completes. A call
+   * counts as unsent if it failed because of the harness or its machine, not the system under test.
+   */
   #countOutcome(invocation: Operation, completion: Operation, type: keyof OutcomeCounts): void {
     const wasSent = !isUnsent(completion);
     const outcomes = this.#outcomesOf(invocation.f);

@@ -1,7 +1,8 @@
-// The names of Raft's invariants, and the `protocol` checker. The checker does not apply the rules:
-// monitors (src/raft-rules) do, and record each violation in the history. Only
-// `checkElectionSafety` and `checkDurableVote` are implemented here, because they also apply to the
-// status responses of any system.
+// The names of Raft's invariants, and the `protocol` checker. The invariants, also called *rules*,
+// are evaluated in src/raft-rules, and each violation is recorded in the history. The checker only
+// reports those records. Two rules, `checkElectionSafety` and `checkDurableVote`, are implemented
+// here, because they also apply to the role and term that any system reports through its `status`
+// function.
 
 import { plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
@@ -44,23 +45,29 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `premature-ack`: an acknowledged message is delivered, and a message whose broadcast definitely
  *   failed is not.
  * - `application`: a node only discards messages that its application has saved, and stops if
- *   saving fails. It never restores a snapshot while it reads one from the state machine.
+ *   saving fails. It never restores a snapshot while it is still streaming another snapshot out of
+ *   the state machine.
  * - `stuck-request`: no caller waits for a response that will never arrive.
  * - `late-request`: a node never sends a request that has already failed or timed out.
- * - `membership-change`: an acknowledged change has happened, undoes no other by accident, and
- *   leaves a majority that responds. A new voter can serve, and nodes agree on the members.
+ * - `membership-change`: an acknowledged change has taken effect, does not accidentally undo
+ *   another change, and leaves a majority of voters that respond. A new voter is able to serve
+ *   requests, and the nodes agree on the members.
  * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is
  *   healthy and connected.
  * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request
  *   itself explains it.
- * - `stalled`: a node takes the steps that it can take, and healthy nodes make progress promptly.
+ * - `stalled`: a node does not leave work undone that it could do now, and healthy nodes make
+ *   progress promptly.
  *
  * Or one that operators rely on:
- * - `bounded-resources`: a node takes its snapshots, frees the log that no node needs, and takes no
- *   more entries while it has too many to write or apply. It queues nothing for a dead peer.
+ * - `bounded-resources`: a node takes snapshots when they are due, deletes the log entries that no
+ *   node needs, and accepts no new entries while too many wait to be written or applied. It queues
+ *   nothing for a dead peer.
  * - `catch-up`: a follower that keeps responding needs at most one snapshot from a leader.
- * - `true-status`: `status` and `metrics` are true, including the followers' lag.
- * - `handover`: a leader hands over if it stops or its disk hangs, to a node that can serve.
+ * - `true-status`: a node's `status` and `metrics` match its actual state, including the followers'
+ *   lag.
+ * - `handover`: a leader that shuts down or whose disk hangs transfers its leadership to a node
+ *   that is able to serve requests.
  */
 export type ProtocolRule = (typeof protocolRules)[number];
 

@@ -75,6 +75,7 @@ function validatingFactory<Args extends unknown[]>(create: (...args: Args) => co
   return (...args: Args) => validating(create(...args));
 }
 
+/** Like `validating`, but validates each operation as the checker reads it. */
 function streaming<Rest extends unknown[], Result>(read: Reader<Iterable<Operation>, Rest, Result>) {
   return (history: HistoryInput, ...rest: Rest) => read(validateStream(history), ...rest);
 }

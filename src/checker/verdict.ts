@@ -3,6 +3,9 @@
 // history, and groups anomalies with one cause into *findings*.
 //
 // A verdict is true only if everything was checked. A checker that cannot decide says `unknown`.
+//
+// To keep results small, only the first few anomalies of each kind are *listed*, that is, described
+// in full. The others are only counted.
 
 import { plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
@@ -54,14 +57,16 @@ export interface CheckerResult {
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>> | undefined;
   /**
-   * For each kind, the operation at which each of its anomalies is marked on a timeline, the listed
-   * ones first. By default, a listed anomaly is marked at its last operation. `results.json` has
-   * these in `findings` only.
+   * An anomaly's *mark* is the history index of the operation at which a timeline shows it. These
+   * are the marks by kind of anomaly, beginning with those of the entries in `anomalies`. If
+   * absent, each anomaly is shown at its last operation. `results.json` omits this field, because
+   * `Finding.operations` has the marks.
    */
   readonly marks?: Readonly<Record<string, readonly number[]>> | undefined;
   /**
-   * A run is checked after each round of final reads, and the first invalid result is reported.
-   * These are the other rounds that were not valid, with the kinds of their anomalies.
+   * A run may read its final state several times, for example again after restarting all nodes.
+   * Each such round is checked, and the first invalid result is reported. These are the other
+   * rounds that were not valid, with the kinds of their anomalies.
    */
   readonly otherRounds?: readonly (Pick<CheckerResult, 'valid' | 'stats'> & { readonly kinds: readonly string[] })[];
   /** Counts and other facts for the report. */
@@ -83,7 +88,7 @@ export interface FaultRecord {
   readonly nemesis: string;
   /** A human-readable description of the fault, such as `n1 n2 | n3 n4 n5`. */
   readonly description: string;
-  /** This sentence says what was done. The default is the nemesis and the description. */
+  /** A sentence that says what was done. Defaults to `nemesis` followed by `description`. */
   readonly title?: string | undefined;
   /** If set, the title is this verb followed by the nodes in `hit`, as in `isolate n1`. */
   readonly verb?: string | undefined;
@@ -97,7 +102,7 @@ export interface FaultRecord {
   readonly unnoticed?: true | undefined;
   /** The unsynced writes that each node has lost or torn, in this power cut and earlier ones. */
   readonly lostWrites?: Readonly<Record<string, number>> | undefined;
-  /** Reactions of the system that are no anomaly, but may be a bug. */
+  /** The system's reactions to the fault that violate no guarantee, but may indicate a bug. */
   readonly warnings?: readonly string[] | undefined;
   /**
    * The start and end of injection, followed by the start and end of healing, in nanoseconds since
@@ -107,6 +112,7 @@ export interface FaultRecord {
   readonly injectedTime?: number | undefined;
   readonly stopTime?: number | undefined;
   readonly endTime?: number | undefined;
+  /** Whether the fault was observed to have an effect. */
   readonly effective: boolean;
   /**
    * Whether a majority of nodes remained functional throughout the fault. If so, the system is
@@ -122,7 +128,7 @@ export interface FaultRecord {
         readonly error?: string | null | undefined;
         /**
          * The fault to inject during the action, such as `kill`. `reached` says whether the node
-         * reached the breakpoint at which that fault was planned.
+         * reached the *breakpoint*, the file operation or log line at which that fault was planned.
          */
         readonly fault?: string | undefined;
         readonly reached: boolean;
@@ -142,8 +148,8 @@ export interface FaultRecord {
   /** Number of nodes that served clients. */
   readonly nodeCount?: number | undefined;
   /**
-   * The longest time between two results for clients that overlaps the fault. Absent if the history
-   * does not show one.
+   * Of the periods in which no client got a result, the length of the longest that overlaps the
+   * fault. Absent if the history does not show one.
    */
   readonly longestPauseNs?: number;
   /** Observations that prove the fault took effect, one sentence each. */
@@ -175,8 +181,8 @@ export interface Finding {
    */
   readonly title: string;
   /**
-   * The number of anomalies of that kind, listed or not. Of the related kinds, only transaction
-   * anomalies are counted too.
+   * The number of anomalies of `kind`, including those that `Results.anomalies` omits. If `kind` is
+   * a transaction anomaly, such as `G1c`, the transaction anomalies in `related` are counted too.
    */
   readonly count: number;
   /**
@@ -200,10 +206,11 @@ export interface Finding {
    */
   readonly faults: readonly number[];
   /**
-   * The faults that may be to blame if `faults` is empty. With `between`, they were active between
-   * the first and the last operation of the first anomaly. With `before`, it is the last fault
-   * before that anomaly. With `final-power-cut`, the finding appeared only after that cut, and the
-   * faults were active during the finding's operations.
+   * The faults that may be to blame if `faults` is empty. `when` says how they were chosen:
+   * - `between`: they were active between the first and the last operation of the first anomaly.
+   * - `before`: the only fault is the last one before that anomaly.
+   * - `final-power-cut`: they were active during the finding's operations, but the anomalies
+   *   appeared only after the power cut at the end of the run.
    */
   readonly nearby?:
     | { readonly when: 'between' | 'before' | 'final-power-cut'; readonly faults: readonly number[] }
@@ -270,7 +277,10 @@ export interface HistoryStats extends Readonly<OutcomeCounts> {
   readonly durationNs: number | null;
   /** How long the host was too busy to run the test properly. Absent for imported histories. */
   readonly machineTooBusyNs?: number | undefined;
-  /** With `--partial`, how many operations returned values from before the history. */
+  /**
+   * With `--partial`, which says that the start of the history is missing, how many operations
+   * returned values that were written in the missing part.
+   */
   readonly older?: number;
 }
 

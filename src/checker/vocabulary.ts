@@ -17,7 +17,10 @@ export interface Vocabulary {
    * contain all acknowledged writes.
    */
   readonly refusesFinal?: true;
-  /** Whether the checker honours the `version` of a completion. If not, it refuses the field. */
+  /**
+   * Whether the checker verifies a completion's `version`, the version number that the system
+   * reported for the object. If not, it rejects operations that have this field.
+   */
   readonly checksVersions?: boolean;
 }
 
@@ -70,8 +73,9 @@ export function validatedCalls(history: readonly Operation[], vocabulary: Vocabu
 
 function rejectFinalReads(history: readonly Operation[], { name }: Vocabulary): void {
   const marked = history.find(({ final }) => final);
-  // Allow `final` marks if the history has a `convergence` event. The harness then set them itself,
-  // and another of the run's checkers verifies those reads.
+  // Allow `final` marks if the history has a `convergence` event, which the harness records for its
+  // own final reads. In that case the harness has set the marks, and another of the run's checkers
+  // verifies those reads.
   if (marked !== undefined && !history.some((operation) => isEvent(operation, 'convergence'))) {
     const remedy = 'Use another checker, or drop the field with --rename final= (in EDN: final?=).';
     throw new RejectedOperationError(marked, `${name} does not check that final reads are complete`, remedy);
@@ -86,6 +90,7 @@ export function checkCall({ invocation, completion }: Pair, vocabulary: Vocabula
   if (!vocabulary.functions.includes(invocation.f)) {
     throw new UnknownOperationError(invocation, vocabulary);
   }
+  // If a call was recorded without an invocation, `invocation` holds its completion instead.
   if (invocation.type === 'invoke') {
     rejectVersion(invocation, vocabulary.name);
   }

@@ -1,6 +1,6 @@
-// Writes the first system.ts of a Compose project, for `raft-chaos init`. A Compose file does not
-// say which services clients use, so much of this is a guess, which the generated comments ask to
-// review.
+// Generates an initial system.ts for a Compose project, for `raft-chaos init`. A Compose file does
+// not say which services clients use, so much of this is a guess. Comments in the generated file
+// ask the user to review it.
 
 import { basename, resolve } from 'node:path';
 import { parse } from 'yaml';

@@ -35,11 +35,12 @@ export function addConfigHook(program: Command): void {
       folderOptions.set(command, { ...shared, ...section });
     }
 
-    await offerOptions(section['option'] ?? config['option']);
+    await exportSystemOptions(section['option'] ?? config['option']);
 
     for (const option of command.options) {
       const name = option.attributeName();
-      // `shrink` is both a section and an option of `run`.
+      // A top-level `shrink` is the section of the command `shrink` if it is an object, and
+      // otherwise the value of `run --shrink`.
       const isSection = name === 'shrink' && isRecord(shared[name]);
       const sharedValue = isSection ? undefined : shared[name];
       fillOption(command, option, section[name] ?? sharedValue);
@@ -48,10 +49,11 @@ export function addConfigHook(program: Command): void {
 }
 
 /**
- * Exports the configured system options as environment variables. Secret options are redacted in
- * stored runs and printed commands, which read the real values from these variables.
+ * Copies the options of the system under test (`option` in the configuration file) to environment
+ * variables. Stored runs and printed commands omit the values of secret options, so repeating such
+ * a run takes them from these variables.
  */
-async function offerOptions(configured: unknown): Promise<void> {
+async function exportSystemOptions(configured: unknown): Promise<void> {
   if (!isRecord(configured)) {
     return;
   }
@@ -77,9 +79,10 @@ function fillOption(command: Command, option: Option, configured: unknown): void
 }
 
 /**
- * Returns the top-level options that apply to a command. `system`, `workload` and `nemesis` are
- * special for `check`, `replay` and `shrink`. A stored run already records them, so they apply only
- * if they supply user-defined code. They never apply to a history file.
+ * Returns the top-level options that apply to a command. That is all of them, except for `check`,
+ * `replay` and `shrink`, whose `input` is a stored run or a history file. A stored run records its
+ * `system`, `workload` and `nemesis`, so these three options apply to it only if they supply
+ * user-defined code. They never apply to a history file.
  */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) {
@@ -119,8 +122,8 @@ function addPairs(pairs: readonly string[], configured: Fields): readonly string
 }
 
 /**
- * Commander assigns a flag to the outermost command that defines it. This passes it on to the
- * subcommand, or rejects it.
+ * Commander assigns a flag to the outermost command that defines it. This function passes the
+ * parent's flags on to the subcommand, and throws if the subcommand lacks one of them.
  */
 function inheritOptions(command: Command, parent: Command): void {
   for (const option of parent.options) {

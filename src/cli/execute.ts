@@ -21,6 +21,8 @@ export default async function execute(args: readonly string[]): Promise<number> 
     // for "anomaly found". Exiting without cleanup is safe, because a separate watchdog removes any
     // leftover containers.
     process.on('uncaughtException', (error) => {
+      // A client's database driver may throw outside any call when a fault breaks its connection.
+      // Such errors have a handler of their own, and must not end the command.
       if (!isDriverError()) {
         reject(error);
       }

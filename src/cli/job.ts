@@ -5,7 +5,10 @@ import { runJob } from '../nightly/kubernetes/run-job.ts';
 import { callAndPrint } from './call-api.ts';
 import { printNightly } from './print-results.ts';
 
-/** Runs a Job and prints its result, or only prints its manifest. Resolves to the exit status. */
+/**
+ * Runs tests as a Kubernetes Job and prints the result. With `dryRun`, only prints its manifest.
+ * Resolves to the exit status.
+ */
 export function executeJob(
   { json, dryRun }: { readonly json: boolean | undefined; readonly dryRun: boolean | undefined },
   prepare: (context: Context) => Promise<PreparedJob>,

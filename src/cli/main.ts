@@ -5,6 +5,7 @@ import { Subprocess } from '../base/subprocess/subprocess.ts';
 import { guardExit } from '../base/subprocess/watchdog.ts';
 
 const args = process.argv.slice(2);
+// Until `allowExit` is called, an exit of this process is reported as an error.
 const allowExit = guardExit();
 
 /** Exits explicitly, because a force-stopped run leaves pending promises behind. */
@@ -33,8 +34,8 @@ async function executeInSubprocess(): Promise<number> {
     });
   }
 
-  // Ctrl-Z suspends both processes. When the shell resumes this one, the handler continues after
-  // the loop and resumes the subprocess.
+  // Ctrl-Z suspends both processes. A negative ID addresses the subprocess's whole group. This
+  // process stops inside the loop. When the shell resumes it, it goes on to send SIGCONT.
   process.on('SIGTSTP', () => {
     if (child.pid === undefined) {
       return;

@@ -16,8 +16,8 @@ import { type CheckReport, reportJson, reportLines, vacuityWarnings } from './mo
 import { Terminal, withInterrupt } from './terminal.ts';
 
 /**
- * The default depth limit for an exhaustive search of the Raft model. It matches that of raft-lite,
- * the Raft implementation whose model checker this one is compared with.
+ * The default depth limit for an exhaustive search of the Raft model. Another Raft implementation,
+ * raft-lite, has a model checker with the same limit, so the results can be compared.
  */
 const defaultRaftDepth = 10;
 
@@ -70,10 +70,11 @@ export async function checkModel(args: CheckArguments): Promise<number> {
 }
 
 /**
- * Returns the exit status for a model-checking search: 1 if a property failed, and 2 if the search
- * was cut short with a property still undecided. Otherwise it is 0. Reaching the requested number
- * of random walks, or the requested depth in a breadth-first search, does not count as being cut
- * short.
+ * Returns the exit status for a model-checking search: `invalid` if a property has a counterexample
+ * (`violated`) or a required example does not exist (`never`), and `unknown` if the search was cut
+ * short with a property still undecided (`open`). Otherwise it is `valid`. Reaching the requested
+ * number of random walks, or the requested depth in a breadth-first search, does not count as being
+ * cut short.
  */
 function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
@@ -124,9 +125,9 @@ function checkWritable(file: string): void {
 }
 
 /**
- * Writes a sequence diagram of the counterexample to a file, or of an example if there is no
- * counterexample. Returns an exit status that says only whether writing failed; the caller merges
- * it with that of the search.
+ * Writes a sequence diagram of the counterexample to a file, or else of an example: a path to a
+ * state that satisfies a `sometimes` property. Returns an exit status that says only whether
+ * writing failed; the caller merges it with that of the search.
  */
 function drawDiagram(terminal: Terminal, { model, result }: CheckReport, file: string): number {
   const withPath = result.findings.filter(({ path }) => path !== null);

@@ -1,3 +1,6 @@
+// The options of `raft-chaos model`: which model to check, and how to search its states. The
+// *scope* of the Raft model is the set of bounds on it, such as the number of nodes.
+
 import { availableParallelism, freemem } from 'node:os';
 import type { Command } from 'commander';
 import { parseDurationMs } from '../base/duration.ts';
@@ -39,6 +42,7 @@ export interface SearchSettings {
   readonly workers: number;
   readonly timeMs: number | null;
   readonly memoryBytes: number;
+  /** The number of random walks, for the strategy `simulation`. */
   readonly walks: number;
   readonly seed: number;
 }

@@ -1,4 +1,8 @@
 // The output of `raft-chaos model check`, as text and as JSON.
+//
+// A search has one *finding* per property, with the path to its example or counterexample if one
+// was discovered. A property's outcome is `open` if an incomplete search found no such path. A
+// *fingerprint* is the hash that identifies a state.
 
 import { unreachable } from '../base/assert.ts';
 import type { Model } from '../model/model.ts';
@@ -38,7 +42,8 @@ export function vacuityWarnings({ result, settings }: CheckReport): string[] {
   const warnings = unreached.map((name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`);
 
   // raft-lite, another model-checked Raft, finds an example of Log Liveness at its default depth of
-  // 10. Tell users who compare the two why this model needs a deeper search.
+  // 10. Our model needs depth 14, because each disk sync is a step of its own. Tell users who
+  // compare the two.
   const isTooShallow = unreached.includes('Log Liveness') && (settings.depth ?? Number.POSITIVE_INFINITY) < 14;
   const hint = 'Log Liveness needs --depth 14 by default, as disk syncs are steps; or use --compat raft-lite';
   return isTooShallow ? [...warnings, hint] : warnings;

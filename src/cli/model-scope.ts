@@ -44,6 +44,10 @@ export type ScopeArguments = {
   readonly prevote?: boolean;
   readonly checkQuorum?: boolean;
   readonly symmetry?: boolean;
+  /**
+   * Restricts the model to the events of the model in raft-lite, another Raft implementation, so
+   * that the results of the two can be compared.
+   */
   readonly compat?: 'raft-lite';
   readonly bug?: string;
 } & { readonly [name in keyof typeof limits]?: string };

@@ -40,6 +40,8 @@ export class EpisodePrinter {
         this.#print(episode);
       }
     }
+    // Do not stay silent during a long streak: print the held-back episodes once the oldest has
+    // waited for `maxHoldNs`.
     if (nowNs - (this.#row[maxRepeats]?.startNs ?? nowNs) >= maxHoldNs) {
       this.#printRepeats();
     }

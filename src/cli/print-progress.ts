@@ -19,6 +19,7 @@ import { defaultServePort, type Terminal } from './terminal.ts';
  * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
+  // An episode is one fault or hard case, together with the cluster's reaction to it.
   const episodes = new EpisodePrinter(terminal);
   let phase = '';
   let test = '';
@@ -41,8 +42,8 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         return terminal.printError(event.error);
       case 'phase':
         printEnded();
-        // In a swarm, phase events come from reruns that only store a result, so they are not
-        // logged.
+        // A swarm emits phase events only when it repeats one of its runs in order to store it.
+        // Those phases are not logged.
         if (event.phase !== phase && !isSwarm) {
           announcePhase(terminal, event);
         }
@@ -83,6 +84,7 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
 
 function printRunError(terminal: Terminal, run: RunResult): void {
   terminal.setStatus('');
+  // The verdict of a stored run already mentions an interruption, so do not print that twice.
   const isInVerdict = 'folder' in run && run.status === exitStatusOf(run.valid) && run.error?.code === 'interrupted';
   if (run.error !== undefined && !isInVerdict) {
     terminal.printError(run.error);
@@ -129,6 +131,7 @@ function describeSwarmStatus({ completed, requested, invalid }: SwarmCounts): st
   return completed === requested ? '' : `${formatCount(completed)} of ${plural(requested, 'run')} done${failures}`;
 }
 
+/** Summarizes a batch: a group of runs of one test within a nightly run. */
 function describeBatch({ variant, valid, invalid, runs, inconclusive }: BatchRecord): string {
   const unchecked = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
   const total = valid + invalid + unchecked;

@@ -1,5 +1,5 @@
-// Prints the final result of a command that executes runs: a series, a swarm, a shrink or a nightly
-// run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
+// Prints the final result of a command that executes runs: a series of runs, a swarm, a shrink or a
+// nightly run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
 
 import type { RunsResult, SeriesResult } from '../api/run.ts';
 import type { SwarmRunResult } from '../api/run-result.ts';
@@ -34,6 +34,7 @@ import {
 import type { Terminal } from './terminal.ts';
 
 export function printRuns(terminal: Terminal, result: RunsResult): void {
+  // Only a swarm's result has `notValid`, the list of its runs that did not pass.
   if ('notValid' in result) {
     printSwarm(terminal, result);
   } else if ('runs' in result) {
@@ -45,13 +46,13 @@ export function printRuns(terminal: Terminal, result: RunsResult): void {
 
 /**
  * Prints the last run, and a summary if there were several. The earlier ones have been printed
- * already.
+ * already. `extraNotes` are labelled lines to print with the result.
  */
-export function printSeries(terminal: Terminal, result: SeriesResult, others: readonly Note[] = []): void {
+export function printSeries(terminal: Terminal, result: SeriesResult, extraNotes: readonly Note[] = []): void {
   const { runs } = result;
   const last = runs.at(-1);
-  // Gaps in the coverage matter only if nothing was found.
-  const notes = result.status === exitStatus.valid ? [...notTestedByAnyRun(result), ...others] : others;
+  // Say what was not tested only if all runs passed.
+  const notes = result.status === exitStatus.valid ? [...notTestedByAnyRun(result), ...extraNotes] : extraNotes;
   if (last !== undefined) {
     printRun(terminal, last, runs.length === 1 ? notes : []);
   }
@@ -72,13 +73,14 @@ export function printSeries(terminal: Terminal, result: SeriesResult, others: re
   }
 }
 
+/** Returns a note on what none of the runs has tested, according to their summaries (`digest`). */
 function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
   const [first, ...others] = runs.flatMap((run) => ('folder' in run ? [run.digest] : []));
   if (first === undefined) {
     return [];
   }
-  // Collect the faults that this machine cannot inject from all runs, because a run lists only
-  // those that it had planned.
+  // A fault that this machine cannot inject is listed only by the runs that planned to use it. So
+  // take the union of those faults, but the intersection of everything else that was not tested.
   const unavailable = runs.flatMap((run) => ('folder' in run ? unavailableNames(run) : []));
   const common = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
   const notTested = [...new Set([...unavailable, ...common])];
@@ -134,7 +136,7 @@ function swarmNotes(swarm: SwarmResult): Note[] {
     ...swarm.servers.map((server): Note => ['server', server]),
     ['operations', describeOutcomes(swarm.outcomes)],
     ...swarmErrorNotes(swarm),
-    // Gaps in the coverage matter only if nothing was found.
+    // What was not tested matters only if no anomaly was found.
     ...(status === exitStatus.invalid ? [] : describeGaps(swarm)).map((gap): Note => ['not tested', gap]),
   ];
 
@@ -191,6 +193,7 @@ function describeGaps({ livenessChecked, skippedScenarios, rareStates, coverage 
     const noun = skippedScenarios.length === 1 ? 'scenario' : 'scenarios';
     gaps.push(`the ${noun} ${formatList(skippedScenarios)}, because --rate or --time-limit is set`);
   }
+  // Rare states are situations that few runs reach, such as a split vote.
   const unreached = rareStates.filter((state) => !coverage[state]);
   if (unreached.length > 0) {
     const share = `${unreached.length} of ${plural(rareStates.length, ...situationNouns['rare-state'])}`;
@@ -251,14 +254,17 @@ function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult
   }
 }
 
-/** An aborted run is shown as unknown, not as a failure of the harness. */
+/**
+ * A run is aborted if the tested code hangs, exits or runs out of memory. Such a run is shown as
+ * unknown. Null stands for a failure of the harness.
+ */
 function shownVerdict({ valid, abortCode }: SwarmRunResult): Validity | null {
   return abortCode === undefined ? valid : 'unknown';
 }
 
 type ShrinkResult = RunShrinkResult | HistoryShrinkResult;
 
-/** `budgetFlag` is the flag to suggest for giving the search more time. */
+/** `budgetFlag` is the flag to suggest for giving the shrinking more time. */
 function describeShrinking(result: ShrinkResult, budgetFlag: string): Note[] {
   const notes: Note[] = [];
   if (result.to === null) {

@@ -11,11 +11,12 @@ import type { Terminal } from './terminal.ts';
  * any, because that was printed when the run ended.
  */
 export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
+  // A run without a folder failed before it recorded any history, so it has no result.
   if (!('folder' in run)) {
     return;
   }
-  // A harness failure overrides the verdict unless the run found an anomaly. An overridden verdict
-  // is not printed.
+  // The exit status differs from that of the verdict if the harness failed and no anomaly was
+  // found. Such a run's verdict is not printed.
   if (run.status !== exitStatusOf(run.valid)) {
     printDetached(terminal, run.detached);
     return;
@@ -25,6 +26,7 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
   printScenario(terminal, run.valid === true ? undefined : run.scenario);
   printNotes(terminal, notes);
   printDetached(terminal, run.detached);
+  // A signature identifies the same failure across runs.
   for (const { id } of run.signatures) {
     printVerbatim(terminal, 'signature', describeSignature(id));
   }

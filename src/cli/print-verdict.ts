@@ -1,3 +1,6 @@
+// Prints the results of a run or of a checked history. Problems are listed as *findings*: groups of
+// anomalies that have one cause.
+
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
@@ -23,8 +26,9 @@ import type { Terminal } from './terminal.ts';
 /** A labelled line of output, such as `['outage', 'from 3 s to 8 s']`. */
 export type Note = readonly [label: string, text: string];
 
-/** How many faults, outages and line numbers are printed. The report has all of them. */
+/** How many faults or outages are printed in one list. The report has all of them. */
 const maxListed = 3;
+/** How many line numbers of the history file are printed for one anomaly. */
 const maxLines = 8;
 
 const labelOf = (label: string): string => `  ${`${label}:`.padEnd(11)} `;
@@ -71,7 +75,10 @@ export function printResults(terminal: Terminal, results: Results): void {
   printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
 }
 
-/** Prints the verdict of a run. It is brief, because the faults were printed as they happened. */
+/**
+ * Prints the verdict of a run with its `digest`, a short summary. The faults are not listed,
+ * because they were printed as they happened.
+ */
 export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const { valid, digest, outages, servers = [] } = run;
   terminal.printVerdict(valid, markSimulated(valid === true ? digest.activity : headlineOf(run), run.backend));
@@ -81,6 +88,7 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const unexplained = outages.filter(({ faults }) => faults.length === 0);
   printNotes(terminal, [
     describeOperations(run.stats),
+    // The operator's actions that ran without a fault being injected into them.
     ...describePlainActions(run.faults).map((text): Note => ['actions', text]),
     ...errorNotes(digest.errors),
     ...servers.map((server): Note => ['server', server]),
@@ -111,7 +119,10 @@ function printChecks(terminal: Terminal, { valid, summary }: Results, checks: Ru
   }
 }
 
-/** The servers, the outages, the faults without a proven effect, and the warnings. */
+/**
+ * Returns notes on which kind of server simulated each dependency, on the outages, on the faults
+ * that cannot be shown to have taken effect, and on the warnings.
+ */
 function describeCircumstances({ faults, outages, servers = [], warnings = [] }: Results): Note[] {
   const notes = servers.map((server): Note => ['server', server]);
 
@@ -134,6 +145,11 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
   return notes;
 }
 
+/**
+ * Returns notes with an example of a finding, the Raft rule that was violated, and the faults or
+ * hard cases (*episodes*) that coincided with it. `cause` has already been printed, so notes that
+ * would repeat it are left out.
+ */
 function describeFinding(results: Results, finding: Finding, cause: string | undefined): Note[] {
   const { anomalies, faults } = results;
   const notes: Note[] = [];

@@ -1,5 +1,5 @@
-// The command line as a whole. Each command is a module in commands/, with the same name and a line
-// in `summaries` below. This file loads the one that is needed, and turns errors into exit
+// The command line as a whole. Each command has a module, such as commands/run.ts, and a line in
+// `summaries` below. This file loads only the modules that are needed, and turns errors into exit
 // statuses.
 
 import { Command, CommanderError } from 'commander';
@@ -92,8 +92,9 @@ function createProgram(): Command {
 }
 
 /**
- * Adds every command with only its description. The returned function loads the options and actions
- * of the named commands, each once, and skips words that name none.
+ * Adds every command with only its description. The returned function loads the options and
+ * actions of the named commands, each once, and ignores all other words, so it can be given a
+ * whole command line.
  */
 function addLazyCommands(program: Command, exit: Exit): (names: readonly string[]) => Promise<void> {
   const unloaded = new Map<string, Command>();
@@ -114,8 +115,8 @@ function addLazyCommands(program: Command, exit: Exit): (names: readonly string[
 }
 
 /**
- * Points to a subcommand with the name that was given, such as `model check` for
- * `check --depth 10`, if that would accept the command line.
+ * Adds a suggestion to a parse error if the user seems to have omitted a parent command. For
+ * example, `check --depth 10` is rejected, but `model check --depth 10` would be accepted.
  */
 function suggestSubcommand(program: Command, error: CommanderError): CommanderError {
   const [name, ...rest] = program.args;

@@ -57,8 +57,8 @@ export class Terminal {
   }
 
   /**
-   * Prints a run in one line, with a verdict column. Only `summary` is cut to fit, and to its first
-   * line. `valid` is null if the run was not checked.
+   * Prints a run in one line, with a verdict column. Only the first line of `summary` is shown,
+   * truncated to fit the terminal. `valid` is null if the run was not checked.
    */
   printRow(valid: Validity | null, name: string, summary: string): void {
     const label = rowLabel(valid, name);
@@ -204,7 +204,7 @@ function rowLabel(valid: Validity | null, name: string): string {
   return `  ${word}${padding}  ${escapeControl(name)}  `;
 }
 
-/** Cuts text to one line. */
+/** Shortens text to `width` characters, ending it with an ellipsis if anything was cut. */
 function truncate(text: string, width: number): string {
   const room = Math.max(width, 1);
   return text.length <= room ? text : `${text.slice(0, room - 1).trimEnd()}…`;

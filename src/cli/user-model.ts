@@ -6,7 +6,7 @@ export interface UserModelParameters {
   readonly file: string;
 }
 
-/** Loads a model from a user's module. Called by each search thread. */
+/** Loads a model for the model checker from a user's module. Each worker thread calls this. */
 export async function loadUserModel({ file }: UserModelParameters): Promise<Model<unknown, unknown>> {
   const model = (await loadModule('--model', file)) as Partial<Model<unknown, unknown>> | null;
   if (typeof model?.initialStates === 'function') {
@@ -17,4 +17,5 @@ export async function loadUserModel({ file }: UserModelParameters): Promise<Mode
   });
 }
 
+/** The URL from which the worker threads import this module. */
 export const userModelModule = import.meta.url;

@@ -31,11 +31,13 @@ export interface Breakpoints {
   readonly holdThread: ((node: string, point: Omit<Breakpoint, 'when'>) => Promise<Watch>) | null;
 }
 
+/** A handle to an active recording or breakpoint. */
 export interface Watch {
   /**
    * Returns the events since the last call. For a breakpoint, that is only the event that triggered
    * it.
    */
   take(): Promise<readonly string[]>;
+  /** Ends the recording or removes the breakpoint, and lets a blocked node continue. */
   end(): Promise<void>;
 }

@@ -175,8 +175,13 @@ export interface PowerFaults {
   /**
    * Kills the node, dropping or tearing its unsynced writes. Until `restart`, its address is
    * unresponsive: existing connections hang and new ones time out. After the restart, packets on
-   * old connections are answered with a reset. Does nothing if the power is already off. Resolves
-   * to the paths of the image's own files whose unsynced writes were spared. `extent` defaults to
+   * old connections are answered with a reset. Does nothing if the power is already off.
+   *
+   * Only the node's data files lose writes, unless `files` is `all`, which adds the files that
+   * came with its container image. Resolves to the paths of the image's files that kept their
+   * unsynced writes for this reason.
+   *
+   * `extent` says whether all unsynced writes are lost, or a random subset. It defaults to
    * `random` in simulations. In Docker, it is always `all`.
    */
   cut(node: string, files?: PowerCutFiles, extent?: UnsyncedLoss): Promise<readonly string[]>;
@@ -200,7 +205,7 @@ export interface PowerFaults {
   cutBeforeTearableSync?(node: string, timeoutMs: number, others: readonly string[]): Promise<string | null>;
   /**
    * Lists the writes that the node has lost in all cuts, with times of the cluster's clock. A
-   * simulation records them only if it is traced.
+   * simulation records them only if tracing is turned on.
    */
   lostWrites(node: string): Promise<readonly LostWrite[]>;
 }
@@ -285,8 +290,8 @@ export interface DatabaseFaults {
 }
 
 /**
- * Makes the stubs of outside services respond with errors. The requests of clients and final checks
- * are exempt.
+ * Makes a stub, which is a fake of an outside service such as api.stripe.com, respond with errors.
+ * Requests that the harness's clients or the system's `finalChecks` send to the stub are exempt.
  */
 export interface StubFaults {
   inject(fault: string, stub: string, error: HttpError): Promise<void>;
@@ -348,7 +353,7 @@ export type ClusterMetadata = Readonly<Record<string, unknown>>;
  * Failed operations reject with a ChaosError.
  */
 export interface Cluster {
-  /** `docker` stands for containers, also on Kubernetes. */
+  /** `docker` means any cluster of containers, including one on Kubernetes. */
   readonly backend: 'docker' | 'sim';
   readonly system: SystemDefinition;
   /** The nodes' current addresses. Available once the cluster has started. */
@@ -368,8 +373,8 @@ export interface Cluster {
   readonly timeScale: number;
 
   /**
-   * Waits for `scenario`, a promise returned by code that uses the cluster. Simulated time advances
-   * only during this call. Only one scenario may run at a time.
+   * Waits for a promise returned by code that uses the cluster. (The parameter is unrelated to a
+   * run's named scenario.) Simulated time advances only during this call. Calls must not overlap.
    */
   drive<T>(scenario: Promise<T>): Promise<T>;
 
@@ -433,8 +438,9 @@ export interface Cluster {
   observe(node: string): Promise<NodeObservation>;
   /**
    * Returns the last lines of a node's output, or an empty string if there is none. Also works for
-   * dead nodes. If a node in Docker has printed a line that matches `pattern` since its last start,
-   * returns the last such line instead, because databases print much after an error.
+   * dead nodes. If a node in Docker has printed a line that matches `pattern` since its last
+   * start, returns the last such line instead, because a database often prints many more lines
+   * after the error of interest.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;
   /**
@@ -453,7 +459,10 @@ export interface Cluster {
    * services and Kubernetes pods.
    */
   readonly maintenance: Maintenance | null;
-  /** Stops nodes at chosen system calls or output. Null if system calls are not intercepted. */
+  /**
+   * Suspends a node when it makes a chosen system call or prints a chosen text. Null if system
+   * calls are not intercepted.
+   */
   readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
@@ -474,8 +483,8 @@ export interface Cluster {
    */
   readonly skippedFaults: readonly string[];
   /**
-   * Returns the host names that programs could not resolve. Absent in simulations, whose
-   * `skippedFaults` describe them.
+   * Returns the host names that programs could not resolve. Absent in simulations, which report
+   * such host names in `skippedFaults` instead.
    */
   unknownHosts?(): Promise<readonly string[]>;
 
@@ -496,10 +505,11 @@ export interface Cluster {
   /**
    * Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes.
    *
-   * `stdout.log` has only what the node printed, because log patterns match it. Line n of
-   * `stdout.origins.jsonl` describes its line n, as in `{"time":1200000,"source":"src/db.ts:12"}`:
-   * nanoseconds since `originNs` on the cluster's clock, and the line of the user's code that
-   * printed it, if that is known. The same goes for `stderr.log`.
+   * `stdout.log` has exactly what the node printed, without added timestamps, because the system's
+   * `failurePatterns` are matched against it. Line n of `stdout.origins.jsonl` describes line n of
+   * `stdout.log`, as in `{"time":1200000,"source":"src/db.ts:12"}`: nanoseconds since `originNs`
+   * on the cluster's clock, and the line of the user's code that printed it, if that is known. The
+   * same goes for `stderr.log`.
    */
   collect(directory: string, originNs?: number): Promise<void>;
   /**

@@ -1,3 +1,5 @@
+// Measures a network link as `ping` does: its loss, duplication, reordering and round-trip time.
+
 import { present } from '../base/assert.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { EchoStats } from './cluster.ts';

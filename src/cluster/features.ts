@@ -6,11 +6,15 @@ import type { ChaosError } from '../base/errors.ts';
 
 const errorCodes = {
   'packet-filter': ['no-packet-filter'],
+  // Delaying packets and resetting connections.
   'packet-queue': ['no-slow-links'],
   'raw-sockets': ['no-raw-sockets'],
+  // Duplicating packets.
   duplication: ['no-duplication'],
+  // The entrypoint wrapper through which a node's system calls are intercepted.
   launcher: ['no-launcher', 'cannot-launch', 'needs-launcher'],
   clocks: ['no-clock-faults', 'uncorrected-wait'],
+  // The cgroup freezer, which `docker pause` uses.
   freezer: ['no-freezer'],
 };
 

@@ -9,13 +9,13 @@ import type { TriggerStep } from '../system/observer.ts';
  * Gives direct access to the state of the nodes, which is possible only in a simulation. No call
  * sends a request or takes virtual time.
  *
- * Some members need a *monitor*: a part of the system's observer that sees the nodes' protocol
+ * Some methods need a *monitor*: a part of the system's observer that sees the nodes' protocol
  * state and checks it against the protocol's rules.
  */
 export interface Inspector {
   /**
    * Returns the current leader. The property is null unless a monitor sees the nodes' state;
-   * `findLeader` then queries the nodes.
+   * without one, callers must query the nodes.
    */
   readonly leader: (() => string | null) | null;
   /**
@@ -25,11 +25,11 @@ export interface Inspector {
   readonly status: ((node: string) => NodeStatus | null) | null;
 
   /**
-   * Calls the listener whenever a node takes an important step, such as becoming a candidate or
-   * taking a snapshot. Returns a function that removes the listener.
+   * Calls the listener whenever a node does something that can trigger a fault, such as becoming a
+   * candidate or taking a snapshot. Returns a function that removes the listener.
    *
-   * Without a monitor, only starts and syncs are reported. Callers can then still infer some steps
-   * from the statuses that the nodes report.
+   * Without a monitor, only process starts and disk syncs are reported. Callers can then still
+   * infer some of the other events from the statuses that the nodes report.
    */
   onStep(listener: (step: TriggerStep) => void): () => void;
   /** Calls the listener once for each protocol rule that the monitor finds violated. */

@@ -28,7 +28,7 @@ export function lastLines(output: string): string {
   return (cause === null || cause === shown.at(-1) ? shown : [...shown, cause]).join('\n');
 }
 
-/** An error that is followed by more lines than this did not end the program. */
+/** If more lines than this follow an error, assume that it did not end the program. */
 const maxLinesSinceError = 15;
 const minLines = 5;
 const maxMessageLines = 4;
@@ -114,6 +114,7 @@ function belongsToMessage(lines: readonly string[], startIndex: number, index: n
 const errorLine = /^\[?[\w.]*(Error|Exception)\b/;
 
 export const rustPanic = /thread '.*' (\(\d+\) )?(panicked at|has overflowed)/;
+/** Matches the sentence that Python prints between two chained exceptions. */
 const pythonLink = /^(The above exception was|During handling of the above)/;
 const traceback = /^Traceback \(/;
 const nestedError = /^(Caused by|\s+\[cause\]|\tpanic): /;

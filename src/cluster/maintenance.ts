@@ -19,8 +19,9 @@ export interface Maintenance {
    */
   readonly mayExit: Set<string>;
   /**
-   * Replaces the disk of a held-down node with an empty one. From then on, the node's descriptor
-   * has `joins` set, which tells it to join the existing cluster.
+   * Replaces the disk of a held-down node with an empty one. From then on, the node is started with
+   * `NodeDescriptor.joins` set, which tells it to join the existing cluster instead of founding a
+   * new one.
    */
   wipe(node: string): Promise<void>;
   /** Reads the files whose absolute paths match, in the order of their paths. */

@@ -37,7 +37,7 @@ export async function changeMembership(
     pollIntervalMs * cluster.timeScale,
     deadlineAfter(cluster.clock, timeoutMs),
     async () => {
-      // Without `status`, the leader is unknown, so the voters are tried in turn.
+      // If the system defines no `status` function, the leader is unknown. Try the voters in turn.
       const nextVoter = voters[attempts % voters.length];
       attempts++;
       const viaNode =
@@ -72,8 +72,9 @@ export function requestMembership(
 const declinedCode = 'admin-request-declined';
 
 /**
- * Whether the request failed with the code `declined`, by which the system's module marks a refusal
- * as normal behaviour.
+ * Whether the system refused a request as part of its normal behaviour. The system's definition
+ * says so by throwing `Refused` with the code `declined`, which `runAdmin` turns into
+ * `declinedCode`.
  */
 export function wasDeclined(outcome: Outcome<unknown>): boolean {
   return !outcome.ok && outcome.error.code === declinedCode;
@@ -104,6 +105,7 @@ export async function runAdmin(
   }
 }
 
+/** Looks up the named nodes in `cluster.plan`, which has their current addresses. */
 export function plannedNodes({ plan }: Cluster, names: readonly string[]): readonly NodeDescriptor[] {
   return plan.nodes.filter(({ name }) => names.includes(name));
 }
@@ -157,8 +159,10 @@ export async function awaitMembership(
 }
 
 /**
- * Resolves to whether the leader reports that every node is a voter, and no majority contradicts
- * it, or to null if no leader appears in time. Without a `status`, it resolves to false.
+ * Resolves to true if the leader reports that every node is a voter, and a majority of the nodes
+ * either report the same or respond without a member list. Resolves to null if no leader appears in
+ * time. If the system defines no `status` function, nothing can be confirmed, so the result is
+ * false.
  */
 export async function areAllVoters(cluster: Cluster, timeoutMs: number): Promise<boolean | null> {
   const leader = await awaitLeader(cluster, timeoutMs);

@@ -1,6 +1,6 @@
 // Finds the origin of a crash in a Node.js stack trace: the innermost frame in the code under test.
-// No source maps are applied here. The traces come from nodes in containers, and from nodes that
-// are written directly for the simulator.
+// No source maps are applied here. The stack traces come from nodes in containers, and from nodes
+// that are written directly for the simulator.
 
 import { relative } from 'node:path';
 import { packageFolder } from '../base/real/package-folder.ts';
@@ -37,6 +37,7 @@ export function originsInOutput(lines: Iterable<string>): CrashOrigin[] {
   const origins = new Map<string, CrashOrigin>();
   let message = '';
   for (const line of lines) {
+    // Stack frames are indented, so any other line may be the message of the frames that follow.
     if (/^\S/.test(line)) {
       message = line;
       continue;

@@ -21,9 +21,9 @@ export const crashedAtStart = 'crashed-at-start';
 
 /**
  * Waits for the first starts of nodes that run the same program. Rejects with `crashed-at-start` if
- * some exited and all others became ready: the program can start, so the crash is a finding, such
- * as a race between two migrations. If starts fail in any other way, rejects with the error of one
- * of them.
+ * some exited and all others became ready: the program can start, so the crash is an anomaly of the
+ * system and not a mistake in its setup. It has a cause such as a race between two migrations. If
+ * starts fail in any other way, rejects with the error of one of them.
  */
 export async function awaitStarts(starts: readonly Promise<unknown>[]): Promise<void> {
   const results = await Promise.allSettled(starts);

@@ -34,6 +34,8 @@ export async function requestStatus(cluster: Cluster, node: string, timeoutMs: n
   // Cache a real node's response even if it arrives after this caller's timeout.
   const isReal = cluster.backend !== 'sim';
   const requestTimeoutMs = isReal ? Math.max(timeoutMs, maxStatusAgeMs) : timeoutMs;
+  // `true` marks a request that only watches the node. A simulation sends it from a separate host,
+  // so that it does not change the clients' latencies.
   const response = status(new TestedNode(node, cluster, requestTimeoutMs, undefined, true), cluster.plan);
   if (isReal) {
     cacheStatus(cluster, node, response);
@@ -71,10 +73,12 @@ function cacheStatus(cluster: Cluster, node: string, response: Promise<NodeStatu
 }
 
 /**
- * Returns a node's cached status if its latency exceeded `timeoutMs`, and null otherwise. Without
- * the cache, a client library that reconnects for each request might always time out, and faults
- * aimed at the leader would never find it. A normally fast node that stops responding is treated as
- * failed rather than slow.
+ * Returns a node's recent cached status, if that response took longer than `timeoutMs` to arrive.
+ * Some client libraries reconnect for each request, and are always that slow. Without the cache,
+ * faults aimed at the leader would then never find it.
+ *
+ * Returns null if the cached response was fast, because a timeout then suggests that the node has
+ * failed since.
  */
 function cachedSlowStatus(cluster: Cluster, node: string, timeoutMs: number): ReportedStatus | null {
   const cached = statusCache.get(cluster)?.get(node);
@@ -97,6 +101,7 @@ export function awaitResponse<T>({ backend, clock }: Cluster, timeoutMs: number,
  * recently elected one wins.
  */
 export async function findLeader(cluster: Cluster, timeoutMs: number): Promise<string | null> {
+  // A simulation may be able to look inside its nodes, without sending requests.
   if (cluster.inspector?.leader) {
     return cluster.inspector.leader();
   }

@@ -22,8 +22,8 @@ export class Supervisor {
   readonly #restarts = new Map<string, { readonly count: number; readonly restartedAtMs: number }>();
 
   /**
-   * Corrects the time of a restart that the platform has delayed, so that its back-off does not
-   * count as uptime.
+   * Records when a node really started. The container platform may add a back-off of its own to the
+   * delay that `nextRestart` has assumed, and that wait must not count as uptime.
    */
   recordStart(node: string, nowMs: number): void {
     this.#restarts.set(node, { count: this.#restarts.get(node)?.count ?? 0, restartedAtMs: nowMs });

@@ -31,6 +31,7 @@ const remove = await prepareRemoval(JSON.parse(process.argv[2] ?? '') as Guarded
 for (const output of [process.stdout, process.stderr]) {
   output.on('error', () => undefined);
 }
+// Tell the controller that the watchdog is ready.
 process.stdout.write('armed\n');
 
 // The controller sends nothing but `done`. A broken connection counts as the end of input.
@@ -53,6 +54,7 @@ async function prepareRemoval({
   // Connect now, because that loads the Docker client library. By the time a cleanup is needed, the
   // harness's files may have been replaced or removed.
   const engine = await connectEngine();
+  // These are the user's own Compose containers. They are unpaused and restarted, not removed.
   const { services } = platform;
   return async () => {
     const isRestored = services.length === 0 || (await succeeds(restoreServices(engine.docker, clusterId, services)));

@@ -3,9 +3,12 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { hasSimulatedClients } from '../system/simulated-clients.ts';
 
 /**
- * Waits for a run to end, under a watchdog that kills the process if it hangs. A simulation without
- * user code is watched only if a watchdog is already running, as in a subprocess, because a new one
- * could kill the caller's own process.
+ * Waits for a run to end. If the run uses containers or simulates a user's code, a watchdog thread
+ * kills this process when the main thread hangs.
+ *
+ * A simulation of the built-in node runs no user code, so it does not start a watchdog, which could
+ * kill the program that called the API. It uses a watchdog only if one is running already, as in
+ * the harness's own subprocesses.
  */
 export function driveRun(cluster: Cluster, run: Promise<void>): Promise<void> {
   const isWatched = hasWatchdog() || cluster.backend === 'docker' || hasSimulatedClients(cluster.system);

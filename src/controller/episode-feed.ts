@@ -7,8 +7,9 @@ import { traitsOf } from '../history/operation-traits.ts';
 export type EndedEpisode = Pick<Episode, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs'>;
 
 /**
- * Live output holds back an episode for at most this long, to keep the order or to summarize
- * repeats. A fault that lasts longer is therefore printed after later ones.
+ * Live output holds back an episode for at most this long, either to print episodes in the order in
+ * which they began, or to summarize several of the same kind. A fault that lasts longer is
+ * therefore printed after faults that began later.
  */
 export const maxHoldNs = 30e9;
 
@@ -17,20 +18,29 @@ export const maxHoldNs = 30e9;
  * episode is returned once, after it has ended.
  */
 export class EpisodeFeed {
-  /** All episodes before this index have been handed out, so a long run reads only its tail. */
+  /**
+   * All episodes that begin before this history index have been returned, so `take` reads only the
+   * rest of the history, the *tail*.
+   */
   #fromIndex = 0;
+  /** The episodes already returned, by the history index at which each begins. */
   readonly #taken = new Set<number>();
 
-  /** With `isComplete`, the history has ended, and all remaining episodes are returned. */
+  /**
+   * Returns the episodes that have ended and were not returned before. If `isComplete` is set, the
+   * run is over, and all remaining episodes are returned.
+   */
   take(history: readonly Operation[], { isComplete }: { readonly isComplete: boolean }): EndedEpisode[] {
     const tail = history.slice(this.#fromIndex);
     const nowNs = tail.at(-1)?.time ?? 0;
-    // Only the end of a hard case says which faults belong to it.
+    // A hard case is recorded as an invocation and a completion, and only the completion lists its
+    // faults. So while one is in progress, nothing from its start (`openIndex`) on can be returned.
     const hardCase = tail.findLast((operation) => isEvent(operation, 'hard-case'));
     const openIndex = hardCase?.type === 'invoke' ? hardCase.index : history.length;
 
     const episodes = findEpisodes(tail, traitsOf(history));
     const hasEnded = ({ index, endNs }: Episode): boolean => endNs < nowNs && index < openIndex;
+    // An episode in progress holds back all later ones, until it has lasted for `maxHoldNs`.
     const awaited = episodes.find((episode) => !hasEnded(episode) && nowNs - episode.startNs < maxHoldNs);
     const ended = isComplete
       ? episodes
@@ -40,7 +50,8 @@ export class EpisodeFeed {
       this.#taken.add(index);
     }
 
-    // The tail must not begin within a hard case, whose later faults would look like episodes.
+    // The next tail begins at the first episode not yet returned. If that is inside a hard case, go
+    // back to the start of that case, or its remaining faults would look like separate episodes.
     const pending = episodes.find(({ index }) => !this.#taken.has(index));
     const nextIndex = Math.min(pending?.index ?? openIndex, openIndex);
     const enclosing = tail.findLast((operation) => operation.index < nextIndex && isEvent(operation, 'hard-case'));

@@ -1,6 +1,7 @@
 // Decides whether a run has reproduced an earlier failure, which is identified by its *signature*
-// (see signature.ts). The absence of that signature proves little, because another failure may have
-// ended the run first, or the run may have no verdict.
+// (see signature.ts), such as `crash: Error: no row # at db.load`. A crash's signature ends in a
+// stack frame, which `withoutFrame` removes. The absence of that signature proves little, because
+// another failure may have ended the run first, or the run may have no verdict.
 
 import type { Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
@@ -19,7 +20,7 @@ interface Progress {
   readonly succeeded: number;
 }
 
-/** A replay looks for this failure. */
+/** The earlier failure that a replay tries to reproduce. */
 export interface TargetFailure {
   readonly signature: string;
   /** How far the run got before it crashed. Null for other failures, whose time is uncertain. */
@@ -43,7 +44,8 @@ export function targetFailureOf({ options, results, operations }: AnalyzedRun, i
 /**
  * Classifies a run. The result is `not-recurred` if the run is valid, or if the target is a crash
  * and the run got past that point before anything else went wrong. A crash with the same message in
- * another function is `other-failure`, because the faulty code may just have moved.
+ * another function is always `other-failure`, however late it comes, because the faulty code may
+ * just have moved.
  */
 export function recurrenceIn({ options, results, operations }: AnalyzedRun, target: TargetFailure): Recurrence {
   if (results.valid !== false) {

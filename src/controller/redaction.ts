@@ -10,7 +10,7 @@ import { machinesOf, type RunSpec } from './spec/run-spec.ts';
 import { noteGivenSecrets } from './spec/secret-options.ts';
 import { modulesOf } from './store/run-folder.ts';
 
-/** Only the user's code can bring secrets into a run. Other runs are spared the search for them. */
+/** Whether a run loads a module of the user's. Only such code can bring in secrets. */
 export function mayHaveSecrets(spec: RunSpec): boolean {
   return Object.values(modulesOf(spec)).some((module) => module !== null);
 }
@@ -25,6 +25,7 @@ export function withRunSecrets<Result>(
     return run();
   }
   const system = systemOf(spec, definitions);
+  // These names are never redacted.
   const common = ['raft-chaos', system.name, spec.workload.name, ...machinesOf(spec)];
   return withSecrets({ declared: system.secrets ?? [], common }, () => {
     noteGivenSecrets(system, spec.system.options);
@@ -34,8 +35,8 @@ export function withRunSecrets<Result>(
 
 /**
  * Returns a function that redacts the operations of one history. A stored history may be checked
- * again, so equal keys and values of clients stay equal, and different ones stay different: they
- * become `[redacted]#1`, `[redacted]#2` and so on.
+ * again, so redaction must preserve which keys and values of client operations are equal. Each
+ * distinct secret therefore gets a number: `[redacted]#1`, `[redacted]#2` and so on.
  */
 export function operationRedactor(spec: RunSpec): ((operation: Operation) => Operation) | undefined {
   if (!mayHaveSecrets(spec)) {

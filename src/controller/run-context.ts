@@ -10,6 +10,7 @@ import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 export interface RunContext {
   readonly options: RunSpec;
+  /** The code of the system, workload and nemeses, which `options` refers to only by name. */
   readonly definitions: Definitions;
   /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
   readonly scriptedFaults?: readonly PlannedFault[] | undefined;

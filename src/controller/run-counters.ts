@@ -30,7 +30,7 @@ export class RunCounters {
     return [...this.#activeFaults.values()].flatMap((start) => extractFaults([start]).map(faultTitle));
   }
 
-  /** The nodes whose disks a fault has filled up, made fail or corrupted. */
+  /** The nodes whose disks have been full, failing or corrupted because of a fault. */
   get damagedNodes(): ReadonlySet<string> {
     return this.#damage.nodes;
   }
@@ -48,6 +48,7 @@ export class RunCounters {
     this.#damage.observe(operation);
     const event = faultEventOf(operation);
     if (event?.phase === 'injecting') {
+      // `extractFaults` requires a history index, which the operation does not have yet.
       this.#activeFaults.set(event.fault, { ...operation, index: 0 });
     } else if (event?.phase === 'healed') {
       this.#activeFaults.delete(event.fault);

@@ -43,17 +43,23 @@ export class Run {
   readonly ending: ScriptEnding;
 
   readonly workloadDefinition: Workload;
+  /** Describes each kind of operation, such as whether it only reads. */
   readonly traits: TraitTable;
   readonly workload: WorkloadRun;
   /** Rejects if the workload's own code throws. It never resolves. */
   readonly workloadFailure: Promise<never>;
   readonly clients: Clients;
 
+  /** Measures how busy the host machine is. */
   readonly machine: LoadMonitor;
   readonly crashes: CrashMonitor;
+  /** Tells whether enough operations have succeeded for a verdict. */
   readonly successes: SuccessMonitor;
+  /** Pairs the clients' invocations with their completions. */
   readonly calls: CallMonitor;
+  /** Reports events in simulated nodes that can trigger a fault, such as an election. */
   readonly steps: StepFeed;
+  /** Checks that the nodes report the same digest of their state at the same log index. */
   readonly replicas: ReplicaMonitor;
   readonly members: MemberMonitor;
   readonly activeFaults = new ActiveFaults();
@@ -67,14 +73,16 @@ export class Run {
   readonly failingKeys = new Map<string, number>();
   readonly #damage = new DamageMonitor();
   /**
-   * The history so far, without times. It is kept only if replicas may lag and the workload has no
-   * `lag` function, so that the checkers have to count the values that are still missing.
+   * The history so far, without times. While the run waits for replicas to catch up, it must know
+   * how many values they lack. If the workload has no `lag` function to say so, the checkers count
+   * them in this history. In all other runs, it stays empty.
    */
   readonly history: Operation[] = [];
 
   /** Crashes and rule violations during startup wait here. Null once the history has begun. */
   #earlyOperations: NewOperation[] | null = [];
   #offsets: ClockOffsets | undefined;
+  /** The kinds of operation that have succeeded. They help to tell client bugs from system bugs. */
   readonly #working = new WorkingOperations();
   #hasWorkloadFailed = false;
   #rejectWorkload: (error: ChaosError) => void = () => {};
@@ -113,6 +121,7 @@ export class Run {
     // Prevents an unhandled rejection if the workload fails before anything awaits this promise.
     this.workloadFailure.catch(() => {});
 
+    // A burst is a group of operations that start at the same instant, to provoke races.
     const bursts = new Bursts(this.random.fork('workload'));
     this.workload = this.#startWorkload(bursts.random);
     this.clients = this.#createClients(bursts);
@@ -161,7 +170,7 @@ export class Run {
     this.context.record(operation);
   };
 
-  /** Performs one operation outside the load, such as a probe or a final read. */
+  /** Performs one operation outside the load, such as a test of recovery or a final read. */
   readonly perform: Perform = (node, invocation, client) => this.clients.perform(node, invocation, client);
 
   /** Begins the history with the events that happened during startup. */
@@ -230,7 +239,8 @@ export class Run {
     const { clock, plan, system } = cluster;
     const clientFactory = present(clientOpener(workloadDefinition, system), 'the system lacks this workload');
 
-    // Real nodes (`machine` is null in a simulation) get twice the timeout, in case of a busy host.
+    // Real nodes get twice the timeout, in case the host is busy. `cluster.machine` is null in a
+    // simulation.
     const requestTimeoutMs = cluster.machine === null ? timeoutMs : 2 * timeoutMs;
     const requests: LoggedRequest[] = [];
     const testedNode = new TestedNode(node, cluster, requestTimeoutMs, requests);

@@ -1,8 +1,9 @@
 // One run of a test, on any backend. Each phase is a function in `phases/`, and they share a `Run`.
 // The run decides no verdict: it records all that happens in the history, which `check/` reads.
 //
-// In a simulation, the order of promise continuations is part of the seed's history. An added
-// `await` can change it, which `test/controller/stored-runs.test.ts` detects.
+// In a simulation, the history that a seed produces depends on the order in which promise
+// continuations run. So adding an `await` can keep stored runs from replaying exactly.
+// `test/controller/stored-runs.test.ts` detects that.
 
 import { collectEvidence } from './phases/evidence.ts';
 import { actAndReadAgain, closeAndReadAgain, readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
@@ -33,20 +34,22 @@ export async function executeRun(context: RunContext): Promise<void> {
 
     await applyLoadAndFaults(run);
 
-    // A shrunk run ends as early as its failure allows.
+    // Shrinking removes the phases that a failure does not need. So a shrunk run may end right
+    // after the load (`cut-off`), or once the nodes have recovered (`recovery`).
     if (run.ending.kind === 'recovery') {
       await recover(run);
     } else if (run.ending.kind !== 'cut-off') {
       const recoveredNodes = await recover(run);
       const state = await readFinalState(run, recoveredNodes);
-      const isServed = await closeAndReadAgain(run, recoveredNodes, state);
-      const isComplete = isServed && (await actAndReadAgain(run, recoveredNodes));
-      // Look for hanging requests before the restart, which would end them. If an earlier phase has
-      // failed, this and the following phases are skipped.
+      const hasPassedClosing = await closeAndReadAgain(run, recoveredNodes, state);
+      const isComplete = hasPassedClosing && (await actAndReadAgain(run, recoveredNodes));
+      // Look for hanging requests before the restart, which would end them. Only a simulation has
+      // an `inspector` to list them. If an earlier phase has failed, `isComplete` is false, and the
+      // wait, the shutdown and the restart are all skipped.
       const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
-      const hasEnded = work.length === 0 || (await awaitPendingWork(run, work));
+      const hasWorkEnded = work.length === 0 || (await awaitPendingWork(run, work));
       const wasShutDown = isComplete && (await shutDownGracefully(run));
-      const hasRestarted = isComplete && hasEnded && (await restartAndReadAgain(run, { wasShutDown }));
+      const hasRestarted = isComplete && hasWorkEnded && (await restartAndReadAgain(run, { wasShutDown }));
       // The graceful shutdown may have flushed data that a kill would lose. So write again, and
       // restart once more, this time without a shutdown.
       if (wasShutDown && hasRestarted && (await closeAndReadAgain(run, recoveredNodes, 'complete'))) {

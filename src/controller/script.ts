@@ -26,7 +26,10 @@ export interface ScriptedOperation {
   readonly node: string;
   readonly isReadOnly: boolean;
   readonly random: RandomState;
-  /** Absent unless the operation belongs to a burst. */
+  /**
+   * Set only for the operations of a burst, which start at the same instant to provoke races. It
+   * holds the random choice that they have in common.
+   */
   readonly shared?: SharedChoice | undefined;
 }
 
@@ -34,8 +37,8 @@ export interface ScriptedOperation {
  * How a run ends.
  * - `cut-off`: at the time limit, without healing active faults.
  * - `recovery`: once all faults are healed and every node has served a client.
- * - `reads`: once all faults are healed and the final reads are done. `readIndexes` lists the reads
- *   to perform, or is null for all of them.
+ * - `reads`: once all faults are healed and the final reads are done. `readIndexes` selects reads
+ *   by their positions in the workload's list of final reads, or is null for all of them.
  * - `without-closing`: like `whole`, but without the closing phase.
  * - `whole`: after all phases, like any unscripted run.
  */

@@ -1,5 +1,5 @@
 // A signature identifies a failure across runs: a replay, a smaller run, or one with another seed.
-// A run has one for each of these, and nothing merges them afterwards:
+// A run can have several. Here are example ids, each with what gets such a signature:
 //
 //   invariant: one-vote                  the first safety rule of Raft that was violated
 //   loss after a power cut in set        each wrong result that precedes any such violation
@@ -8,6 +8,10 @@
 //   invariant: stalled, or liveness      a lack of progress that no violation or crash explains
 //
 // Signatures need no traces, because the runs of a swarm have none.
+//
+// An *anomaly* is one problem that a checker reports, and a *finding* groups the anomalies that
+// have one cause. A *family* is a set of related kinds of anomaly, such as `loss`. A *violation*
+// breaks one of Raft's rules inside the nodes, whereas a *wrong result* is visible to clients.
 
 import { parse } from 'node:path';
 import { addToList } from '../base/multimap.ts';
@@ -35,8 +39,8 @@ export interface Signature {
   /** The line of code that failed, such as `src/db.ts:12`, if it is known. */
   readonly source: string | null;
   /**
-   * Safety violations that this failure probably caused. They are reported only if the user has
-   * accepted this failure as known.
+   * The safety failures that this failure probably caused. They are normally hidden behind it, and
+   * are reported only if the user has accepted this failure as known.
    */
   readonly subsumed?: readonly Signature[];
 }
@@ -118,12 +122,15 @@ function anomaliesIn(run: InvalidRun, ...wanted: readonly Category[]): Anomaly[]
     .sort((a, b) => provenNs(a, run) - provenNs(b, run) || (a.operations[0] ?? 0) - (b.operations[0] ?? 0));
 }
 
-/** Returns the time at which the proof of an anomaly was complete. */
+/** Returns the time at which an anomaly was proven: that of the last operation that it cites. */
 function provenNs({ kind, operations }: Anomaly, { history }: InvalidRun): number {
-  // Only the end of the history proves a loss that no read shows, as in a queue.
-  const isOpen = operations.length < (kind === 'lost' ? 2 : 1);
-  const last = history.at(isOpen ? -1 : operations.reduce((a, b) => Math.max(a, b)));
-  // A violation in the traces of containers is recorded after the run, with the time of its step.
+  // Use the end of the history if the anomaly cites no operation, or if it is a loss that cites
+  // only the write. An example is a queue's message that was never dequeued.
+  const isProvenAtEnd = operations.length < (kind === 'lost' ? 2 : 1);
+  const last = history.at(isProvenAtEnd ? -1 : operations.reduce((a, b) => Math.max(a, b)));
+  // In containers, violations are found in the traces and added to the history after the run. So
+  // use the time of the violating step, which is in the event's value, and not the event's own
+  // time.
   const [violation] = eventsOf(last === undefined ? [] : [last], 'broken-rule');
   return violation?.value.timeNs ?? last?.time ?? 0;
 }
@@ -151,6 +158,10 @@ function ruleFailure(anomaly: Anomaly, severity: Signature['severity']): Failure
   });
 }
 
+/**
+ * Returns failures for the first violation, and for the wrong results proven before it. Later
+ * violations and wrong results count as consequences of the first violation.
+ */
 function safetyFailures(run: InvalidRun): Failure[] {
   const { anomalies, findings } = run.results;
   const [violation] = anomaliesIn(run, 'rule');
@@ -160,6 +171,7 @@ function safetyFailures(run: InvalidRun): Failure[] {
   const wrongResults = anomaliesIn(run, 'result').filter(precedesViolation);
   const own = findings.flatMap((finding) => {
     const listed = finding.anomalies.map((index) => anomalies[index]!).filter((each) => wrongResults.includes(each));
+    // The finding's first kind of anomaly gives the signature. Other kinds count as consequences.
     const named = listed.filter(({ kind }) => kind === listed[0]!.kind);
     const others = listed.filter((each) => !named.includes(each));
     return subsume(resultFailures(finding.title, named, run), others, run);
@@ -168,15 +180,15 @@ function safetyFailures(run: InvalidRun): Failure[] {
     return own;
   }
 
-  // The example may be a consequence of the violation, because a client's stale read, say, is
-  // easier to follow than the violated rule behind it.
+  // Illustrate the failure with whichever anomaly the results list first: the violation or one of
+  // its consequences. A client's stale read, say, is easier to follow than the rule behind it.
   const consequences = anomaliesIn(run, 'result').filter((each) => !precedesViolation(each));
   const anomaly = anomalies.find((each) => each === violation || consequences.includes(each))!;
   const later = [...consequences, ...anomaliesIn(run, 'rule')];
   return [...subsume([{ ...ruleFailure(violation, 'safety'), anomaly }], later, run), ...own];
 }
 
-/** Adds to failures the signatures that their consequences would have on their own. */
+/** Sets each failure's `subsumed` to the signatures that `consequences` would have on their own. */
 function subsume(failures: readonly Failure[], consequences: readonly Anomaly[], run: InvalidRun): Failure[] {
   const kinds = [...new Set(consequences.map(({ kind }) => kind))];
   const families = kinds.map((kind) => familyOf(kind) ?? kind);
@@ -207,7 +219,8 @@ export function distinctSignatures(signatures: readonly Signature[]): Signature[
 function resultFailures(title: string, anomalies: readonly Anomaly[], run: InvalidRun): Failure[] {
   return anomalies.map((anomaly) => {
     const { kind } = anomaly;
-    // These checks look at the system's state, whichever workload has produced it.
+    // These checks look at the system's state, whichever workload has produced it, so their ids
+    // omit the workload.
     if (kind === 'final-check' || kind === 'diverged') {
       const symptom = [kind, detailOf(anomaly, 'check')].filter(Boolean).join(': ');
       return toFailure(anomaly, { severity: 'safety', symptom, title });
@@ -220,8 +233,9 @@ function resultFailures(title: string, anomalies: readonly Anomaly[], run: Inval
 
 /**
  * Whether a missing fsync can explain the losses. That requires a power cut that discarded data
- * between each write and the read that missed it. The final power cut is assumed to have discarded
- * data, because the reads just before it found nothing wrong.
+ * between each write and the read that missed it. The power cut at the end of a run always
+ * qualifies: all data is read just before it, so a loss that shows only afterwards is due to that
+ * cut.
  */
 function needsPowerCut(losses: readonly Anomaly[], run: InvalidRun): boolean {
   const { results, history } = run;
@@ -272,7 +286,8 @@ function crashFailures(run: InvalidRun): Failure[] {
 function crashFailure(crash: Anomaly): Failure {
   // Strip the prefixes that only the simulator prints, so that both backends give the same id.
   const line = lastOutputLine(detailOf(crash, 'output') ?? '')?.replace(/^(uncaught|unhandled rejection:) /i, '');
-  // The last line of a process that the kernel killed has nothing to do with its end.
+  // If the kernel killed the process, use that reason, because the last line of output is
+  // unrelated.
   const message = detailOf(crash, 'killedBy') ?? line ?? 'no output';
   return toFailure(crash, {
     severity: 'crash',
@@ -332,13 +347,18 @@ function livenessFailures(run: InvalidRun): Failure[] {
   ];
 }
 
+/**
+ * Whether an anomaly was proven after one of `causes`. It may also be up to `concurrencyNs`
+ * earlier, because the operations that show a cause and its effect can be concurrent.
+ */
 function follows(anomaly: Anomaly, causes: readonly Anomaly[], run: InvalidRun): boolean {
   return causes.some((cause) => provenNs(cause, run) <= provenNs(anomaly, run) + concurrencyNs);
 }
 
 /**
  * Returns failures for checkers that failed without reporting an anomaly, as a user's checker may.
- * `recovery` is normally skipped, because it then only repeats the verdict of another checker.
+ * The checker `recovery` is left out, because without an anomaly it only repeats another checker's
+ * verdict. But if `found` is empty, every failed checker counts, so that the run has a signature.
  */
 function bareVerdicts({ results, workload }: InvalidRun, found: readonly Failure[]): Failure[] {
   return Object.entries(results.checkers)
@@ -396,7 +416,7 @@ export function groupBySignature<Run extends SignedRun>(
     .sort((a, b) => bySeverity(a.signature, b.signature) || b.runs.length - a.runs.length);
 }
 
-/** Returns the ids of the other signatures that at least half of the runs with this one have. */
+/** Among the runs with the signature `id`, finds the other ids that occur in at least half. */
 export function oftenOccursWith(id: string, runs: readonly SignedRun[]): string[] {
   const own = runs.filter(({ signatures }) => signatures.some((each) => each.id === id));
   return groupBySignature(own)

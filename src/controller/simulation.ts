@@ -26,7 +26,7 @@ import type { RunContext, RunStart } from './run-context.ts';
 import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
 import { maxLoadMs, type RunSpec } from './spec/run-spec.ts';
 
-/** Creates the simulated cluster for a run. */
+/** Creates the simulated cluster for a run. `traced` says whether to record traces. */
 export function createSimulation(
   options: RunSpec,
   { system, workload, traced }: Pick<SimOptions, 'traced'> & Pick<Definitions, 'system' | 'workload'>,
@@ -77,6 +77,10 @@ export interface SimulationOutput {
   readonly historySha256: string;
   readonly virtualNs: number;
   readonly eventCount: number;
+  /**
+   * The names of the noteworthy states that the nodes reached. A swarm uses them to favor options
+   * that lead to rare states.
+   */
   readonly reachedStates: readonly string[];
 }
 
@@ -87,6 +91,7 @@ export interface SimulatedRun extends SimulationOutput {
 export interface SimulationOptions extends Definitions {
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly scriptedFaults?: readonly PlannedFault[];
+  /** Called with the new cluster before the run starts. */
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener;

@@ -2,10 +2,12 @@ import { type ChaosError, UsageError } from '../base/errors.ts';
 import type { Signature } from './signature.ts';
 
 /**
- * The nodes of a user-defined system crashed at their first start. One run cannot tell a bug from a
- * mistake in the setup, so it has no verdict. A nightly run can, if the system has started before.
+ * The nodes of a user-defined system crashed at their first start. The cause may be a bug or a
+ * mistake in the setup, so a single run ends with this error instead of a verdict. A nightly run
+ * knows whether the system has started before, and if so, can treat the crash as a bug.
  */
 export class StartupCrashError extends UsageError {
+  /** These identify the crashes, so that the same crash can be recognized in other runs. */
   readonly signatures: readonly Signature[];
 
   constructor({ code, message, remedy }: ChaosError, signatures: readonly Signature[]) {

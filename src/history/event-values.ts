@@ -19,6 +19,13 @@ function asReported<T>() {
 const strings = v.array(v.string());
 const numbersByName = v.record(v.string(), v.number());
 
+/**
+ * Describes one kind of operation, `f`, for the liveness checks.
+ * - `local`: it depends on only one node, so its success does not show that the cluster works.
+ * - `mayBlock`: it may wait for another client, so a timeout is no error.
+ * - `releasedBy`: it locks its key, and the named operation unlocks the key.
+ * - `declines`: the error codes that are normal results, such as `sold-out`.
+ */
 export const operationTraits = v.object({
   f: v.string(),
   access: v.optional(v.picklist(['read', 'write', 'transaction'])),
@@ -60,6 +67,7 @@ export const nodeCrash = v.object({
 });
 export type NodeCrashValue = ValueOf<typeof nodeCrash>;
 
+/** How a program with an HTTP server exited after SIGTERM. */
 export const shutdown = v.object({
   node: v.string(),
   /** The time since SIGTERM. */
@@ -108,7 +116,7 @@ export type HardCaseValue = ValueOf<typeof hardCase>;
 /** A hard case has this outcome if the run had no time to finish it. */
 export const outOfTime = 'the run ended first';
 
-/** A `RuleViolation`, which `checker/protocol.ts` describes with the names of the rules. */
+/** A violation of a protocol rule (`checker/protocol.ts`). `entry` is a log index. */
 export const brokenRule = v.object({
   rule: v.string(),
   nodes: strings,
@@ -118,6 +126,7 @@ export const brokenRule = v.object({
   timeNs: v.optional(asReported<number>()),
 });
 
+/** An error that a client's database driver raised outside any operation. */
 export const driverError = v.object({
   /** The node that the driver was connected to. Empty if it served all nodes. */
   node: v.string(),
@@ -238,6 +247,7 @@ export const closing = v.object({
 });
 export type ClosingValue = ValueOf<typeof closing>;
 
+/** The result of repeating an operator's action, such as a snapshot, in the closing phase. */
 export const closingAction = v.object({
   name: v.string(),
   /** An action is `excused` if it kept failing, but nothing shows that it had to succeed. */
@@ -259,6 +269,15 @@ export const nodeConnection = v.object({
 /** A connection from the node `from` to a port on another machine. */
 export type NodeConnection = ValueOf<typeof nodeConnection>;
 
+/**
+ * How a wait for lagging nodes or subscriptions ended.
+ * - `converged`: all caught up.
+ * - `timeout`: they made no progress for the whole timeout.
+ * - `interrupted`: the run was asked to stop.
+ * - `unresponsive`: a node could not be read, or most nodes had exited.
+ * - `progressing`: they were still catching up when the overall time limit was reached.
+ * - `overloaded`: like `timeout`, but the machine was too slow for the system to be blamed.
+ */
 export const convergenceOutcome = v.picklist([
   'converged',
   'timeout',
@@ -269,6 +288,7 @@ export const convergenceOutcome = v.picklist([
 ]);
 export type ConvergenceOutcome = ValueOf<typeof convergenceOutcome>;
 
+/** Describes a wait that ended before every node's commit index had caught up. */
 export const commitLag = v.object({
   outcome: convergenceOutcome,
   /** How long the nodes were allowed to make no progress. */
@@ -281,8 +301,10 @@ export const commitLag = v.object({
 
 const digestReport = v.object({ node: v.string(), digest: v.string() });
 
+/** Two digests (hashes) of the applied state that differ at the same log index. */
 export const divergence = v.object({ index: v.number(), reports: v.tuple([digestReport, digestReport]) });
 
+/** The result of comparing the nodes' digests after the load has stopped. */
 export const replicasAtRest = v.object({
   outcome: convergenceOutcome,
   /** How long the nodes were allowed to make no progress. */
@@ -333,8 +355,8 @@ export const nodeTraces = v.object({
   /** The nodes whose traces have gaps. Steps are not checked from a gap until the next restart. */
   incomplete: strings,
   /**
-   * For each rule, the events that it needs but that no trace had. Present only if the system need
-   * not trace every event.
+   * For each rule, the events that it needs but that no trace had. Present only for a system whose
+   * traces are allowed to omit some kinds of events.
    */
   missingEvents: v.optional(v.record(v.string(), strings)),
   /** Why traces were unusable. */

@@ -17,7 +17,7 @@ const noValue = v.optional(v.null());
 
 /** Every event's name and the schema of its value, roughly in the order of a run. */
 const eventSchemas = {
-  /** The declared traits of the workload's operations. It is the first event of a run. */
+  /** Says which of the workload's operations only read, may block, and so on. It comes first. */
   'operation-traits': v.array(values.operationTraits),
   /** Spans the end of startup, until every node has served a client. */
   'first-operations': noValue,
@@ -28,15 +28,15 @@ const eventSchemas = {
   /** The commit index that each node last reported to `status`, at most twice a second. */
   'commit-indexes': v.record(v.string(), v.number()),
   /**
-   * For the first time in the run, a node's status had the field `snapshotIndex`, showed a
-   * snapshot, or showed that the node had caught up by installing a snapshot.
+   * A milestone was seen for the first time in the run: a node's status has the field
+   * `snapshotIndex`, a node has a snapshot, or a node has caught up by installing one.
    */
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
   /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */
   'hard-case': values.hardCase,
   /** A pause in the load has just ended. During the pause, clients started only a few reads. */
   'load-pause': v.object({ durationNs: v.number() }),
-  /** Spans about a second of real time, and has the machine's worst delays in it. */
+  /** Spans about a second of real time, and records the worst delays on the host in that second. */
   'machine-load': values.machineLoad,
   /** A node exited, and no fault was the cause. */
   'node-crash': values.nodeCrash,
@@ -64,7 +64,9 @@ const eventSchemas = {
   replicas: values.replicasAtRest,
   /** Spans the system's `finalChecks`. */
   'final-checks': v.array(values.finalCheckOutcome),
-  /** The end of the wait for open subscriptions to deliver a last write. */
+  /**
+   * The harness has finished waiting for the clients' watches or consumers to see a final write.
+   */
   subscriptions: values.subscriptions,
   /**
    * Spans the closing phase, which resumes the load until a period passes without failures. More
@@ -155,8 +157,8 @@ export function lastEvent<Name extends EventName>(
 }
 
 /**
- * Finds an event that readers skip because its value has the wrong type. A run that has one must
- * not be valid: the event may have been a crash.
+ * Finds an event whose value has the wrong type, which `eventsOf` would silently skip. A run with
+ * such an event must not be declared valid, because the event may have recorded a crash.
  */
 export function findMalformedEvent(history: readonly Operation[]): Operation | undefined {
   return history.find(({ process, type, f, value }) => {

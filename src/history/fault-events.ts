@@ -35,7 +35,7 @@ const faultEffect = v.variant('kind', [
   onNodes('damaged'),
   /** The clocks are wrong. Expiry times that the nodes store meanwhile stay wrong after healing. */
   onNodes('skewed'),
-  /** The databases delay writes, which breaks nothing. */
+  /** The databases delay writes, to make races more likely. The writes still succeed. */
   onNodes('delaying'),
   /** The stubs, which stand in for outside services, respond with errors. */
   onNodes('failing'),
@@ -52,7 +52,7 @@ export type FaultEffect = ValueOf<typeof faultEffect>;
 interface FaultEvent {
   readonly phase: 'injecting' | 'injected' | 'healing' | 'healed';
   readonly nemesis: string;
-  /** The fault's name. Other tools may record only that of the nemesis. */
+  /** The fault's name, or the nemesis's name if the history has none, as one from Jepsen may. */
   readonly fault: string;
 }
 
@@ -73,7 +73,7 @@ export function faultEventOf({ process, type, f, value }: NewOperation): FaultEv
   };
 }
 
-/** The effects that one operation of a fault records. Other tools record none. */
+/** Returns the effects that a fault's operation records. Histories from other tools have none. */
 export function effectsOf(operation: NewOperation | null | undefined): readonly FaultEffect[] {
   const { effects } = recordOf(operation?.value);
   return effects !== undefined && v.is(faultEffects, effects) ? effects : [];

@@ -1,6 +1,7 @@
-// Validates the fields of one record of a history file, and turns them into an `Operation`.
-// A record is either an *event* (an invocation or a completion, perhaps with a `time`) or a
-// *call record* (both in one, with `start` and `end`). *Native* fields are those that a run writes.
+// Validates the fields of one record of a history file, and turns them into an `Operation`. A
+// record is either an *event* (an invocation or a completion, perhaps with a `time`) or a *call
+// record* (both in one, with `start` and `end`). *Native* fields are those that raft-chaos writes
+// in its own histories.
 
 import { stringify } from '../base/stringify.ts';
 import type { Fields } from '../base/value-checks.ts';
@@ -77,8 +78,9 @@ function validateCallRecord({ type, time, start, end }: Fields): string | null {
 }
 
 /**
- * An operation without `f` is a transaction, whose value is a list. Its invocation may have no
- * value yet, and a completion takes its name from its invocation.
+ * Whether a record may lack `f`, the operation's name. A transaction may: it is recognized by a
+ * list as its value, or by an invocation without a value. So may a completion, which takes the name
+ * of its invocation.
  */
 function mayOmitName({ type, value, start }: Fields): boolean {
   const isEvent = isMissing(start);

@@ -4,7 +4,7 @@
 // While the file is in time order, `drain` hands the operations on, so that a long history need not
 // fit into memory. Once it is not, they are held back, and `end` sorts them. If some have been
 // handed on by then, an `OutOfOrderError` makes the reader start over. Either way, the result has
-// dense indices, and each client process has at most one pending call.
+// consecutive indices from 0, and each client process has at most one pending call.
 
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord } from '../base/value-checks.ts';
@@ -52,7 +52,7 @@ export class OutOfOrderError extends Error {
   override readonly name = 'OutOfOrderError';
 }
 
-/** Facts about a history file that the file itself does not state. */
+/** Options for reading a history file. */
 export interface ReadOptions {
   /** New names for fields, and for values of `f` and `type`. An empty name drops a field. */
   readonly renaming?: Renaming;
@@ -60,14 +60,20 @@ export interface ReadOptions {
   readonly isPartial?: boolean;
   /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
-  /** Whether operations get a `fileTime`. Those of a stored run need none. */
+  /**
+   * Whether each operation keeps its timestamp as the file wrote it, in `fileTime`, so that
+   * messages can quote it. This is not needed for histories that raft-chaos recorded itself.
+   */
   readonly keepsFileTimes?: boolean;
 }
 
 interface BuilderOptions extends ReadOptions {
   /** Explains, in error messages, how to write an operation in the file's format. */
   readonly remedy: string;
-  /** Whether harmless unknown fields are ignored with a warning; see `isAnnotation`. */
+  /**
+   * Whether harmless unknown fields, such as those that Jepsen's clients add to a completion, cause
+   * a warning instead of an error.
+   */
   readonly allowsAnnotations?: boolean;
 }
 
@@ -105,8 +111,8 @@ export class HistoryBuilder {
   #count = 0;
   #isInOrder = true;
   /**
-   * Whether the values might be `[key, value]` pairs. This cannot be confirmed until the end of the
-   * file. Null until the first client invocation.
+   * Whether the values might be `[key, value]` pairs, as in Jepsen's tests of independent keys.
+   * This cannot be confirmed until the end of the file. Null until the first client invocation.
    */
   #mayHaveKeys: boolean | null = null;
   /** Null until the first timestamp. */
@@ -139,8 +145,10 @@ export class HistoryBuilder {
       throw this.parseError(`expected an operation, found ${quoteValue(fields)}`, location);
     }
 
+    // `translateSeek` converts the way in which Jepsen's Kafka workload rewinds a consumer.
     const normalized = translateSeek(this.#renamer.apply(fields));
-    // Most lines of this package's own files need neither a search for unknown fields nor a copy.
+    // A *native* record is already in raft-chaos's own format. As an optimization, it is neither
+    // searched for unknown fields nor copied.
     const isNative =
       normalized['index'] === this.#count && !isRecord(normalized['value']) && isNativeOperation(normalized);
     if (!isNative) {
@@ -269,6 +277,7 @@ export class HistoryBuilder {
     ];
   }
 
+  /** Adds a record that is a single invocation or completion, as opposed to a whole call. */
   #addEvent(operation: DraftOperation, fields: Fields, location: FileLocation): void {
     const { process, index } = fields;
     if (!isMissing(process) && process !== 'nemesis') {
@@ -480,7 +489,7 @@ export class HistoryBuilder {
     this.#operations = entries.map(({ operation, line }, index) => {
       this.lines.add(index, line);
       operation.index = index;
-      // A completion that got no name from an invocation must be a transaction.
+      // `f` is empty if neither this completion nor an invocation gave one. The default is `txn`.
       if (operation.f === '') {
         if (operation.type === 'ok' && !Array.isArray(operation.value)) {
           throw this.parseError(missingNameMessage, { line });
@@ -497,8 +506,9 @@ export class HistoryBuilder {
 
 /** The `type` and `value` of the completion in a record that describes a whole call. */
 function outcomeOfCall({ f, type, value, result, error, end }: Fields): Fields {
-  // A transaction with a null `result` keeps its `value` if that lacks nothing: it only writes, or
-  // its reads are already filled in.
+  // The completion takes its value from `result`, if the record has that field. The exception is a
+  // transaction whose `result` is null and whose `value` is already complete, because it only
+  // writes or its reads are filled in.
   const isResultInValue = result === undefined || (result === null && f === 'txn' && !hasOnlyPendingReads(value));
   // Some programs set `error` to an empty string on success.
   const hasSucceeded = !isMissing(end) && (isMissing(error) || error === '');

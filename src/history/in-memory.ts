@@ -93,14 +93,18 @@ class NumberedCheck {
       return null;
     }
     this.#lastIndex = record.index;
+    // A read of `[key, null]` still has its key inside its value, as in `jepsen.independent`.
+    // `HistoryBuilder` must extract the key.
     if (record.type === 'invoke' && record.key === undefined && isKeyedRead(record)) {
       return null;
     }
 
-    // The order check fills in what a completion omits, so it gets a copy.
+    // `OrderCheck` fills in a completion's missing key or value from its invocation. Give it a
+    // copy, so that the caller's object is not changed.
     const draft: DraftOperation = { ...record };
     if (record.recorded !== undefined) {
-      // A parser has allowed for clock skew, so the times are out of order on purpose.
+      // `recorded` holds the original position of an operation in a history that a parser has
+      // reordered to allow for clock skew. The times are then out of order on purpose.
       delete draft.time;
     }
     if (!this.#order.accept(draft)) {
@@ -129,7 +133,8 @@ function build(records: readonly unknown[]): readonly Operation[] {
   }
   const { operations } = builder.end(null);
 
-  // Anomalies should name the caller's indices, if those agree with the order.
+  // The builder has renumbered the operations. Restore the caller's own indices if they still rise
+  // in the new order, so that anomalies cite numbers that the caller knows.
   const given = operations.map(({ index }) => Number(recordOf(records[builder.lines.get(index) - 1])['index']));
   const areRising = given.every((index, position) => Number.isInteger(index) && index > (given[position - 1] ?? -1));
   return areRising ? operations.map((operation, position) => ({ ...operation, index: given[position]! })) : operations;

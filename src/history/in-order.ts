@@ -2,10 +2,10 @@ import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 
 /**
- * Checks whether a file can be processed in line order: time never goes backwards, each process has
- * at most one pending call, and completions match their invocations. The nemesis is exempt, because
- * it may inject several faults concurrently. Notes (`info` operations with no invocation) are also
- * exempt.
+ * Checks whether a history file can be processed in line order: time never goes backwards, each
+ * process has at most one pending call, and completions match their invocations. The nemesis is
+ * exempt, because it may inject several faults concurrently. Notes (`info` operations with no
+ * invocation) are also exempt.
  */
 export class OrderCheck {
   /** Each process's pending invocation, or null while it is idle. */
@@ -34,7 +34,10 @@ export class OrderCheck {
     return !this.#overlaps && this.#hasTiedCalls;
   }
 
-  /** Updates the last operation's timestamp after the time unit has changed. */
+  /**
+   * Replaces the last operation's timestamp. The reader calls this when it finds that it has
+   * assumed the wrong time unit, and converts the timestamps that it has read so far.
+   */
   changeTime(last: number): void {
     this.#time = last;
   }
@@ -82,6 +85,7 @@ export class OrderCheck {
       if (type !== 'info') {
         return false;
       }
+      // An empty `f` means that the line has no such field. The default is a transaction.
       if (operation.f === '') {
         operation.f = 'txn';
       }

@@ -9,8 +9,9 @@ import { clientPairs, type Operation, type Pair } from './operation.ts';
  * keys: its reads are invoked with `nil` rather than `[k nil]`, and its cas operations with
  * `[old new]` rather than `[k [old new]]`.
  *
- * `hasCallRecords` means that the file has one record per call. If such a file invokes a read with
- * `[k nil]`, its results need not repeat the key.
+ * `hasCallRecords` means that the history was read from a file that describes each invocation and
+ * its completion in a single record. In that format, results need not repeat the key, provided that
+ * some read is invoked with `[k nil]`, which proves that the history has keys.
  */
 export function splitIndependentKeys(
   operations: readonly Operation[],
@@ -45,7 +46,7 @@ type Tuple = readonly [key: string | number, value: unknown];
  * test shows that the history does not use such pairs.
  */
 export function mayHaveKeys({ f, key, value }: Operation): boolean {
-  // Kafka's `assign` and `subscribe` have a list of keys, which may happen to be two.
+  // Kafka's `assign` and `subscribe` have a list of keys, and a list of two would look like a pair.
   if (key !== undefined || !isTuple(value) || f === 'assign' || f === 'subscribe') {
     return false;
   }

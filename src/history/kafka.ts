@@ -4,8 +4,9 @@ const seekField = 'seek-to-beginning?';
 
 /**
  * Jepsen's and Maelstrom's Kafka workloads rewind a consumer with an `assign` that has
- * `:seek-to-beginning? true`. That becomes a `seek` of its keys to offset 0. In any other use the
- * field stays, and is refused as unknown.
+ * `:seek-to-beginning? true`. This function translates such an operation into a `seek` of its keys
+ * to offset 0, and drops the field if it is false. If the field is malformed or on another kind of
+ * operation, it is left in place, so that the history parser rejects it as an unknown field.
  */
 export function translateSeek(fields: Fields): Fields {
   if (fields['f'] !== 'assign') {

@@ -6,7 +6,7 @@
 import { type EventValue, isEventEnd } from './events.ts';
 import type { Operation } from './operation.ts';
 
-/** The properties of one kind of operation that the health checks need. */
+/** The properties of one kind of operation that the liveness checks need. */
 export interface OperationTraits {
   /**
    * Whether the operation changes data. The default is `write`. The value of a `transaction` is a
@@ -15,8 +15,8 @@ export interface OperationTraits {
   readonly access?: 'read' | 'write' | 'transaction' | undefined;
   /**
    * Whether the operation depends only on the state of one node or its client, such as a consumer's
-   * cursor. Such an operation is not retried on another node after `NotLeader`, and its success
-   * does not show that the cluster makes progress.
+   * cursor. Such an operation is not retried on another node when the client throws `NotLeader`,
+   * and its success does not show that the cluster makes progress.
    */
   readonly local?: boolean | undefined;
   /** Whether it may wait for another client, so that a timeout is no error. */
@@ -28,8 +28,8 @@ export interface OperationTraits {
    */
   readonly releasedBy?: string | undefined;
   /**
-   * The codes of `Refused` that are normal results, such as `sold-out`. `declined` and `conflict`
-   * always are.
+   * The error codes that are normal results of this operation, such as `sold-out`. A client reports
+   * one by throwing `Refused`. The codes `declined` and `conflict` are always normal.
    */
   readonly declines?: readonly string[] | undefined;
 }
@@ -112,7 +112,8 @@ export class TraitTable {
       return 'unsent';
     }
     const { declines = [] } = this.of(completion);
-    // Other tools record a held lock or an empty queue as a failure without an error.
+    // Histories from other tools, such as Jepsen, record a held lock or an empty queue as a failure
+    // without an error code. That counts as normal if the operation has any `declines`.
     const isNormal = error ? commonDeclines.includes(error.code) || declines.includes(error.code) : declines.length > 0;
     return type === 'fail' && isNormal ? 'declined' : 'failed';
   }

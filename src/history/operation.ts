@@ -22,8 +22,8 @@ export interface OperationError {
   /** The request that got this status, such as `POST /orders`. */
   readonly request?: string | undefined;
   /**
-   * Set if the client threw `Refused` after an earlier request of the same operation may have taken
-   * effect. The outcome is then `info` instead of `fail`.
+   * Set if the client threw `Refused`, to say that a request had no effect, but an earlier request
+   * of the same operation may have taken effect. The outcome is then `info` instead of `fail`.
    */
   readonly refused?: true | undefined;
   /**
@@ -38,7 +38,10 @@ export interface Operation {
   readonly index: number;
   /** Nanoseconds since the start of the run. Some files from other tools have no timestamps. */
   readonly time?: number;
-  /** The time as the user's file has it. Messages quote it, so that it can be found there. */
+  /**
+   * The timestamp as written in an imported history file. Descriptions of anomalies quote it, so
+   * that the user can search the file for it.
+   */
   readonly fileTime?: number | string;
   readonly type: OperationType;
   /** The client's number or name, or `nemesis`. */
@@ -63,9 +66,9 @@ export interface Operation {
 }
 
 /**
- * An event's original position in the file, kept when events are reordered to allow for clock skew
- * (`--clock-error`). Skew does not affect two events from the same process or the same node, so
- * their original order can still be trusted.
+ * An operation's original position in an imported file. It is kept when operations are reordered to
+ * allow for clock skew (`--clock-error`). Skew does not affect two operations of the same process
+ * or the same node, so their original order can still be trusted.
  */
 export interface RecordedPosition {
   readonly position: number;
@@ -82,8 +85,9 @@ export function recordedPosition({ index, recorded }: Operation): number {
 }
 
 /**
- * The client that made a call, as recorded in the file. This can differ from `process`, because
- * reordering for clock skew may spread one client's calls across several processes.
+ * The client that made a call, as recorded in the file. This can differ from `process`: reordering
+ * for clock skew may make one client's calls overlap, and overlapping calls need separate
+ * processes.
  */
 export function sessionOf({ process, recorded }: Operation): Operation['process'] {
   return recorded?.process ?? process;
@@ -145,7 +149,7 @@ export interface Pair {
 /**
  * Pairs invocations with completions, in invocation order. A client has at most one pending call.
  * The nemesis may have several, distinguished by `f` or by the `fault` field in their values. An
- * `info` with no invocation is a note and is not paired.
+ * `info` with no invocation only records that something happened, and is left out.
  */
 export function pairOperations(history: readonly Operation[]): Pair[] {
   const pairs: { readonly invocation: Operation; completion: Operation | null }[] = [];

@@ -62,13 +62,13 @@ function transactionMismatch(invoked: unknown, completed: unknown): string | nul
 }
 
 /**
- * A micro-operation is `[name, key, value]`. The completion may fill in the value of a read, or an
- * omitted one.
+ * A micro-operation is `[name, key, value]`. The two values may differ only if it is a read, or if
+ * the invocation omitted the value.
  */
 function isSameMicroOp(invoked: readonly unknown[], completed: readonly unknown[]): boolean {
   const hasSameNameAndKey = invoked[0] === completed[0] && isEqual(invoked[1], completed[1]);
-  const isValueOpen = readNames.includes(invoked[0]) || invoked[2] === undefined;
-  return hasSameNameAndKey && (isValueOpen || isEqual(invoked[2], completed[2]));
+  const mayValueDiffer = readNames.includes(invoked[0]) || invoked[2] === undefined;
+  return hasSameNameAndKey && (mayValueDiffer || isEqual(invoked[2], completed[2]));
 }
 
 const readNames: readonly unknown[] = ['r', 'read'];

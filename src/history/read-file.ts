@@ -122,7 +122,8 @@ class FilePass {
 
   readAll(): ParsedHistory {
     for (const _ of this.#parseSteps) {
-      // The parser keeps the operations, because nothing drains them.
+      // Each iteration parses one chunk. The parser collects the operations, and `end` returns
+      // them.
     }
     return this.#parser.end();
   }

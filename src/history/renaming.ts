@@ -2,9 +2,9 @@ import { type Fields, recordOf } from '../base/value-checks.ts';
 import { isMissing, knownFields } from './fields.ts';
 
 /**
- * Translates a file's vocabulary into this package's. An entry renames either a field (`client` to
- * `process`) or a value of `f` or `type` (`success` to `ok`). Mapping a field to the empty string
- * drops it. `args.0` denotes the first element of the `args` field.
+ * Translates the names in a user's history file to those that raft-chaos expects. An entry renames
+ * either a field (`client` to `process`) or a value of `f` or `type` (`success` to `ok`). Mapping a
+ * field to the empty string drops it. `args.0` denotes the first element of the `args` field.
  */
 export type Renaming = ReadonlyMap<string, string>;
 
@@ -30,7 +30,7 @@ export class Renamer {
     return [...this.#renaming.keys()].filter((name) => !this.#matchedNames.has(name));
   }
 
-  /** All entries read the original fields, so two of them can swap names. */
+  /** Renames all fields at once, so that `a` to `b` together with `b` to `a` swaps the two. */
   #renameFields(fields: Fields): Fields {
     let remaining = fields;
     const renamed: Record<string, unknown> = {};

@@ -6,7 +6,7 @@ import { asChaosError, UsageError } from '../base/errors.ts';
 
 /**
  * Reads a file's bytes, more than once if necessary. A pipe can be read only once, so its contents
- * are copied to an anonymous temporary file. A gzip file is decompressed into another.
+ * are copied to an anonymous temporary file. A gzip file is decompressed into such a file too.
  */
 export class FileSource {
   readonly path: string;
@@ -99,7 +99,10 @@ export class FileSource {
   }
 }
 
-/** Small enough that a chunk's text and operations are garbage before they reach V8's old space. */
+/**
+ * Chunks are small so that the text and the operations parsed from one are short-lived. V8 can then
+ * free them in its cheap collections of the young generation.
+ */
 const chunkBytes = 1 << 16;
 
 const gunzipProgram = `
@@ -112,8 +115,9 @@ const gunzipProgram = `
   });`;
 
 /**
- * Histories are read synchronously, but Node's zlib streams only asynchronously, so a subprocess
- * runs it. This also verifies the checksum before any checker sees the data.
+ * Decompresses a whole file. Histories are read synchronously, but Node's zlib streams are
+ * asynchronous, so this function runs them in a subprocess and waits for it. Decompressing in
+ * advance also verifies gzip's checksum before any checker sees the data.
  */
 function gunzip(path: string, inputFd: number, outputFd: number): void {
   const { status, signal, error, stderr } = spawnSync(process.execPath, ['-e', gunzipProgram], {

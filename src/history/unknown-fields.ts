@@ -54,7 +54,7 @@ const functionsWithResult: readonly unknown[] = ['cas', 'contains', 'remove', 'i
 /**
  * Whether an unknown field of an operation in EDN can be ignored. Jepsen's clients add any fields
  * they like to a completion. That is harmless if the invocation has given the argument, and the
- * completion states its key and its outcome without them.
+ * completion states its key and its outcome in the known fields.
  */
 export function isAnnotation(name: string, fields: Fields, history: { readonly hasInvocations: boolean }): boolean {
   if (jepsenAnnotations.includes(name) || fields[name] === null) {
@@ -62,8 +62,10 @@ export function isAnnotation(name: string, fields: Fields, history: { readonly h
   }
 
   const { type, f, value, start } = fields;
+  // A record with a `start` time describes a whole operation, and has no separate invocation.
   const completesInvocation = history.hasInvocations && isMissing(start) && type !== 'invoke';
   const hasResult = !isMissing(value) && !functionsWithResult.includes(f) && !hasOnlyPendingReads(value);
+  // This is false for a nested field such as `value.key` (see `fieldsInsideValue`).
   const isTopLevel = Object.hasOwn(fields, name);
   return isTopLevel && completesInvocation && (type !== 'ok' || (hasResult && namesKey(fields)));
 }

@@ -18,7 +18,7 @@ import { VisitedSet } from './visited-set.ts';
 /** Expands a model's states level by level, finishing each depth before starting the next. */
 export class LevelSearch<State, Action> {
   readonly expander: Expander<State, Action>;
-  /** The buffers of states at the current search depth that have not been expanded yet. */
+  /** The states at the current depth that have not been expanded yet, packed into blocks. */
   current: SharedArrayBuffer[] = [];
   /** The blocks of states at the next depth. */
   next: SharedArrayBuffer[] = [];
@@ -70,6 +70,7 @@ export class LevelSearch<State, Action> {
       this.#reader = new FrontierReader(block);
     }
     const entry = this.#reader.next();
+    // `expand` returns false if the visited set is full, and can then be repeated.
     while (!this.expander.expand(entry)) {
       this.#visited.grow();
     }
@@ -96,8 +97,8 @@ export function searchBreadthFirst<State, Action>(
   let stopReason: StopReason | null = null;
   expander.seed();
   while (stopReason === null && levels.advance()) {
-    // Stop for a finding only between levels, so that the state counts do not depend on the order
-    // in which a level is expanded.
+    // Stop for an example or counterexample only between levels, so that the state counts do not
+    // depend on the order in which a level is expanded.
     if (isDecided(model, expander.discoveries)) {
       stopReason = 'found';
     } else if (levels.completeDepth >= (limits.depth ?? Number.POSITIVE_INFINITY)) {

@@ -143,6 +143,10 @@ class Layout {
     this.#width = this.#x(names.length - 1) + (compact === null ? rightMargin : compact.lifelineGap / 2);
   }
 
+  /**
+   * Adds the row of a step that happens on `lifeline` and also affects the lifelines `others`.
+   * `message` is the message that the step delivers or loses, and `sent` has those that it sends.
+   */
   add({ lifeline, others = [], kind, label, message, sent, notes }: DiagramStep): void {
     const y = this.#y;
     this.#rows.push({ y, label });
@@ -228,7 +232,7 @@ class Layout {
     const shortfall = kind === 'lost' ? lostShortfall : 0;
     const toX = this.#x(receiver - shortfall * direction);
     // A message that no step sent was in flight from the start, so its arrow begins at the top of
-    // the diagram.
+    // the diagram, unless `sentIn` names a row.
     const fromY = sent?.y ?? this.#rowY(message.sentIn ?? topRow);
     this.#arrows.push({ kind, fromX, fromY, toX, toY: this.#y, label });
 
@@ -257,7 +261,7 @@ class Layout {
     const fromX = this.#x(from);
     const direction = to < from ? -1 : 1;
     const toX = fromX + inFlightArrow.width * direction;
-    // The arrow must end just above the bottom of the diagram at the latest.
+    // Keep the arrow's tip above the bottom of the diagram.
     const toY = Math.min(y + inFlightArrow.drop + inFlightArrow.spread * index, this.#y - 2);
     this.#arrows.push({ kind: 'in-flight', fromX, fromY: y, toX, toY, label });
   }

@@ -1,12 +1,13 @@
-// The step that breadth-first and depth-first search share: *expanding* a state. The searches
-// differ only in the order in which they take states from the *frontier*, the states that are
-// visited but not yet expanded.
+// The step that breadth-first and depth-first search share: *expanding* a state, which means
+// generating its successors. The searches differ only in the order in which they take states from
+// the *frontier*, the states that are visited but not yet expanded.
 //
 // An `eventually` property is *pending* on a path until it holds in one of the path's states. A
 // path that ends with a pending property is a counterexample to it.
 //
 // A state's *key* is a 64-bit hash, which is passed around as two 32-bit halves, `high` and `low`.
-// States outside the model's *boundary* are counted, but neither checked nor expanded.
+// The model's *boundary* limits which states the search explores. States outside it are counted,
+// but neither checked nor expanded.
 
 import { assert } from '../base/assert.ts';
 import { addSalt, type Fingerprint, newFingerprint } from './fingerprint.ts';
@@ -62,7 +63,7 @@ export interface Discovery {
  *
  * The visited set is keyed by a state's fingerprint combined with the `eventually` properties that
  * have not yet held on the path to it. A state is therefore expanded again if it is reached with
- * different properties outstanding. Otherwise, a path that satisfied a property could hide a
+ * different properties pending. Otherwise, a path that satisfied a property could hide a
  * counterexample that passes through the same state.
  */
 export class Expander<State, Action> {

@@ -8,11 +8,12 @@ import { assert } from '../base/assert.ts';
  * each owned by one thread at a time. A packed entry consists of these 32-bit words:
  *
  * - the length of the encoded state
- * - `high` and `low`, the state's key in the visited set
+ * - `high` and `low`, the two halves of the state's key in the set of visited states
  * - `depth` and `pending`, combined in one word
  * - the encoded state
  */
 export interface FrontierEntry {
+  /** The encoded state. */
   words: readonly number[];
   high: number;
   low: number;
@@ -28,12 +29,12 @@ const pendingMask = (1 << maxEventuallyProperties) - 1;
 const headerWords = 4;
 const blockWords = 2 ** 16;
 /**
- * The index of the first state in a buffer of unexpanded states. The preceding 32-bit word holds
- * the number of words in use.
+ * The index of the first entry in a block. The preceding 32-bit word holds the number of words in
+ * use.
  */
 const firstEntry = 1;
 
-/** Packs unexpanded states into shared memory buffers, and emits each buffer when it fills up. */
+/** Packs unexpanded states into shared memory blocks, and emits each block when it fills up. */
 export class FrontierWriter {
   readonly #emit: (block: SharedArrayBuffer) => void;
   #block: Int32Array | null = null;

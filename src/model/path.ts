@@ -1,6 +1,10 @@
 // Paths through a model, and how to recover them. To save memory, a search keeps only fingerprints,
 // not states or actions. A path is rebuilt by *replay*: from the initial state, try each action
 // until one leads to the next fingerprint.
+//
+// A *fingerprint* is a 64-bit hash of a state. An `eventually` property must hold somewhere on each
+// path, and is *pending* until it has held. The search stores a state under its *key*, which
+// combines the fingerprint with the pending properties. If none is pending, the two are equal.
 
 import { assert, present } from '../base/assert.ts';
 import { allBits, eventuallyBits, pendingProperties } from './expander.ts';
@@ -26,8 +30,8 @@ export function statesAlong<State, Action>({ initial, steps }: Path<State, Actio
 }
 
 /**
- * Returns the fingerprints of the states along a path, in the form used by explorer links and
- * reports.
+ * Returns the fingerprints of the states along a path, in the form used by reports and by the URLs
+ * of the explorer, the web page for browsing a model.
  */
 export function fingerprintsOf<State, Action>(model: Model<State, Action>, path: Path<State, Action>): string[] {
   return statesAlong(path).map((state) => stateFingerprint(model, state));
@@ -59,6 +63,7 @@ export function pathTo<State, Action>(
   const key = Int32Array.of(high, low);
   while (key[0] !== 0 || key[1] !== 0) {
     keys.unshift(formatFingerprint(key[0]!, key[1]!));
+    // Overwrites `key` with its parent's key.
     const isVisited = visited.parentOf(key, key);
     assert(isVisited, 'a visited state must have a parent');
   }
@@ -66,8 +71,7 @@ export function pathTo<State, Action>(
 }
 
 /**
- * Returns the path whose states have the given keys. A state's key combines its fingerprint with
- * the `eventually` properties that have not yet held on the path.
+ * Returns the path whose states have the given keys. Throws if there is none.
  */
 export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
   const bits = eventuallyBits(model.properties);

@@ -2,7 +2,8 @@
 //
 // A hash has 64 bits, computed as two 32-bit halves because JavaScript has no fast 64-bit integers.
 // It need not resist attacks, but collisions must be rare: a search takes states with equal hashes
-// to be the same. Changing a constant here changes the fingerprints in all explorer links.
+// to be the same. Changing a constant here changes the fingerprints by which links to the model
+// explorer's pages identify states.
 
 import { assert } from '../base/assert.ts';
 import { mixBits } from '../base/mix-bits.ts';

@@ -9,6 +9,7 @@ import { packPlain, unpackPlain } from './plain-values.ts';
  */
 export interface PlainModelDefinition<State, Action>
   extends Pick<Model<State, Action>, 'name' | 'properties' | 'initialStates' | 'actions' | 'next'> {
+  /** Keeps the state space finite: the search skips states for which this returns false. */
   withinBoundary?(state: State): boolean;
   /**
    * Maps all states that differ only by a permutation of interchangeable parts to one

@@ -1,4 +1,8 @@
-// What all search strategies share: their limits, their results, and how to read a result.
+// What all search strategies of the model checker share: their limits, their results, and how to
+// read a result.
+//
+// A `sometimes` property claims that some reachable state satisfies it, so the search looks for an
+// example. For every other kind of property, the search looks for a counterexample.
 
 import type { Discovery, SearchCounts } from './expander.ts';
 import type { Model, Property } from './model.ts';
@@ -28,13 +32,17 @@ export interface SearchProgress extends Readonly<SearchCounts> {
 /**
  * The reason a search stopped before visiting every state. `found` means that it found a
  * counterexample, or that all properties are `sometimes` properties and each has an example.
- * `too-large` means that the model's table of distinct actor states and messages is full.
+ * `walks` means that all random walks have finished. `too-large` means that the model has more
+ * distinct node states and messages than it can number.
  */
 export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
 
 export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
   readonly strategy: Strategy;
-  /** The reason the search stopped early, or null if it visited every state within the boundary. */
+  /**
+   * The reason the search stopped early, or null if it visited every state within the model's
+   * boundary, the limit that keeps the state space finite.
+   */
   readonly stopReason: StopReason | null;
   /**
    * The path length, in states, up to which the search has visited every reachable state. It is 0
@@ -90,8 +98,9 @@ export function isTooLarge(thrown: unknown): boolean {
 }
 
 /**
- * Returns a finding for every property. `discoveries` maps a property's index to the final state of
- * its example or counterexample, from which the path is reconstructed.
+ * Returns a finding for every property. `discoveries` maps a property's index to the fingerprint (a
+ * hash in two halves, `high` and `low`) of the final state of its example or counterexample, from
+ * which the path is reconstructed.
  */
 export function collectFindings<State, Action>(
   model: Model<State, Action>,

@@ -1,3 +1,9 @@
+// Checks a model by random walks (`--search simulation`). This is unrelated to src/simulator/.
+//
+// A model has three kinds of properties. `always` must hold in every state, and a state in which it
+// fails is a counterexample. `sometimes` must hold in some state, which is then an example.
+// `eventually` must hold somewhere on every path to a terminal state, a state without successors.
+
 import { type Random, seededRandom } from '../base/random.ts';
 import { allBits, eventuallyBits, isDecisive, pendingProperties, type SearchCounts } from './expander.ts';
 import type { Model } from './model.ts';
@@ -5,8 +11,8 @@ import { pathOfKeys, stateKey } from './path.ts';
 import { isDecided, type PropertyResult, type SearchLimits, type SearchResult, type StopReason } from './search.ts';
 
 /**
- * The number of states that random walks visit between limit checks. The interval is measured in
- * states rather than walks, because a single walk may be long.
+ * After this many states, the search reports its progress and checks whether it should stop. The
+ * interval is measured in states rather than walks, because a single walk may be long.
  */
 export const statesPerCheck = 1024;
 /** The default maximum length of a random walk, in states. */
@@ -14,7 +20,7 @@ export const defaultWalkDepth = 100;
 
 /**
  * Maps a property's index to the shortest example or counterexample that the random walks have
- * found. Each path is stored as a list of state hashes.
+ * found. Each path is stored as a list of *keys*, which are the hashes of its states.
  */
 export type WalkPaths = Map<number, readonly string[]>;
 
@@ -79,6 +85,7 @@ export class Walker<State, Action> {
   readonly #model: Model<State, Action>;
   readonly #random: Random;
   readonly #maxDepth: number;
+  /** Maps the index of each `eventually` property to its bit in `Walk.pending`. */
   readonly #eventuallyBits: ReadonlyMap<number, number>;
   /** The walk in progress, or null between walks. */
   #currentWalk: Walk<State> | null = null;
@@ -151,7 +158,7 @@ export class Walker<State, Action> {
 
   /**
    * Picks a random next state. Returns `terminal` if there is none, and `cut-off` if all are
-   * outside the boundary.
+   * outside the model's boundary, the limit that keeps its state space finite.
    */
   #pickSuccessor(state: State): { readonly state: State } | 'terminal' | 'cut-off' {
     const actions = this.#random.shuffle(this.#model.actions(state));

@@ -1,9 +1,9 @@
 /**
- * A structured view of a model state, which a page can draw instead of showing the output of
- * `describeState`. Lifelines are identified by index.
+ * A structured view of a state in the model checker, which a web page can draw instead of showing
+ * the state as text.
  */
 export interface StateView {
-  /** One entry per node, in lifeline order. A page draws each as a card. */
+  /** One entry per node, in the order of the model's sequence diagram. Each is drawn as a card. */
   readonly nodes: readonly NodeCard[];
   readonly messages: readonly InFlightMessage[];
   /** Lines of text describing the parts of the state that do not belong to any node or message. */
@@ -32,6 +32,7 @@ export interface NodeCard {
   readonly details: readonly string[];
 }
 
+/** A log entry, which is drawn as a box. */
 export interface LogBox {
   readonly term: number;
   readonly label: string;
@@ -41,6 +42,7 @@ export interface LogBox {
 
 /** An in-flight message. Identical messages are listed once, with a count. */
 export interface InFlightMessage {
+  /** The sender and the receiver, as indexes into the participants of the sequence diagram. */
   readonly from: number;
   readonly to: number;
   readonly label: string;

@@ -3,25 +3,35 @@ import { sleep, withTimeout } from '../base/ports/clock.ts';
 import type { Breakpoint } from '../cluster/breakpoints.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 
-/** A breakpoint, with callbacks that make a node reach it and that react when it does. */
+/**
+ * A breakpoint stops a node at a disk operation or a line of output, such as `sync *.wal`. This
+ * type adds callbacks that make the node reach the breakpoint, and that react when it does.
+ */
 export interface BreakpointWait extends Breakpoint {
-  /** Starts the work that leads to the breakpoint, once that is set. A rejection is ignored. */
+  /**
+   * Starts the work that leads to the breakpoint, after the breakpoint has been set. A rejection is
+   * ignored.
+   */
   readonly trigger?: (() => Promise<unknown>) | undefined;
   /**
-   * Runs while the node is at the breakpoint: for up to 2 seconds in Docker, and until its first
-   * `await` in a simulation.
+   * Called when the node reaches the breakpoint. In Docker, the node is held there until this
+   * callback resolves, for at most 2 seconds. In a simulation, it is held until the first `await`.
    */
   readonly onReached?: (() => Promise<unknown>) | undefined;
 }
 
 const pollIntervalMs = 10;
 /**
- * The longest wait for `onReached` before the thread is released. A thread that is held in a system
- * call cannot be paused, so a callback that waits for a pause would otherwise never finish.
+ * The longest time for which the node's thread is held at the breakpoint. Without a limit, an
+ * `onReached` that pauses the node would deadlock, because a thread cannot be paused while it is
+ * held in a system call.
  */
 const maxHoldMs = 2000;
 
-/** Resolves to the event that reached the breakpoint, or to null once `isOver` is true. */
+/**
+ * Sets a breakpoint on a node. Resolves to the event at which the node stopped, or to null once
+ * `isOver` is true.
+ */
 export async function waitForBreakpoint(
   { breakpoints, clock }: Cluster,
   node: string,

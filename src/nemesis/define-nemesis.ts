@@ -29,11 +29,14 @@ export interface NemesisDefinition<Observation = unknown> {
    * Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`.
    */
   readonly options?: Readonly<Record<string, SystemOption>>;
-  /** Must be set to use `cluster.waitFor`, for which Docker intercepts the nodes' system calls. */
+  /**
+   * Must be true to use `cluster.waitFor`. In Docker, the harness then intercepts the nodes' system
+   * calls.
+   */
   readonly usesBreakpoints?: boolean;
   /**
-   * Starts the fault. If this method rejects, `heal` is still called, and only what is observed
-   * before it can show an effect.
+   * Starts the fault. If this method rejects, `heal` is still called, and the fault counts as
+   * effective only if the observation just before healing shows an effect.
    */
   readonly inject: (fault: InjectionContext) => Promise<unknown>;
   /**
@@ -59,8 +62,9 @@ export interface InjectionContext {
   readonly cluster: Pick<Cluster, 'kill' | 'restart' | 'pause' | 'resume'> & {
     readonly cut: (links: readonly Link[]) => Promise<void>;
     /**
-     * Waits up to 5 seconds for a file operation or a log line of a node. Resolves to that event,
-     * such as `rename /data/db`, after `onReached` has finished, or else to null.
+     * Waits up to 5 seconds for a node to reach a *breakpoint*: a given file operation or log line.
+     * It then runs `breakpoint.onReached`, and resolves to a description of the event, such as
+     * `rename /data/db`. Resolves to null if the node does not reach the breakpoint.
      */
     readonly waitFor: (node: string, breakpoint: BreakpointWait) => Promise<string | null>;
   };
@@ -79,7 +83,7 @@ const nemesisSchema = objectOf<NemesisDefinition>({
 
 const observeTimeoutMs = 1000;
 const breakpointTimeoutMs = 5000;
-const actionTimeoutMs = 10_000;
+const userCallTimeoutMs = 10_000;
 
 /**
  * Defines a nemesis for `raft-chaos run --nemesis FILE`. Throws a UsageError if a required part is
@@ -158,9 +162,10 @@ function createFault<Observation>(
 ): Fault {
   /** The effects of the user's calls of `fault.cluster`, which healing undoes. */
   const effects: FaultEffect[] = [];
+  /** How many of `effects` come from `inject`. The rest come from `heal`. */
   let injectedCount = 0;
   const createContext = (faultName: string): InjectionContext => ({
-    nodes: hitNodes.map((node) => new TestedNode(node, cluster, actionTimeoutMs)),
+    nodes: hitNodes.map((node) => new TestedNode(node, cluster, userCallTimeoutMs)),
     options,
     plan: cluster.plan,
     cluster: clusterControls(cluster, faultName, effects),
@@ -274,7 +279,7 @@ async function observeNode<Observation>(
  */
 async function captureError(cluster: Cluster, call: () => Promise<unknown>): Promise<string | null> {
   try {
-    await awaitResponse(cluster, actionTimeoutMs, call());
+    await awaitResponse(cluster, userCallTimeoutMs, call());
     return null;
   } catch (thrown) {
     return thrown instanceof Error ? thrown.message : String(thrown);

@@ -2,9 +2,12 @@
 // on a random timer, or just after a node takes a *step* such as a candidacy or a snapshot. Bugs
 // hide in state transitions, and a long fault causes no more transitions than a short one.
 //
-// Each run draws its own fault frequency, and the kinds of step that trigger faults. A fixed mix
-// would always interrupt the cluster before it gets to some states. Durations whose names have no
-// unit are multiples of the minimum election timeout.
+// Each run draws its own fault frequency, and the kinds of step that trigger faults. With the same
+// settings in every run, some states would never be reached, because a fault would always come
+// first.
+//
+// A duration whose name does not end in `Ms` or `Ns` is measured in *units*. One unit is the
+// minimum election timeout.
 //
 // Three groups of nemeses run side by side, each with its own timer: those that stop or cut off
 // nodes, those that make planned changes such as transfers, and those that degrade links.
@@ -27,9 +30,12 @@ const meanLinkGap = 1;
 const meanChangeGaps = [0.5, 1.5];
 /** The longest delay between a step and its fault: the time of a few messages and syncs. */
 const maxStepDelay = 0.15;
-/** If a kind of step recurs more often than this, its chance to trigger a fault is reduced. */
+/** If steps of one kind are on average closer than this, each is less likely to trigger a fault. */
 const minMeanStepGap = 3;
-/** Faults end this long before the time limit. A run that overran would differ from its replay. */
+/**
+ * Faults end this long before the time limit. A fault that lasted past the limit would prolong the
+ * run, which would then differ from a replay of its recorded faults.
+ */
 const endMarginMs = 2;
 
 /** The chances that a step triggers a fault. A run draws one for each kind of step. */
@@ -42,7 +48,7 @@ const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */
 const outageChance = 0.2;
 
-/** This election timeout is assumed if none is stated, and the run's faults cannot force one. */
+/** The election timeout that is assumed if the system states none and no failover was measured. */
 const assumedTimeoutMs = 300;
 /** A lower bound on the measured timeout, since a closed connection can speed up a failover. */
 const minMeasuredTimeoutMs = 50;
@@ -58,13 +64,14 @@ interface DenseSettings {
   readonly measuredFailoverMs: number | undefined;
 }
 
-/** A nemesis with its active faults. */
+/** A nemesis with its active faults. Its `roundCount` is the number of faults that it has begun. */
 interface Source extends DenseNemesis {
   readonly activeFaults: Set<Fault>;
 }
 
 /** The one scheduler of a run's dense nemeses. */
 export class DenseScheduler implements RunningNemesis {
+  /** The three groups of nemeses. The first is the group that stops or cuts off nodes. */
   readonly #faultSources: readonly Source[];
   readonly #changeSources: readonly Source[];
   readonly #linkSources: readonly Source[];
@@ -117,7 +124,10 @@ export class DenseScheduler implements RunningNemesis {
     }
   }
 
-  /** Keeps the timer from skipping the whole period of a nemesis, or overrunning the time limit. */
+  /**
+   * Returns the longest sleep that a nemesis allows the timer: the time that the nemesis has left,
+   * or half of that time if it has injected no fault yet, so that it still gets a chance.
+   */
   #maxGapMs(source: Source): number {
     const remainingMs = this.#remainingMs(source);
     if (remainingMs <= 0) {
@@ -129,7 +139,8 @@ export class DenseScheduler implements RunningNemesis {
   #onStep(step: TriggerStep): void {
     const trigger = this.#triggers.get(step.kind)!;
     trigger.stepCount++;
-    // Without this, frequent steps such as syncs would leave no room for faults at rare ones.
+    // Lower the chance for frequent kinds of step, such as disk syncs. Otherwise their faults would
+    // be active all the time, and would block the faults that rare steps trigger.
     const rarity = Math.min(1, (1 + this.#elapsedMs() / this.#toMs(minMeanStepGap)) / trigger.stepCount);
 
     for (const sources of [this.#faultSources, this.#changeSources, this.#linkSources]) {
@@ -149,7 +160,8 @@ export class DenseScheduler implements RunningNemesis {
   /** Injects and heals a fault, if one may start now. `step` is null if a timer triggered it. */
   async #attempt(sources: readonly Source[], step: TriggerStep | null): Promise<void> {
     const random = this.#random;
-    // Short delays are favored. None is zero, or a replay could put the fault before its step.
+    // The product favors short delays. The delay is never zero: if the fault had the same time as
+    // the step that triggered it, a replay could run the two in the wrong order.
     const delay = maxStepDelay * random.fraction() * random.fraction() * random.fraction();
     const delayMs = 0.001 + (step === null ? 0 : this.#toMs(delay));
     if (sources.every((source) => this.#remainingMs(source) < delayMs)) {
@@ -191,10 +203,12 @@ export class DenseScheduler implements RunningNemesis {
     }
 
     const keepsMajority = fault.leavesQuorum && leavesQuorum(this.#ports.cluster, [...allHit, ...fault.hit]);
-    // Admit a nemesis's first fault if no node is hit, since `target=all` never leaves a majority.
-    const isOverdue = source.roundCount === 0 && allHit.length === 0;
+    // Always admit a nemesis's first fault while all nodes are healthy. Otherwise a nemesis that
+    // never leaves a majority, such as one with `target=all`, might inject nothing in the whole
+    // run.
+    const isFirstFaultAlone = source.roundCount === 0 && allHit.length === 0;
     const interruptsRepair = step !== null && repairSteps.includes(step.kind);
-    return keepsMajority || isOverdue || interruptsRepair || this.#random.fraction() < outageChance;
+    return keepsMajority || isFirstFaultAlone || interruptsRepair || this.#random.fraction() < outageChance;
   }
 
   async #runFault(source: Source, chosen: ChosenFault): Promise<void> {
@@ -214,7 +228,8 @@ export class DenseScheduler implements RunningNemesis {
 
   #isReady(source: Source): boolean {
     const { beginNs, activeFaults } = source;
-    // Two changes of one kind would undo each other, and two degradations would hit most links.
+    // Only nemeses that stop or cut off nodes may have several faults at once. Two planned changes
+    // of one kind would undo each other, and two link faults together would degrade most links.
     const isBusy = !this.#faultSources.includes(source) && activeFaults.size > 0;
     return !isBusy && this.#ports.cluster.clock.nowNs() >= beginNs && this.#remainingMs(source) > 0;
   }

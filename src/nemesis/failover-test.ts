@@ -1,12 +1,16 @@
 // The failover test is the first phase of a run's faults. One nemesis, the *tester*, injects a
-// fault that leaves a quorum. All others wait, except those with `at=`. The test has three
-// purposes:
+// fault that leaves a quorum. The other nemeses wait, except those that inject a single fault at a
+// fixed time (the option `at=`). The test has three purposes:
 //
 // - It shows whether clients are served again within the system's `failoverMs`. If the fault were
 //   healed sooner, a slow failover would look the same as one that never happens.
 // - It measures an election, if the system states no election timeout. Paced faults and dense
 //   faults (the many short faults of `every=dense`) are timed in multiples of that duration.
 // - It ensures that one fault leaves a quorum, even if later faults overlap and leave none.
+//
+// A *round* injects and heals one fault. A recurring nemesis has one of four kinds of schedule:
+// timed (at intervals), triggered (by an event), paced or dense. Only the first two give their
+// faults a fixed duration, `forMs`.
 //
 // The test's faults are recorded like all others, so they can be replayed and shrunk.
 
@@ -29,7 +33,8 @@ const warmUpMs = 1000;
 const clearGapMs = 1000;
 /**
  * The timeout for finding the leader is generous, because a leader can be slow under its first
- * load. If the fault misses the leader, no election is measured, which hard cases depend on.
+ * load. If the fault misses the leader, no election is measured, and hard cases need that
+ * measurement for their timing.
  */
 const coldStatusTimeoutMs = 2000;
 
@@ -38,7 +43,7 @@ export interface FailoverPlan {
   /** The test stops waiting at this time, so that every nemesis can keep its schedule. */
   readonly deadlineNs: number;
   readonly measuresElection: boolean;
-  /** If this is set, the fault lasts until clients are served. */
+  /** Tells whether clients are served. If it is set, the fault lasts until they are. */
   readonly service: ServiceMonitor | undefined;
 }
 
@@ -49,15 +54,17 @@ export function planFailoverTest(
   isElectionTimeUnknown: boolean,
   maxExtensionMs: number,
 ): FailoverPlan | null {
-  const sparse = recurring.filter(({ schedule }) => schedule.kind !== 'dense');
-  const inRounds = sparse.filter(({ schedule }) => schedule.kind !== 'paced');
-  const service = sparse.length > 0 ? monitor : undefined;
-  const measuresElection = isElectionTimeUnknown && recurring.length > inRounds.length;
+  const notDense = recurring.filter(({ schedule }) => schedule.kind !== 'dense');
+  const fixedLength = notDense.filter(({ schedule }) => schedule.kind !== 'paced');
+  const service = notDense.length > 0 ? monitor : undefined;
+  const measuresElection = isElectionTimeUnknown && recurring.length > fixedLength.length;
 
+  // In order of preference, these nemeses can measure an election, check `failoverMs`, or inject
+  // one fault before several nemeses overlap. The tester must also be among the first to begin.
   const candidates = [
     ...(measuresElection ? recurring.filter(canForceElection) : []),
-    ...(measuresElection || service !== undefined ? sparse : []),
-    ...(inRounds.length > 1 ? inRounds : []),
+    ...(measuresElection || service !== undefined ? notDense : []),
+    ...(fixedLength.length > 1 ? fixedLength : []),
   ];
   const beginNs = Math.min(...recurring.map((scheduled) => scheduled.beginNs));
   const tester = candidates.find((scheduled) => scheduled.beginNs === beginNs);
@@ -65,8 +72,10 @@ export function planFailoverTest(
     return null;
   }
 
+  // A dense tester counts as waiting too, because its own short faults begin only after the test.
   const waiting = recurring.filter((scheduled) => scheduled !== tester || scheduled.schedule.kind === 'dense');
-  // A run without a time limit is extended for a slow failover, unless a nemesis has a schedule.
+  // A slow failover may extend the run by `maxExtensionMs`, but only if all nemeses are paced and
+  // none has an end time.
   const mayExtend = recurring.every(({ schedule }) => schedule.kind === 'paced' && schedule.untilMs === undefined);
   const deadlineNs =
     (mayExtend ? maxExtensionMs * 1e6 : 0) +
@@ -75,6 +84,7 @@ export function planFailoverTest(
   return hasTime ? { tester, deadlineNs, measuresElection, service } : null;
 }
 
+/** Whether a nemesis stops nodes, and is not a dense one with a limit on its faults' duration. */
 function canForceElection({ nemesis, schedule }: ScheduledNemesis): boolean {
   const isCapped = schedule.kind === 'dense' && Number.isFinite(schedule.maxForMs);
   return nemesis.stopsNodes && !isCapped;
@@ -86,10 +96,12 @@ function minRoundMs({ schedule }: ScheduledNemesis): number {
 
 /**
  * Returns the latest time until which a nemesis can wait for the test to finish. If the test checks
- * `failoverMs`, the nemesis's first fault may end after the time limit, but not after `until=`.
+ * `failoverMs`, the nemesis's first fault may end after the run's time limit, but not after the
+ * nemesis's own end time (`until=`). In other cases, the nemesis keeps enough time for one fault,
+ * or half of its period if its faults have no fixed duration.
  */
-function latestStartNs({ schedule, beginNs, endNs }: ScheduledNemesis, checksService: boolean): number {
-  const mayOverrun = checksService && schedule.kind !== 'once' && schedule.untilMs === undefined;
+function latestStartNs({ schedule, beginNs, endNs }: ScheduledNemesis, checksFailover: boolean): number {
+  const mayOverrun = checksFailover && schedule.kind !== 'once' && schedule.untilMs === undefined;
   if (mayOverrun && schedule.kind !== 'dense') {
     return endNs;
   }
@@ -140,7 +152,8 @@ export class FailoverTest {
       if (round?.failoverMs === undefined || round.failoverMs >= clearGapMs) {
         return round?.failoverMs;
       }
-      // Do not go on after a crash. Several in a row could erase all copies of in-memory data.
+      // Try no further node if the fault killed this one. Killing several nodes in a row could
+      // erase all copies of in-memory data.
       const { effects, hit } = round.fault;
       if (!mayRepeat || !hit.includes(node) || effects.some(({ kind }) => kind === 'down')) {
         return undefined;
@@ -175,7 +188,8 @@ export class FailoverTest {
     const beforeMs = nowMs(cluster.clock);
     let failoverMs: number | undefined;
     await injectAndHeal(this.#ports, named, async () => {
-      // A real fault is in effect while its injection is still gathering evidence.
+      // In containers, injection returns only after it has verified the fault, which by then has
+      // been active for a while. So the time is measured from before the injection.
       const sinceMs = cluster.backend === 'sim' ? nowMs(cluster.clock) : beforeMs;
       const measurement = isMeasured ? this.#measure(fault, sinceMs) : undefined;
       [failoverMs] = await Promise.all([measurement, this.#hold(fault, leader ?? null)]);
@@ -187,7 +201,8 @@ export class FailoverTest {
   async #awaitWrites(): ReturnType<Rounds['awaitStart']> {
     const wait = this.#wait;
     const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
-    // The harness's own check of the clients may have written to every node already.
+    // Count only new writes, because `verifyClients` may have written to every node before the
+    // load.
     const goal = writes.acknowledgedWrites() + fewWrites;
     const hasServed = async () => (writes.haveAllWritten() && writes.acknowledgedWrites() >= goal) || null;
     await wait.poll(Math.min(longFaultMs, wait.remainingMs() / 4), hasServed);
@@ -197,6 +212,7 @@ export class FailoverTest {
     return wait.isStopped || wait.remainingMs() <= 0 ? null : {};
   }
 
+  /** Waits until the fault may be healed. */
   async #hold(fault: Fault, leader: string | null): Promise<void> {
     const { tester, service, deadlineNs } = this.#plan;
     const sinceNs = this.#ports.cluster.clock.nowNs();

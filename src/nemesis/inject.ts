@@ -33,8 +33,8 @@ export interface NamedFault {
 /**
  * Injects one fault, awaits the `waitForEnd` callback, and heals the fault.
  *
- * The history gets the operations that `history/fault-events.ts` describes. The first also holds
- * the target, which is enough to replay the fault.
+ * The history gets a `start-` and a `stop-` operation, such as `start-kill` and `stop-kill`. The
+ * invocation of `start-` holds the fault's target, which is enough to replay the fault.
  */
 export async function injectAndHeal(
   ports: FaultDeps,
@@ -56,6 +56,8 @@ export async function injectFault(
   const { note } = target;
   const description = typeof note === 'string' ? `${fault.description} (${note})` : fault.description;
   const nodeCount = servingNodes(cluster).length;
+  // `hit` lists the nodes that the fault stops or cuts off. `hub` is the node, if any, that remains
+  // the only bridge between the others.
   const reach = { effects, leavesQuorum, hit, hub };
   const value = { fault: name, description, title, verb, ...reach, action, leader, nodeCount, target };
 

@@ -2,7 +2,8 @@
 //
 // - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
 // - A `Nemesis` is a kind with options and a `Schedule`. `schedulers.ts` runs it.
-// - A `FaultTarget` is one choice that it made, as JSON: `{"shape":"halves","groups":[...]}`.
+// - A `FaultTarget` is what a nemesis has chosen for one fault, as JSON, such as
+//   `{"shape":"halves","groups":[...]}`.
 // - A `Fault` is made from a target. It is injected and healed, and returns `Evidence` of its
 //   effect.
 //
@@ -24,10 +25,11 @@ export interface Nemesis {
   readonly name: string;
   readonly schedule: Schedule;
   readonly impact: Impact;
+  /** Whether its faults make nodes unavailable, as a kill or a partition does. */
   readonly stopsNodes: boolean;
   /**
-   * Chooses the next fault. `first` is the node to target first, and defaults to one of the nodes
-   * hit least often.
+   * Chooses the next fault. `first` is the preferred node to hit, and defaults to one of the nodes
+   * hit least often. `round` is the fault's one-based number.
    */
   choose(cluster: Cluster, first?: string, round?: number): Promise<ChosenFault>;
   readonly createFault: NemesisKind['createFault'];
@@ -35,7 +37,8 @@ export interface Nemesis {
 
 /**
  * An `outage` may stop the nodes that it hits, and a `degradation` only slows them down. A
- * `planned-change` is an operator's procedure, of which a cluster goes through one at a time.
+ * `planned-change` is a procedure that an operator carries out, such as a rolling restart. Paced
+ * and dense schedules run only one planned change at a time.
  */
 export type Impact = 'outage' | 'degradation' | 'planned-change';
 
@@ -50,6 +53,7 @@ export interface LoadLimit {
   readonly onlyReads?: true;
 }
 
+/** Lets a nemesis limit and observe the clients' requests. */
 export interface LoadControl {
   /** Null restores the usual load. */
   restrict(limit: LoadLimit | null): void;
@@ -82,7 +86,10 @@ interface Repetition extends Period {
   readonly times?: number | undefined;
 }
 
-/** Starts are `everyMs` apart on average, so that different nemeses overlap in different ways. */
+/**
+ * Faults start at random intervals that average `everyMs`, so that the faults of different nemeses
+ * overlap in varying ways. Each fault lasts for `forMs`.
+ */
 export interface TimedSchedule extends Repetition {
   readonly kind: 'timed';
   readonly everyMs: number;
@@ -95,24 +102,30 @@ interface TriggeredSchedule extends Repetition {
    * - `election`: a fault starts shortly after the previous one ends. It lasts until another node
    *   becomes leader, or at most `forMs`.
    * - `write`: a fault starts as soon as every node has acknowledged a write since the previous
-   *   one.
-   * - A kind of step, such as `snapshot`: a fault starts when a node takes that step. That node is
-   *   the first one chosen as a target.
+   *   fault.
+   * - An event inside a node (`StepKind`), such as `snapshot`: a fault starts when that event
+   *   occurs, and that node is its preferred target.
    */
   readonly on: 'election' | 'write' | StepKind;
   readonly forMs: number;
 }
 
-/** The cluster's reactions time the faults. See `paced/scheduler.ts`. */
+/**
+ * A fault begins when the nodes have caught up, and lasts until they have reacted. See
+ * `paced/scheduler.ts`.
+ */
 interface PacedSchedule extends Period {
   readonly kind: 'paced';
-  /** The nemesis plays the hard cases with these names. */
+  /** The names of the hard cases whose faults the nemesis injects. */
   readonly cases: readonly string[];
   /** True if the option `case=` named the cases. The nemesis then injects no other faults. */
   readonly playsOnlyCases: boolean;
 }
 
-/** Many short, overlapping faults, which `dense.ts` times. `maxForMs` may be infinite. */
+/**
+ * Many short, overlapping faults, which users select with `every=dense` (see `dense.ts`).
+ * `maxForMs` limits each fault's duration, and may be infinite.
+ */
 interface DenseSchedule extends Repetition {
   readonly kind: 'dense';
   readonly maxForMs: number;
@@ -125,7 +138,7 @@ interface DenseSchedule extends Repetition {
 export type FaultTarget = Readonly<Record<string, unknown>>;
 
 /**
- * Chooses the next fault's target. `first` is the node to target first, if already known. `round`
+ * Chooses the next fault's target. `first` is the preferred node to hit, if there is one. `round`
  * is the fault's one-based number. The function may be called more than once for the same fault.
  */
 export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) => Promise<FaultTarget>;
@@ -140,7 +153,7 @@ export interface Fault {
   readonly verb?: string | undefined;
   /** Its effects on the cluster, as far as they are known in advance. */
   readonly effects: readonly FaultEffect[];
-  /** The operator's action that it runs. */
+  /** Set if the fault runs an operator's action, such as a snapshot. */
   readonly action?: Omit<NonNullable<FaultRecord['action']>, 'error' | 'reached'> | undefined;
   /**
    * Whether a majority of the nodes can still communicate and work, so that some node must be able
@@ -162,9 +175,10 @@ export interface Fault {
 
 /** Observations that show whether a fault actually had an effect. */
 export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'lostWrites' | 'warnings'> {
+  /** The observations as sentences, for the report. */
   readonly evidence: readonly string[];
   readonly effective: boolean;
-  /** Effects that were not known in advance, such as damage. */
+  /** Effects that were not known in advance, such as damage to a node's files. */
   readonly effects?: readonly FaultEffect[] | undefined;
   /** True if `heal` failed and the fault is still active. Absent otherwise. */
   readonly stillActive?: true | undefined;
@@ -172,7 +186,10 @@ export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'lostWrites' |
   readonly observed: Readonly<Record<string, unknown>>;
 }
 
-/** The evidence from an exact count of the packets or requests that a fault has touched. */
+/**
+ * The evidence from an exact count of the packets or requests that a fault has touched. A count of
+ * 0 sets `unnoticed`: the fault provably had no effect, so it cannot excuse a failure.
+ */
 export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'> {
   return { effective: count > 0, unnoticed: count === 0 || undefined };
 }
@@ -197,7 +214,7 @@ export interface NemesisKind {
   readonly needsMultipleNodes?: true;
   /** Whether it applies only to a system with a leader. */
   readonly needsLeader?: true;
-  /** Whether its faults take nodes out of the cluster, so that a leader must be replaced. */
+  /** Whether its faults make nodes unavailable, so that hitting the leader forces an election. */
   readonly stopsNodes?: true;
   /** Defaults to `outage`. */
   readonly impact?: Impact;
@@ -216,9 +233,15 @@ export interface NemesisKind {
    * through a wrapper program that lets the harness intercept its disk calls.
    */
   readonly needsDiskFaults?: true;
-  /** Whether the nemesis sets breakpoints, for which Docker also intercepts the nodes' output. */
+  /**
+   * Whether the nemesis sets breakpoints, which stop a node at a chosen file operation or line of
+   * output. If so, the harness also intercepts the output of nodes in Docker.
+   */
   usesBreakpoints?(options: Readonly<Record<string, string>>, system: SystemDefinition): boolean;
-  /** Returns false if these options make it run actions without any fault. Defaults to true. */
+  /**
+   * Returns false if, with these options, the nemesis only runs an operator's actions and injects
+   * no faults. Defaults to true.
+   */
   injectsFaults?(options: Readonly<Record<string, string>>): boolean;
   /** Returns the features that the nemesis needs from the machine, such as a packet filter. */
   features?(options: Readonly<Record<string, string>>, system: SystemDefinition): readonly Feature[];
@@ -244,7 +267,10 @@ export interface NemesisContext {
   readonly nodes: readonly string[];
   /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */
   readonly hosts?: readonly (readonly string[])[];
-  /** Returns the last known leader. Set only for `every=dense`, which cannot wait for a query. */
+  /**
+   * Returns the last known leader. Set only for a `DenseSchedule`, whose faults come too quickly to
+   * ask the nodes who leads.
+   */
   readonly knownLeader?: (() => string | null) | undefined;
 }
 

@@ -1,11 +1,18 @@
+// Helpers that parse a nemesis's options, such as `target=leader`, and choose among their values.
+
 import { UsageError, unknownNameError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import type { NemesisOptions } from './nemesis.ts';
 
+/** The help text of `case=` for the nemeses that run hard cases: partition, kill and pause. */
 export const caseOption = {
   case: 'the hard case to repeat instead of other faults, or several joined by +; it can be combined only with from= and until=',
 };
 
+/**
+ * The help text of `case=` for nemeses that run no hard cases themselves, such as transfer. With
+ * this option, the nemesis only *lends* its faults to hard cases that the partition nemesis runs.
+ */
 export const lentCaseOption = {
   case: 'the hard cases, joined by +, that may use this nemesis; it then injects no faults outside them, and partition:case= must name the same cases',
 };

@@ -31,7 +31,8 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
   const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));
 
   const runFault = async (planned: PlannedFault): Promise<void> => {
-    // If finding the leader requires querying the nodes, start the query early enough for it to
+    // The history records who was leader when a fault began. In a monitored simulation, that is
+    // known at once. Otherwise the nodes must be queried, so start early enough for the query to
     // finish before the fault is due.
     if (!isMonitored(ports.cluster)) {
       await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);

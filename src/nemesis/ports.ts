@@ -1,4 +1,7 @@
 // The interfaces between a nemesis and the run around it. The controller implements the monitors.
+//
+// The *failover test* is a run's first fault. It leaves a quorum, and measures how long the cluster
+// takes to serve clients again.
 
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -10,11 +13,11 @@ export interface FaultDeps {
   readonly cluster: Cluster;
   readonly userNemeses?: UserNemeses | undefined;
   readonly record: (operation: Pick<Operation, 'type' | 'f' | 'value'>) => void;
-  /** Tracks whether clients are served. Undefined if the system has no `failoverMs`. */
+  /** Tracks whether clients are served. Undefined if the system has no time limit for failover. */
   readonly service?: ServiceMonitor | undefined;
   /**
    * Tracks acknowledged writes. Needed by nemeses with `every=write`, which inject a fault once
-   * every node has acknowledged one.
+   * every node has acknowledged a write.
    */
   readonly writes?: WriteMonitor;
   /** Lets hard cases choose which clients send requests. */
@@ -39,11 +42,16 @@ export interface WriteMonitor {
   acknowledgedWrites(): number;
   /** Returns the latest acknowledged writes, in the order of their responses. */
   acknowledged(): readonly AcknowledgedWrite[];
-  /** Returns the writes in flight, and the latest with an unknown outcome. */
+  /**
+   * Returns the writes in flight, and the most recent writes that ended with an unknown outcome.
+   */
   open(): readonly Write[];
 }
 
-/** Times are on the cluster's clock. After a redirect, `node` is the one that has responded. */
+/**
+ * A client's write. Times are on the cluster's clock. If the client was redirected, `node` is the
+ * node that finally responded.
+ */
 export interface Write {
   readonly node: string;
   readonly startNs: number;
@@ -56,13 +64,13 @@ export interface AcknowledgedWrite extends Write {
 /** Reports whether clients are served during a fault. */
 export interface ServiceMonitor {
   /**
-   * The maximum time to keep the first fault active while waiting for clients to be served, in
-   * milliseconds.
+   * The maximum time to keep the failover test's fault active while waiting for clients to be
+   * served, in milliseconds.
    */
   readonly timeoutMs: number;
   /**
    * Whether the nodes unaffected by the fault are serving their clients. `sinceNs` is the fault's
-   * start time.
+   * start time, and `hit` lists the nodes that it affects.
    */
   isServed(sinceNs: number, hit: readonly string[]): boolean;
 }

@@ -1,10 +1,12 @@
-// Runs a nemesis on its schedule, in rounds. A round is a pause, a fault, and its healing.
-// Rounds of one nemesis never overlap, but those of different nemeses may.
+// Runs a nemesis on its schedule, in rounds. A round consists of waiting (the *pause*), injecting a
+// fault, and healing it. Rounds of one nemesis never overlap, but those of different nemeses may.
 //
 // Stopping a nemesis only cuts its waits short, so the current fault is still healed.
 //
 // The *window* is the part of the run in which this nemesis may act. A *trigger* is an event that
-// times a fault: an election, a write, or a step that a node reports, such as a catch-up.
+// times a fault: an election, a write, or a step that a node reports, such as a *catch-up*, in
+// which a lagging follower gets the leader's snapshot. In a schedule, `forMs` is how long a fault
+// lasts, and `everyMs` is the mean length of a round.
 
 import { present } from '../base/assert.ts';
 import type { Random } from '../base/random.ts';
@@ -18,7 +20,7 @@ import { Waits } from './waits.ts';
 /**
  * Returns a random delay of up to `maxMs` milliseconds between a triggering event, such as an
  * election, and its fault. Short delays are strongly favored, because randomly timed faults rarely
- * hit the brief window after such an event. Just after an election, for example, some nodes do not
+ * hit the brief moment after such an event. Just after an election, for example, some nodes do not
  * yet have the new leader's first entry.
  */
 function triggerDelayMs(random: Random, maxMs: number): number {
@@ -38,14 +40,17 @@ const maxStepDelayMs = 20;
  */
 const firstStepTimeoutMs = 1000;
 
-/** Returns half of the mean pause between two faults. Pauses are one to three times this long. */
+/**
+ * Returns the shortest pause between two faults. Pauses are one to three times this long, so it is
+ * half of their mean.
+ */
 export function minGapMs({ everyMs, forMs }: TimedSchedule): number {
   return (everyMs - forMs) / 2;
 }
 
 /**
  * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy
- * gaps between them. A fault starts only if its full duration fits before the end of the run.
+ * gaps between them. A fault starts only if its full duration fits before the end of the window.
  */
 export class Rounds implements RunningNemesis {
   readonly #scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>;
@@ -56,7 +61,8 @@ export class Rounds implements RunningNemesis {
 
   /**
    * `stuckCheck` returns the pending check of whether the cluster is stuck, if there is one. A
-   * recurring fault waits for its result, because the fault might get a stuck cluster going again.
+   * recurring fault waits for its result, because the fault might get a stuck cluster going again
+   * and so hide the bug.
    */
   constructor(
     scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>,
@@ -81,6 +87,7 @@ export class Rounds implements RunningNemesis {
         return;
       }
       const check = schedule.kind === 'once' ? null : this.#stuckCheck();
+      // Stop if the cluster is stuck, or if the check has left no time for another fault.
       if (check !== null && ((await check) || !(await this.#pause(0)))) {
         return;
       }
@@ -97,8 +104,9 @@ export class Rounds implements RunningNemesis {
   }
 
   /**
-   * Waits until the next fault is due, with the shortest pause if `isUrgent`. Resolves to the node
-   * that has triggered it, if any, or to null if there is no further fault.
+   * Waits until the next fault is due, with the shortest pause if `isUrgent`. Resolves to an object
+   * with the node that has triggered the fault, if any. Resolves to null if there is no further
+   * fault.
    */
   async awaitStart(isUrgent: boolean): Promise<{ readonly node?: string | undefined } | null> {
     const { schedule, roundCount } = this.#scheduled;
@@ -114,6 +122,8 @@ export class Rounds implements RunningNemesis {
       const writes = present(this.#ports.writes, 'every=write requires a write monitor');
       return (await this.#wait.forWrites(writes, this.#slackMs())) ? {} : null;
     }
+    // No wait for an election is needed here: `awaitEnd` keeps the previous fault active until
+    // then.
     if (schedule.on === 'election') {
       if (roundCount === 0) {
         await this.#awaitFirstWrite();
@@ -137,6 +147,8 @@ export class Rounds implements RunningNemesis {
     if (schedule.kind === 'triggered' && schedule.on === 'election') {
       return this.#wait.forElection(leader, schedule.forMs);
     }
+    // If the fault disables or isolates the leader, and the others still form a quorum, allow extra
+    // time for them to elect a successor.
     const awaitsFailover = schedule.kind !== 'once' && leader !== null && leavesQuorum && hit.includes(leader);
     return awaitsFailover ? this.#wait.forFailover(leader, schedule.forMs) : this.#wait.sleep(schedule.forMs);
   }
@@ -170,7 +182,8 @@ export class Rounds implements RunningNemesis {
   }
 
   /**
-   * Resolves shortly after a node takes a step of this kind, to that node. Undefined on timeout.
+   * Waits until shortly after some node takes a step of this kind. Resolves to that node's name, or
+   * to undefined on timeout.
    */
   async #awaitStep(kind: StepKind, round: number): Promise<string | undefined> {
     // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives
@@ -192,8 +205,11 @@ export class Rounds implements RunningNemesis {
 const maxAttempts = 10;
 
 /**
- * Draws faults until one leaves a quorum and hits `victim`, if given. After `maxAttempts`, it
- * settles for less. `first` is only a hint: a bridge partition, for example, spares that node.
+ * Draws random faults until one leaves a working quorum, and disables or isolates `victim`, if
+ * given. After `maxAttempts`, returns the first fault that left a quorum, or else the last drawn.
+ *
+ * `first` is the node that the nemesis should aim at. That does not ensure that the node is
+ * affected: a bridge partition, for example, leaves it connected to both sides.
  */
 export async function chooseQuorumPreserving(
   nemesis: Nemesis,
@@ -206,8 +222,8 @@ export async function chooseQuorumPreserving(
   for (let attempt = 1; ; attempt++) {
     const chosen = await nemesis.choose(cluster, first, round);
     const { leavesQuorum, hit, hub } = chosen.fault;
-    // Skip a partition in which all nodes still reach their dependency, such as a database. They
-    // may never talk to each other, so it might drop no packets.
+    // Skip a partition whose `hub`, the node that all others still reach, is a dependency such as a
+    // database. A service's nodes may talk only to it, so the partition might drop no packets.
     const isBridgedByDependency = hit.length === 0 && hub !== undefined && !servingNodes(cluster).includes(hub);
     if (leavesQuorum && !isBridgedByDependency) {
       if (victim === undefined || hit.includes(victim)) {

@@ -1,3 +1,11 @@
+// Turns a nemesis's timing options, such as `every=10:for=5`, into its schedule. The kinds are:
+//
+// - `once`: a single fault at a given time.
+// - `timed`: faults at intervals.
+// - `triggered`: a fault whenever an event occurs, such as an election.
+// - `dense`: many short, overlapping faults.
+// - `paced`: faults and hard cases that follow the cluster's reactions.
+
 import { parseDurationMs, type Range } from '../base/duration.ts';
 import { UsageError } from '../base/errors.ts';
 import { stepKinds } from '../system/observer.ts';
@@ -50,7 +58,7 @@ export const minPacedMs = 10_000;
 /** Together with the options of a nemesis, these facts determine its schedule. */
 export interface RunFacts {
   readonly timeLimitMs: number;
-  /** Whether the system is replicated and can work without one of its nodes, as pacing needs. */
+  /** Whether the system is replicated and can work without one node. Paced faults require that. */
   readonly hasSpareReplica: boolean;
 }
 
@@ -61,7 +69,10 @@ export function periodOf(schedule: Schedule, timeLimitMs: number): Range {
     : [schedule.fromMs ?? 0, Math.min(schedule.untilMs ?? timeLimitMs, timeLimitMs)];
 }
 
-/** Whether a nemesis with these options leaves it to the harness when its faults occur. */
+/**
+ * Whether the harness may choose the timing of a nemesis's faults. The user must have set no timing
+ * option, and the nemesis must be one that swarms use, which is so if it has `randomOptions`.
+ */
 export function leavesTimingOpen(kind: NemesisKind, options: readonly string[]): boolean {
   return kind.randomOptions !== undefined && !options.some((name) => name in scheduleOptions || name === 'case');
 }
@@ -100,16 +111,19 @@ export function resolveSchedule(kind: NemesisKind, options: NemesisOptions, run:
   if (options.has('case') && casesOf(kind).length > 0) {
     return parseCases(kind, options, run);
   }
-  const setsPace = run.hasSpareReplica && run.timeLimitMs >= minPacedMs;
+  const canPace = run.hasSpareReplica && run.timeLimitMs >= minPacedMs;
+  // Faults that wait for the node to make a certain system call are not paced.
   const awaitsCall = options.has('call') || (kind.name === 'pause' && options.get('method') === 'thread');
-  if (setsPace && leavesTimingOpen(kind, [...options.keys()]) && !awaitsCall) {
-    // Play no hard cases if any option is set, because they would not honor `target=one`, say.
+  if (canPace && leavesTimingOpen(kind, [...options.keys()]) && !awaitsCall) {
+    // Hard cases with `isRepair` are slow, so they run only if `case=` names them. If the user has
+    // set any option, such as `target=one`, no hard case runs, because it would ignore that option.
     const usual = hardCases.filter(({ isRepair }) => !isRepair);
     return { kind: 'paced', cases: options.size > 0 ? [] : casesOf(kind, usual), playsOnlyCases: false };
   }
   return options.has('at') ? parseSingleFault(options) : parseRepetition(options, run);
 }
 
+/** Returns the names of the hard cases in which this kind of nemesis takes part. */
 function casesOf(kind: NemesisKind, cases = hardCases): readonly string[] {
   return [...new Set(cases.filter((each) => participantsOf(each).includes(kind.name)).map(({ name }) => name))];
 }

@@ -1,5 +1,14 @@
-// Runs all nemeses of a run: first the failover test, and then a scheduler for each kind of
-// schedule. A fault with `at=` does not wait for the test.
+// Runs all nemeses of a run. The *failover test* comes first: it injects a fault that leaves a
+// quorum, and measures how long the cluster takes to serve clients again. Then each nemesis runs
+// under the scheduler for its kind of schedule:
+//
+// - `Rounds` runs one nemesis whose faults come at intervals (`timed`), after events such as an
+//   election (`triggered`), or at one fixed time (`once`). A `once` fault does not wait for the
+//   failover test.
+//
+// - `PacedScheduler` runs the nemeses with paced faults (`paced`).
+//
+// - `DenseScheduler` runs the nemeses that inject many short faults (`dense`).
 
 import type { Range } from '../base/duration.ts';
 import type { Random } from '../base/random.ts';
@@ -15,6 +24,7 @@ import { Waits } from './waits.ts';
 
 interface SchedulerSettings extends RunFacts {
   readonly random: Random;
+  /** Reports the nodes' protocol steps, which trigger dense faults. */
   readonly steps: StepFeed;
   /** The run may exceed its time limit by this much, to finish its hard cases. */
   readonly maxExtensionMs: number;
@@ -31,7 +41,7 @@ export class Schedulers implements RunningNemesis {
   readonly #settings: SchedulerSettings;
   readonly #wait: Waits;
   readonly #started: Pick<RunningNemesis, 'stop'>[] = [];
-  /** This is the pending call of `staysStuck`, or the one that has found the cluster stuck. */
+  /** The result of the check that `#staysStuck` shares among the schedulers, or null if none. */
   #stuckCheck: Promise<boolean> | null = null;
 
   constructor(nemeses: readonly Nemesis[], ports: FaultDeps, settings: SchedulerSettings) {
@@ -63,6 +73,12 @@ export class Schedulers implements RunningNemesis {
     }
   }
 
+  /**
+   * Waits for the healed cluster to make progress, and resolves to true if it does not. No further
+   * fault should then be injected, because it could hide the problem. Concurrent callers share one
+   * check, and a result of true is kept for the rest of the run. `isCaughtUp` says that the caller
+   * has seen all nodes follow one leader.
+   */
   async #staysStuck({ staysStuck }: FaultDeps, isCaughtUp: boolean): Promise<boolean> {
     this.#stuckCheck ??= staysStuck?.(isCaughtUp) ?? null;
     const isStuck = (await this.#stuckCheck) === true;
@@ -78,6 +94,7 @@ export class Schedulers implements RunningNemesis {
     const plan = planFailoverTest(
       recurring,
       this.#ports.service,
+      // Measure an election if the system can lose a node, and states no election timeout.
       hasSpareReplica && electionTimeoutMs === undefined,
       this.#settings.maxExtensionMs,
     );
@@ -96,7 +113,10 @@ export class Schedulers implements RunningNemesis {
     );
   }
 
-  /** The periods of paced nemeses are equal or disjoint. Each period has its own scheduler. */
+  /**
+   * A nemesis's *period* is the part of the run in which it is active. Any two paced nemeses have
+   * the same period or periods that do not overlap, so one scheduler runs for each period in turn.
+   */
   async #runPaced(measuredFailoverMs: number | undefined): Promise<void> {
     const paced = this.#ofKind('paced').toSorted((a, b) => a.beginNs - b.beginNs);
     const random = this.#settings.random.fork('pace');

@@ -1,5 +1,7 @@
-// The list of built-in nemeses, and the way from `--nemesis kill:target=leader` to one that can
-// run: `parseNemesis` makes a `NemesisSpec`, which a run stores, and `createNemesis` validates it.
+// Lists the built-in nemeses, and turns text such as `kill:target=leader` into a nemesis that can
+// run. `parseNemesis` turns the text into a `NemesisSpec`, the plain data that a run stores.
+// `createNemesis` validates the spec against its `NemesisKind`, such as the definition of `kill`,
+// and creates the `Nemesis`.
 
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
 import { formatPairs } from '../base/options.ts';
@@ -23,7 +25,10 @@ import { upgrade } from './faults/upgrade.ts';
 import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, type RunFacts, resolveSchedule, scheduleOptions } from './schedule.ts';
 
-/** The nemeses that need no dependency, no actions of the system's own, and no Kubernetes. */
+/**
+ * The general nemeses. The others, which `nemesisKinds` adds, need a dependency such as a database,
+ * custom actions in the system's definition, or Kubernetes.
+ */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
   pause,
@@ -88,7 +93,7 @@ export function formatNemeses(specs: readonly NemesisSpec[]): string {
 
 /**
  * Whether `name` refers to user code, such as `./fill-memory.ts`, rather than to something built
- * in.
+ * in. Code that was passed as an object has a name in angle brackets.
  */
 export function isModule(name: string): boolean {
   return /[./\\<]/.test(name);
@@ -117,10 +122,12 @@ export function createNemesis(
   }
 
   const schedule = resolveSchedule(kind, options, run);
+  // `every=dense` injects faults too quickly to query the nodes, so it uses the last known leader.
   const knownLeader = schedule.kind === 'dense' ? context.knownLeader : undefined;
   const chooseTarget = kind.create(options, { ...context, knownLeader });
   checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);
 
+  // `first` is the node to target first, if any, and `round` is the fault's number, starting at 1.
   const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
     const target = await chooseTarget(cluster, first, round);
     return { target, fault: kind.createFault(target, cluster) };
@@ -140,7 +147,10 @@ export function hasSchedule({ options }: NemesisSpec): boolean {
   return ['every', 'for', 'at', 'case'].some((name) => name in options);
 }
 
-/** Whether a nemesis may erase a node's data. `membership` needs `removeMember` for that. */
+/**
+ * Whether a nemesis may erase a node's data. A user-defined one always may. `membership` does so
+ * only if the system defines the action `removeMember`.
+ */
 export function mayWipeNodes(spec: NemesisSpec, { hasRemoveMember }: { hasRemoveMember: boolean }): boolean {
   return isModule(spec.name) || (hasRemoveMember && mayChangeMembers(spec));
 }
@@ -157,8 +167,8 @@ export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: 
 }
 
 /**
- * The number of faults that these nemeses are to inject together, or null unless each has the
- * option `times`.
+ * Returns the total number of faults that these nemeses request with the option `times`, or null if
+ * any of them lacks that option.
  */
 export function requestedFaultCount(specs: readonly NemesisSpec[]): number | null {
   if (specs.some(({ options }) => options['times'] === undefined)) {

@@ -1,4 +1,9 @@
-// Detects the steps of a node that can trigger a fault, such as a candidacy or a snapshot.
+// Detects the moments at which a fault can be triggered. In this file, a *step* is a notable event
+// in a node, such as becoming a candidate or taking a snapshot. `DenseStepKind` lists the kinds. It
+// is named after `every=dense`, the fault schedule that can react to all of them.
+//
+// In a *monitored* simulation, the system's observer sees inside the nodes, and `cluster.inspector`
+// reports each step at once. Otherwise, steps are inferred from changes in the nodes' statuses.
 
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
@@ -93,6 +98,7 @@ async function pollForStep(
 const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
   candidacy: (before, current) => current.leader === null && before.leader !== null,
   snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
+  // A snapshot beyond the node's previous commit index suggests that the leader has sent it.
   'catch-up': (before, current) => (current.snapshotIndex ?? 0) > (before.commitIndex ?? Number.POSITIVE_INFINITY),
   start: (before, current) => (current.boot ?? 0) > (before.boot ?? 0),
   // Also compare the member counts, because a quick change begins and ends between two polls.
@@ -102,14 +108,16 @@ const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current
   elected: (before, current) => current.isLeader && (!before.isLeader || current.term !== before.term),
   append: (before, current) => (current.lastIndex ?? 0) > (before.lastIndex ?? Number.POSITIVE_INFINITY),
   truncation: (before, current) => (current.lastIndex ?? Number.POSITIVE_INFINITY) < (before.lastIndex ?? 0),
-  // Polls cannot tell this from `catch-up`.
+  // Statuses cannot tell the installation of a snapshot from `catch-up`, and do not show disk
+  // syncs.
   install: () => false,
   sync: () => false,
 };
 
 /**
- * The steps and the leader of a simulated cluster, as far as they are known without a request. If
- * no observer sees inside the nodes, they are inferred from the statuses that the run reads anyway.
+ * Reports the steps and the leader of a simulated cluster, without sending requests of its own. If
+ * the cluster is not monitored, it infers them from the statuses that the run reads anyway and
+ * passes to `observe`.
  */
 export class StepFeed {
   readonly #cluster: Cluster;
@@ -147,7 +155,7 @@ export class StepFeed {
 
     const before = this.#statuses.get(node) ?? status;
     this.#statuses.set(node, status);
-    // The simulator has already reported the start.
+    // Skip `start`, which the simulator reports even if the cluster is not monitored.
     const kinds = denseStepKinds.filter((kind) => kind !== 'start' && stepDetectors[kind](before, status));
     // A deposed leader may go on claiming to lead, so the newer claim wins.
     if (status.isLeader && (this.#reportedLeader === null || kinds.includes('elected'))) {

@@ -42,8 +42,8 @@ export function parseNodesOption(options: NemesisOptions, nemesis: string, { nod
  */
 const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
 /**
- * The default targets with `every=dense`. That scheduler picks a node for each fault, so most
- * faults should hit only that node.
+ * The default targets with the option `every=dense`, which injects many short faults. Its scheduler
+ * names the node at which each fault is aimed, so most faults should hit only that node.
  */
 const denseTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
 
@@ -58,6 +58,7 @@ export function randomTargetOption(random: Random): Readonly<Record<string, stri
 /** The nodes that a target such as `minority` currently resolves to. */
 export interface ChosenNodes {
   readonly nodes: readonly string[];
+  /** Says why these nodes are not what the target asked for, such as `no leader found`. */
   readonly note?: string;
 }
 
@@ -73,6 +74,7 @@ export class TargetSelector<Choice extends string> {
   readonly #cycle: ShuffledCycle<Choice>;
   readonly #leaderChoice: Choice;
   readonly #hits = new Map<string, number>();
+  /** Returns the last known leader without querying the nodes. Set only with `every=dense`. */
   readonly #knownLeader: NemesisContext['knownLeader'];
   #skipsLeader = false;
 
@@ -132,8 +134,8 @@ export class TargetSelector<Choice extends string> {
    * spares it.
    *
    * Targets are taken from the front of the list, which holds the least-hit nodes. A newly elected
-   * leader escaped the previous fault, so it is among them. Left there, it would be hit by every
-   * fault on a majority.
+   * leader escaped the previous fault, so it is near the front. If it were never moved, every fault
+   * on a majority would hit the leader.
    */
   async orderLeaderLast(nodes: readonly string[], cluster: Cluster): Promise<readonly string[]> {
     this.#skipsLeader = !this.#skipsLeader;
@@ -169,6 +171,7 @@ export class NodeTargets {
    */
   constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
     const option = options.get('target');
+    // `knownLeader` is set only with `every=dense`.
     const candidates = context.knownLeader === undefined ? defaultTargets : denseTargets;
     const defaults = candidates.filter((target) => allowed.includes(target));
     const choices = option === undefined ? defaults : [parseChoice(option, allowed, 'target')];
@@ -264,9 +267,8 @@ async function runningFirst(cluster: Cluster, nodes: readonly string[]): Promise
 }
 
 /**
- * Whether the nodes outside `hit` can make progress. They must form a majority. Every service that
- * they depend on, such as a database, must also be outside `hit`, and their links to it must not be
- * in `cut`.
+ * Whether the nodes outside `hit` can make progress. They must form a majority. Every dependency,
+ * such as a database, must also be outside `hit`, and their links to it must not be in `cut`.
  */
 export function leavesQuorum(cluster: Cluster, hit: readonly string[], cut: readonly Link[] = []): boolean {
   const serving = servingNodes(cluster);

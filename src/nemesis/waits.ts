@@ -16,10 +16,16 @@ export class Waits {
   readonly #clock: Clock;
   #endNs: number;
   readonly #sleeper: CancellableSleep;
-  /** The latest wait for a step. It has a sleeper of its own, which the step cancels. */
+  /**
+   * The timeout of the latest `forStep` call. It is cancelled when the awaited step occurs, so it
+   * cannot share `#sleeper`, whose cancellation ends all waits.
+   */
   #stepSleeper: CancellableSleep | null = null;
 
-  /** `endNs` ends the nemesis's *window*, the time in which it may act, on the cluster's clock. */
+  /**
+   * `endNs` is the end of the *window*, the period in which the nemesis may act. Like all times
+   * here, it is on the cluster's clock.
+   */
   constructor(cluster: Cluster, endNs: number) {
     this.#cluster = cluster;
     this.#clock = cluster.clock;
@@ -100,8 +106,8 @@ export class Waits {
   }
 
   /**
-   * Waits until the nodes outside `hit` serve their clients, during a fault that began at
-   * `sinceNs`.
+   * Waits until the nodes that a fault has spared serve their clients. The fault began at
+   * `sinceNs`, and affects the nodes in `hit`.
    */
   async forService(service: ServiceMonitor, hit: readonly string[], sinceNs: number): Promise<void> {
     const deadlineNs = Math.min(this.#endNs, sinceNs + service.timeoutMs * 1e6);
@@ -123,8 +129,8 @@ export class Waits {
   }
 
   /**
-   * Waits for a step of this kind, such as a snapshot, ignoring the first `skipCount`. Resolves to
-   * the node that took it, or to null on timeout.
+   * Waits until a node takes a step of this kind, such as taking a snapshot or becoming the leader.
+   * Ignores the first `skipCount` such steps. Resolves to that node, or to null on timeout.
    */
   forStep(
     kind: DenseStepKind,

@@ -1,5 +1,5 @@
-// Calls the API in a process of its own, so that a run that crashes or hangs costs a nightly run
-// only one batch.
+// A nightly run executes its tests in batches. Each batch gets a process of its own, so that a
+// crash or a hang loses only that batch.
 
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

@@ -1,6 +1,10 @@
 // Condenses the result of a batch into the record that a nightly run stores. A batch is a group of
 // runs of one test: either a single run or a swarm. Both get the same kind of record, so that
 // triage.ts need not tell them apart.
+//
+// A *test* is one combination of options. A run is *inconclusive* if it is neither valid nor
+// invalid. A run's *signatures* identify its failures, so that equal failures can be grouped. An
+// inconclusive run has a signature only if a node crashed during startup.
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
@@ -17,9 +21,11 @@ import type { InconclusiveReason, NightlyTest, RunSummary, SuccessTally, Variant
 export interface BatchRecord {
   readonly test: string;
   readonly index: number;
+  /** The workload and scenario, for a run in containers. */
   readonly variant?: VariantName | undefined;
   readonly startedAt: string;
   readonly seconds: number;
+  /** The numbers of valid and of invalid runs. */
   readonly valid: number;
   readonly invalid: number;
   /** The invalid runs, plus any others that have a report. */
@@ -27,13 +33,17 @@ export interface BatchRecord {
   readonly inconclusive: readonly Omit<InconclusiveReason, 'tests'>[];
   /** Caveats on the runs' verdicts, such as restarts after crashes. Absent if there are none. */
   readonly warnings?: readonly string[] | undefined;
-  /** Why this batch, taken alone as a swarm, has an unknown verdict. Absent if it has not. */
+  /** If the batch is a swarm whose overall verdict is unknown, the reason for that. */
   readonly unknownReason?: string | undefined;
   /** The kinds of faults that had no effect in any of this batch's simulated runs. */
   readonly ineffectiveFaults?: readonly string[] | undefined;
+  /** How many runs reached each coverage target, such as a kind of fault or a hard case. */
   readonly situations?: readonly SituationCount[] | undefined;
+  /** The numbers of valid runs, by workload and by the kinds of faults that took effect. */
   readonly passed?: readonly PassedRuns[] | undefined;
+  /** How long the cluster took to serve clients after the last fault. Empty for a swarm. */
   readonly recoveryMs: readonly number[];
+  /** For each kind of fault, how many operations ran during it, and how many succeeded. */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
   /** Whether machine overload affected any run. */
   readonly wasOverloaded: boolean;
@@ -65,6 +75,7 @@ export interface SwarmJson {
   readonly unknownReason?: string | null;
   readonly situations?: readonly SituationCount[];
   readonly passed?: readonly PassedRuns[];
+  /** The runs whose verdict is unknown only because their faults had no effect. */
   readonly excusedSeeds?: readonly number[];
   readonly notValid: readonly SwarmRunJson[];
   readonly warnings?: readonly { readonly sentence: string; readonly ineffectiveFault?: string }[];
@@ -229,6 +240,7 @@ function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] 
   };
 }
 
+/** Whether an inconclusive run gets its own entry in `BatchRecord.runs`. */
 function isListed({ folder, signatures }: Pick<RunSummary, 'folder' | 'signatures'>): boolean {
   return folder !== null || signatures.length > 0;
 }

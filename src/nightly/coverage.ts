@@ -24,6 +24,7 @@ export function plannedSituations(specs: readonly RunSpec[], workloads: readonly
   const faults = nemesisKinds.filter((kind) =>
     specs.some(({ nemeses }) => nemeses.some(({ name }) => name === kind.name)),
   );
+  // The nemesis option `case=a+b` names the hard cases to run.
   const cases = specs.flatMap(({ nemeses }) => nemeses.flatMap(({ options }) => options['case']?.split('+') ?? []));
   return [
     ...workloads.map((name): Situation => ({ kind: 'workload', name })),
@@ -40,13 +41,14 @@ export function swarmSituations(
   workloads: readonly string[],
 ): readonly Situation[] {
   const context = scenarioContext(request, 'swarm');
-  const drawable = allowedFaults(context).filter(({ name }) =>
+  // A swarm uses only the nemeses for which it can choose random options.
+  const swarmFaults = allowedFaults(context).filter(({ name }) =>
     nemesisKinds.some((kind) => kind.name === name && kind.randomOptions !== undefined),
   );
   const scenarios = [...new Set(scenarioQueue(context))].map(({ name }) => ({
     ...example,
     scenario: name,
-    nemeses: drawable,
+    nemeses: swarmFaults,
   }));
   return [
     ...plannedSituations(example.scenario === undefined ? [example] : scenarios, workloads),
@@ -70,7 +72,7 @@ export function summarizeCoverage(
 
   for (const { name, backend, planned = [] } of tests) {
     const counts = batches.filter(({ test }) => test === name).flatMap(({ situations = [] }) => situations);
-    for (const situation of [...planned, ...playableCases(counts)]) {
+    for (const situation of [...planned, ...expectedHardCases(counts)]) {
       entryOf(situation);
     }
     for (const count of counts) {
@@ -85,10 +87,11 @@ export function summarizeCoverage(
 }
 
 /**
- * Returns the hard cases that a test should reach. If it attempted any, these are all cases that
- * its kinds of faults can produce, except for the cases that test a node's repair.
+ * Returns the hard cases that a test should reach, given the `counts` of what its runs did. A test
+ * that attempted no hard case should reach none. Any other test should reach all that its kinds of
+ * faults can produce, except for the slow ones marked `isRepair`, which run only on request.
  */
-function playableCases(counts: readonly SituationCount[]): readonly Situation[] {
+function expectedHardCases(counts: readonly SituationCount[]): readonly Situation[] {
   if (!counts.some(({ kind }) => kind === 'hard-case')) {
     return [];
   }

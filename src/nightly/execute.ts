@@ -3,8 +3,8 @@
 //
 // Docker runs and simulations alternate in time slices, and each get half of the time. Several
 // Docker clusters run in parallel. Simulated batches run one at a time, because each already uses
-// every core. They can stop at any moment, so they also fill the end of the time budget, when too
-// little is left for a Docker run.
+// every core. Simulations can stop at any moment, so they also fill the end of the time budget,
+// when too little is left for a Docker run.
 
 import { availableParallelism, freemem, loadavg, totalmem } from 'node:os';
 import type { Interrupt } from '../base/interrupt.ts';
@@ -24,7 +24,7 @@ export interface NightlyExecution {
    * `timeoutMs`.
    */
   readonly execute: (options: BatchOptions, timeoutMs: number) => Promise<BatchResult>;
-  /** Adds the causes of a batch's failures, and shrinks them. */
+  /** Shrinks a batch's failed runs, and adds the causes of the failures to its record. */
   readonly investigate: (record: BatchRecord) => Promise<BatchRecord>;
   readonly onBatch: (record: BatchRecord) => void;
 }
@@ -42,8 +42,8 @@ interface BackendState {
 }
 
 /**
- * A slice lasts for the remaining time divided by this number. Shorter ones would waste time,
- * because each switch leaves part of the machine idle for a few seconds.
+ * A slice lasts for the remaining time divided by this number. Shorter slices would waste time,
+ * because each switch between backends leaves part of the machine idle for a few seconds.
  */
 const timeSlices = 4;
 
@@ -70,7 +70,7 @@ export async function executeSchedule(execution: NightlyExecution): Promise<void
   }
 }
 
-/** Executes batches of one backend for a slice of time. Resolves to their number. */
+/** Executes batches of one backend for a slice of time. Resolves to the number of batches. */
 async function runTimeSlice(execution: NightlyExecution, state: BackendState): Promise<number> {
   const { scheduler, deadlineMs, interrupt } = execution;
   const startMs = Date.now();
@@ -160,14 +160,17 @@ async function runBatch(execution: NightlyExecution, batch: Batch): Promise<Batc
   const { test, index, firstSeed, runs, variant } = batch;
   const startedAt = new Date();
   const spareMs = Math.max(0, execution.deadlineMs - startedAt.getTime() - estimateDurationMs(batch));
+  // A variant is the workload and scenario of a Docker run. Without an explicit time limit, such a
+  // run may continue for up to `maxExtensionMs` longer to finish its hard cases. Set a limit if
+  // that would overrun the deadline.
   const needsTimeLimit = variant !== undefined && variant.maxExtensionMs > spareMs;
   const options = {
     ...test.options,
     ...(test.workload === null && variant && { workload: variant.workload }),
     ...(needsTimeLimit && { timeLimit: variant.timeLimitMs / 1000 }),
     seed: firstSeed,
-    // Omit `seeds` when repeating the seed of a known failure. That option would make the run part
-    // of a series, which can change the faults that the seed selects.
+    // `test.seed` is set if the test repeats a known failure. Omit `seeds`, the number of runs, in
+    // that case: with this option, the same seed may select other faults than in a single run.
     ...(test.seed === undefined && { seeds: runs }),
     runsDir: `${execution.folder}/runs`,
   };

@@ -1,12 +1,14 @@
 // Decides the state of every failure, as a pure function of the ledger before tonight, tonight's
-// runs and the accepted signatures. So checkpoints, resumed runs and merges all agree.
+// runs and the accepted signatures. So the states are the same whether they are computed during the
+// night, after resuming it, or after merging the results of several machines.
 //
 //   new -> ongoing -> fixed -> regressed -> ongoing
 //
 // The ledger is the file that tracks failures from night to night. It identifies a failure by its
 // system and its signature, a description that is the same in all runs that fail in that way. A
 // failure is fixed once its retests (reruns of the seeds that showed it) and enough similar runs
-// have passed.
+// (other seeds with the same workload and kinds of faults) have passed. Its `proof` counts those
+// similar runs. A *batch* is a group of runs of one test.
 //
 // An unfixed failure that the `accept` option lists has the state `accepted`, and does not fail the
 // CI job. A regression always fails the job, because its entry in `accept` may be left over from
@@ -62,8 +64,8 @@ export function nextFailures(before: Ledger, night: Night, accept: readonly Acce
   const isAccepted = ({ test }: RunSummary, signature: Signature): boolean =>
     accept.some((each) => accepts(each, { system: systems.get(test) ?? '', signature, state: 'ongoing' }));
 
-  // A signature subsumes the other failures of its run that it probably caused. If it is accepted,
-  // count those failures separately, so that the acceptance cannot hide them.
+  // If one failure of a run probably caused others, those are listed only in its `subsumed`. If
+  // that failure is accepted, count the others separately, so that the acceptance cannot hide them.
   const runs = night.batches
     .flatMap((batch) => batch.runs)
     .map((run) => {
@@ -91,7 +93,10 @@ export function nextFailures(before: Ledger, night: Night, accept: readonly Acce
     );
 }
 
-/** Groups the invalid runs by system and signature. Each group begins with its best example. */
+/**
+ * Groups the invalid runs by system and signature. Each group begins with its best example:
+ * preferably a run that was shrunk, else one with a known cause, else one whose folder was kept.
+ */
 export function sightingsOf(runs: readonly RunSummary[], tests: readonly TestCase[]): readonly Sighting[] {
   const rank = ({ cause, folder }: RunSummary): number => [cause, folder, true].findIndex(Boolean);
   const invalid = runs.filter(({ valid }) => valid === false).sort((a, b) => rank(a) - rank(b));
@@ -114,9 +119,11 @@ export function systemOf({ system, bug }: Pick<TestCase, 'system' | 'bug'>): str
   return bug === null ? system : `${system} with bug ${bug}`;
 }
 
+/** Updates or creates the entry of a failure that occurred tonight. */
 function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }: Ledger, night: Night): Failure {
   const { system, signature, runs } = sighting;
   const example = runs[0]!;
+  // Find the last night on which one of the failing workloads passed without this failure.
   const lastGood = nights.findLast(
     ({ passedWorkloads, failures }) =>
       ownValue(passedWorkloads, system)?.some((workload) => runs.some((run) => run.workload === workload)) &&
@@ -145,7 +152,8 @@ function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }
 
 /**
  * Chooses the failed runs that later nights repeat. They include one run for each backend on which
- * the failure has occurred, tonight or earlier.
+ * the failure has occurred, tonight or earlier, up to `maxRetests`. `configured` names the system
+ * options that the user had set, for which retests use the current values.
  */
 function chooseRetests(runs: readonly RunSummary[], known: LedgerEntry | undefined, { tests }: Night) {
   const tonight = [...new Map(runs.map((run) => [run.command, run.test]))].map(([command, name]) => {
@@ -201,18 +209,21 @@ function proofFor(runs: readonly RunSummary[], known: LedgerEntry | undefined, {
   const alike = runs.filter((run) => run.workload === workload);
   const faults = candidates.filter((fault) => alike.every((run) => run.faults.includes(fault)));
 
-  // Repeating a seed that is known to fail says nothing about the rate.
+  // Measure the failure rate in a test without a fixed seed, because repeating a seed that is known
+  // to fail says nothing about the rate.
   const test = alike.find((run) => tests.some(({ name, seed }) => name === run.test && seed === undefined))?.test;
   if (test === undefined) {
     return { test: firstTest, needed: minRunsNeeded, ...known?.proof, workload, faults, passed: 0 };
   }
   const failed = alike.filter((run) => run.test === test).length;
+  // Adding 1 keeps the rate below 100 %, so that the logarithm below is finite.
   const rate = failed / (failed + countPassed(batches, [test], { workload, faults: [] }) + 1);
   const earlier = known === undefined || known.state === 'fixed' ? 0 : known.proof.needed;
   const needed = Math.max(minRunsNeeded, earlier, Math.ceil(Math.log(0.01) / Math.log(1 - rate)));
   return { test, workload, faults, passed: 0, needed };
 }
 
+/** Updates a known failure that did not occur tonight, and decides whether it is now fixed. */
 function whenAbsent(entry: LedgerEntry, { batches, isComplete }: Night): Failure {
   const unseen = { ...entry, reason: null, failedRuns: 0, tests: [], oftenOccursWith: [], example: null };
   if (entry.state === 'fixed') {
@@ -235,6 +246,10 @@ function whenAbsent(entry: LedgerEntry, { batches, isComplete }: Night): Failure
   return { ...unseen, proof: { ...entry.proof, passed }, state: obstacle ? 'ongoing' : 'fixed', status };
 }
 
+/**
+ * Counts the passed runs of `tests` that had the wanted workload and at least the wanted faults.
+ * The workload '' means that it is unknown, and matches any.
+ */
 function countPassed(batches: Night['batches'], tests: string[], wanted: Pick<Proof, 'workload' | 'faults'>): number {
   return batches
     .flatMap(({ test, passed = [] }) => (tests.includes(test) ? passed : []))
@@ -247,6 +262,7 @@ export function retestName(entry: LedgerEntry, options: StoredOptions): string {
   return `retest ${entry.retests.indexOf(options) + 1} of ${keyOf(entry)}, seed ${options['seed']}`;
 }
 
+/** Names the extra test that tries new seeds, to collect the similar runs that prove a fix. */
 export function furtherSeedsName(entry: LedgerEntry): string {
   return `further seeds of ${keyOf(entry)}`;
 }

@@ -1,6 +1,9 @@
-// Turns the stored results of a nightly run, or of its shards on several machines, into a verdict
-// and a report. Also updates the ledger, the file that tracks failures from night to night. Each
-// file is replaced atomically.
+// Turns the stored results of a nightly run into a verdict and a report. Also updates the *ledger*,
+// the file that tracks failures from night to night. Each output file is replaced atomically.
+//
+// The stored results are a *manifest*, with the options and the planned tests, and one record for
+// each *batch*, a group of runs of one test. A nightly run may be split into *shards*, which run on
+// different machines and are merged afterwards.
 
 import { join } from 'node:path';
 import { exitStatusOf } from '../api/status.ts';
@@ -22,6 +25,7 @@ import { writeNightlyReport } from './report/write-report.ts';
 import { toPastNightly, triage } from './triage.ts';
 
 export interface NightlyResult {
+  /** The command's exit status. */
   readonly status: number;
   /** The path of the HTML report. */
   readonly report: string;
@@ -32,17 +36,19 @@ export interface NightlyResult {
 type NightlyOutput = WithDefaults<typeof nightlyOutputOptions>;
 
 /**
- * Summarizes a nightly run, writes its report, and records it in the ledger. A later call replaces
- * all that an earlier one has recorded.
+ * Summarizes a nightly run, writes its report, and records it in the ledger. It may be called
+ * repeatedly for the same nightly run, and then replaces what it recorded before.
  */
 export function finalizeNightly(
   { folder, manifest, batches }: StoredNightly,
   ending: Pick<NightlyMetadata, 'wasInterrupted' | 'mayBeRunning'>,
   { nightlyDir, accept }: NightlyOutput,
 ): NightlyResult {
+  // Obstacles are sentences that explain why planned tests could not run. Problems with reading the
+  // ledger are added to them.
   const obstacles = new Set(manifest.obstacles);
-  // A swarm on Kubernetes (`run --shards`) also ends here. It ignores the ledger, because its
-  // verdict depends only on its own seeds.
+  // A swarm on Kubernetes (`run --shards`) is stored like a nightly run, and also uses this
+  // function. It ignores the ledger, because its verdict depends only on its own seeds.
   const isSwarm = manifest.tests.some(({ swarmSize }) => swarmSize);
   const ledger = isSwarm ? emptyLedger : readLedger(nightlyDir, (sentence) => obstacles.add(sentence));
   const before = ledgerBefore(ledger, manifest.id);
@@ -54,14 +60,16 @@ export function finalizeNightly(
   const record = { ...triaged, failures: triaged.failures.map(withCommits) };
 
   writeNightlyReport(folder, record, before.nights);
-  // Leave the ledger alone for a single shard, which is recorded when the shards are merged, and
-  // for a nightly run that is already recorded there and followed by newer ones.
+  // Do not record one shard of several, because the merged result is recorded later. Do not record
+  // an old nightly run again either. `before` omits this nightly run only if it is the ledger's
+  // latest, so finding it in `before` means that newer ones have followed.
   if (!isSwarm && manifest.shard.count === 1 && !before.nights.some(({ id }) => id === manifest.id)) {
     saveNight(nightlyDir, before, toPastNightly(record), record.failures);
   }
   return { status: exitStatusOf(record.valid), report: join(folder, nightlyFiles.page), record };
 }
 
+/** Adds the commits that may have introduced a failure, unless it already lists some. */
 function withCommits(failure: Failure): Failure {
   const [good, bad] = [failure.lastGood?.commit, failure.lastSeen.commit];
   return good && bad && failure.commits.length === 0 ? { ...failure, commits: listCommits(good, bad) } : failure;

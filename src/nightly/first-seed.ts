@@ -11,6 +11,9 @@ const maxCandidates = 100;
  * Chooses a swarm's first seed so that its first `firstSimBatchSize` runs include as many of the
  * planned kinds of faults as possible. Some faults occur in fewer than one run in a hundred, so a
  * short nightly run could otherwise miss them.
+ *
+ * A swarm uses consecutive seeds, and each seed determines a run's faults. `planned` lists what the
+ * swarm should cover, such as workloads and faults; only the faults matter here.
  */
 export function findFirstSeed(request: RunRequest, planned: readonly Situation[], nightlySeed: number): number {
   const random = seededRandom(nightlySeed).fork('first seed');

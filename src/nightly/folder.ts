@@ -1,6 +1,9 @@
 // Reads and writes the folder of a nightly run. The manifest, with the options and tests, is
 // written first. The result of each batch (a group of runs of one test) is appended as one line
 // when the batch ends. So a crash loses only the batches in progress.
+//
+// A nightly run may be split into *shards*, which run on different machines. Each shard has such a
+// folder, and the folders are merged afterwards.
 
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,7 +33,7 @@ export const nightlyFiles = {
   runs: 'runs',
 } as const;
 
-/** The properties of a nightly run that do not depend on its runs. */
+/** The facts about a nightly run other than its test results. */
 export interface NightlyMetadata
   extends Pick<
     NightlyRecord,
@@ -38,11 +41,17 @@ export interface NightlyMetadata
   > {
   /** Whether the nightly run, or any of its shards on other machines, was interrupted or killed. */
   readonly wasInterrupted: boolean;
-  /** Set in interim reports. The final report replaces them, unless the process dies first. */
+  /**
+   * Set in the reports that are written while the nightly run is in progress. Such a report also
+   * remains if the process dies, so it does not prove that the nightly run is still running.
+   */
   readonly mayBeRunning?: boolean;
   /** Why planned tests cannot run, such as a missing Docker engine, as sentences. */
   readonly obstacles?: readonly string[] | undefined;
-  /** Warnings about the known failures that cannot be retried. */
+  /**
+   * A nightly run repeats the runs that failed on earlier nights. These warnings are about the
+   * failures for which it cannot do so.
+   */
   readonly notRetried?: readonly string[] | undefined;
 }
 
@@ -146,7 +155,7 @@ export function readNightly(folder: string): StoredNightly {
 
 /**
  * Keeps only the latest record of each batch. A batch has several records if it was interrupted and
- * then repeated, or if it was stored both before and after its failures were shrunk.
+ * then repeated, or if it was stored both before and after its failed runs were minimized.
  */
 export function dedupeBatches(batches: readonly BatchRecord[]): readonly BatchRecord[] {
   const latest = new Map<string, BatchRecord>();
@@ -280,7 +289,7 @@ export function wrapWriteErrors(
   }
 }
 
-/** Parses JSON from a file that anyone may have edited. Null if it is malformed or too deep. */
+/** Parses JSON from a file that anyone may have edited. Null if malformed or nested too deeply. */
 export function parseUntrustedJson(text: string): unknown {
   try {
     return parseJson(text);

@@ -10,8 +10,8 @@ import type { ProgressEvent } from './progress.ts';
 export type CallOptions = CallControls<ProgressEvent>;
 
 /**
- * Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`.
- * Definitions must be given as paths of modules.
+ * Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`. A
+ * custom system or workload must be given as the path of its module, not as an object.
  */
 export async function nightly({
   signal,

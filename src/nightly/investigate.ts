@@ -1,3 +1,7 @@
+// Follows up on the failures of a nightly run. Each test is run in *batches* of one or more runs. A
+// *signature* identifies a failure across runs. To *shrink* a run is to search for a smaller run
+// with the same failure.
+
 import { join, relative, sep } from 'node:path';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { UsageError } from '../base/errors.ts';
@@ -22,9 +26,9 @@ interface Investigation {
 const shrinkBudgetMs = { min: 2000, max: 30_000 };
 
 /**
- * Post-processes the failed runs in a batch of a nightly run. Copies each run's cause from its
- * report, and shrinks one simulated run per distinct failure (signature), unless an earlier batch
- * has already tried to shrink that failure.
+ * Post-processes the failed runs in a batch of a nightly run. Adds to each run's summary the cause
+ * of the failure, if its HTML report names one, and shrinks one simulated run per distinct failure
+ * (signature), unless an earlier batch has already tried to shrink that failure.
  */
 export async function investigate(batch: BatchRecord, investigation: Investigation): Promise<BatchRecord> {
   const { folder, manifest } = investigation.nightly;
@@ -34,7 +38,8 @@ export async function investigate(batch: BatchRecord, investigation: Investigati
     return { ...batch, runs };
   }
 
-  // Grouping with the earlier runs shows which failures have been shrunk already.
+  // `sightingsOf` groups the failed runs by system and signature. Earlier batches are included,
+  // because their runs record which failures have been shrunk already.
   const allRuns = [...investigation.earlier.flatMap((earlier) => earlier.runs), ...runs];
   for (const { signature, runs: group } of sightingsOf(allRuns, manifest.tests)) {
     const index = runs.findIndex(
@@ -81,7 +86,8 @@ async function shrink(
 ): Promise<string | null> {
   const path = join(nightly.folder, run.folder ?? '');
 
-  // `shrink` loads only the modules that its caller names, because a run's folder may be untrusted.
+  // A run's folder may be untrusted, so the API's `shrink` does not load the user modules that the
+  // folder names unless they are also passed as options. We wrote this folder, so pass them.
   const modules = Object.entries(modulesOf(readTestRecord(path).options)).filter(([, module]) => module !== null);
   const runsDir = join(nightly.folder, 'runs');
   const options = { ...Object.fromEntries(modules), budget: Math.floor(budgetMs / 1000), runsDir };

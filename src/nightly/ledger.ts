@@ -1,6 +1,9 @@
 // Reads and writes `ledger.json`, which tracks failures and statistics from one nightly run to the
 // next. The file may come from a CI cache or a download, so it is untrusted. It is validated, and
 // stores failed runs as options, never as shell commands.
+//
+// A *night* is one nightly run. A *signature* identifies the same failure across runs. The schemas
+// below mirror `LedgerEntry` and `PastNightly` in nightly-record.ts.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,6 +34,7 @@ const maxNights = 100;
 const string = v.string();
 const strings = v.array(string);
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+/** Identifies a nightly run. */
 const ref = v.object({
   id: v.pipe(string, v.regex(/^\w[\w.-]*$/)),
   startedAt: v.pipe(string, v.isoTimestamp()),
@@ -49,6 +53,7 @@ const plainSignature = v.object({
 
 export const signatureSchema = v.object({
   ...plainSignature.entries,
+  // Other failures that this failure probably caused.
   subsumed: v.exactOptional(v.array(plainSignature)),
 });
 
@@ -58,13 +63,17 @@ export const entrySchema = v.object({
   system: string,
   signature: plainSignature,
   state: v.picklist(failureStates),
+  // The night on which the failure got its current state.
   since: ref,
   firstSeen: ref,
   lastSeen: ref,
   lastGood: v.nullable(ref),
   commits: strings,
+  // The options of the failed runs, which later nights repeat.
   retests: v.pipe(v.array(v.record(optionName, v.union([string, strings]))), v.minLength(1)),
+  // The names of the system options that the user had set.
   configured: strings,
+  // The failure counts as fixed once `needed` such runs have passed.
   proof: v.object({ test: string, workload: string, faults: strings, passed: count, needed: count }),
 });
 
@@ -75,6 +84,7 @@ const nightSchema = v.object({
   failures: v.array(v.object({ key: string, state: v.picklist(failureStates), failedRuns: count })),
   passedWorkloads: v.record(string, strings),
   runs: v.record(string, count),
+  // What the runs have tested, such as `fault: kill`.
   reached: strings,
   duringFaults: v.record(string, v.object({ ok: count, all: count })),
   recoveryMs: v.nullable(v.object({ median: v.number(), max: v.number() })),
@@ -102,8 +112,9 @@ export function readLedger(nightlyDir: string, onCorrupt?: (sentence: string) =>
 }
 
 /**
- * Returns the ledger as it was before the nightly run `id`, if that is the latest. A nightly run is
- * saved repeatedly, and may be resumed or merged again, but its results must count only once.
+ * Returns the ledger as it was before the nightly run `id`, if that is the latest. A nightly run
+ * is saved repeatedly, and may be resumed, or have its shards merged again, but its results must
+ * count only once.
  */
 export function ledgerBefore({ nights, failures, previousFailures }: StoredLedger, id: string): Ledger {
   return nights.at(-1)?.id === id ? { nights: nights.slice(0, -1), failures: previousFailures } : { nights, failures };

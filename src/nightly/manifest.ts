@@ -1,8 +1,10 @@
 // Creates the manifest of a new nightly run: its seed, budget and tests. A resumed nightly run and
-// the pods of a Job take these from the manifest, and do not plan again.
+// the pods of a Kubernetes Job take these from the manifest, and do not plan again.
 //
-// The tests include retests: reruns of the seeds that failed on earlier nights, which the ledger
-// (ledger.ts) lists. `obstacles` are sentences that explain why planned tests cannot run.
+// A *test* is a set of run options, which is usually run with many seeds. A *retest* repeats one
+// seed that failed on an earlier night; its field `failure` names that failure. The *ledger*
+// (ledger.ts) is the file that remembers earlier nights and their failures. `obstacles` are
+// sentences that explain why planned tests cannot run.
 
 import { availableParallelism, totalmem } from 'node:os';
 import { type Context, loggerOf } from '../api/progress.ts';
@@ -105,6 +107,8 @@ async function planTests(request: ManifestRequest, seed: number, warn: (message:
       if (!(error instanceof ChaosError)) {
         throw error;
       }
+      // A known failure fails the CI job until it is fixed, or until the user accepts its signature
+      // (the ID that identifies it across runs).
       const remedy = failsJob(entry) ? '. If that is intended, accept its signature' : '';
       warn(`"${keyOf(entry)}" cannot be retested: ${error.message}${remedy}`);
     }
@@ -125,6 +129,7 @@ async function planTests(request: ManifestRequest, seed: number, warn: (message:
   return { tests, obstacles: [`The tests in Docker cannot run: ${problem}. ${remedy}`, ...obstacles] };
 }
 
+/** Whether a test needs a Docker engine. A test whose nodes run on Kubernetes does not. */
 function needsEngine({ backend, options }: TestCase, values: NightlyValues): boolean {
   return backend === 'docker' && (options.kubernetes === undefined || isJob(values));
 }
@@ -138,6 +143,7 @@ function isJob({ shards }: NightlyValues): boolean {
   return shards !== undefined;
 }
 
+/** Whether the plan should include tests in containers, assuming that they are available. */
 async function wantsContainers(values: NightlyValues): Promise<boolean> {
   const { definition: system } = await loadSystem(values.system);
   if (!canBeSimulated(system)) {
@@ -153,6 +159,7 @@ async function wantsContainers(values: NightlyValues): Promise<boolean> {
 }
 
 function requireRunnableTest(tests: readonly TestCase[], values: NightlyValues): void {
+  // Only retests have a fixed seed, so any other simulated test is a swarm.
   const hasSwarm = tests.some(({ backend, seed }) => backend === 'sim' && seed === undefined);
   if (isJob(values) && !hasSwarm) {
     const remedy = 'Omit --shards, or use --backend sim with a system that can be simulated.';
@@ -188,7 +195,8 @@ function pickRunOptions(options: NightlyOptions, values: NightlyValues): RunOpti
 
 /**
  * Returns the retests of a known failure. If more runs must pass before it counts as fixed, adds a
- * test that runs the same options with new seeds.
+ * test that runs the same options with new seeds. The argument `planned` holds tonight's regular
+ * tests of the same system.
  */
 async function testsOfFailure(
   entry: LedgerEntry,
@@ -197,6 +205,7 @@ async function testsOfFailure(
   plan: PlanContext,
 ): Promise<readonly TestCase[]> {
   const create = async (name: string, stored: RunOptions): Promise<TestCase> => {
+    // Do not load a module just because the ledger names it. The user's options must name it too.
     requireNamedCode(stored, [options, defaults, ...(values.tests ?? [])], 'the ledger');
     const current = await retestOptions(stored, entry.configured, planned);
     const test = await createTestCase(current.options, plan);
@@ -208,6 +217,7 @@ async function testsOfFailure(
       name,
       failure: keyOf(entry),
       configured: current.configured,
+      // A retest has no coverage targets.
       planned: [],
       recentRuns: countRecentRuns(plan.pastRuns ?? [], name),
     };
@@ -218,6 +228,7 @@ async function testsOfFailure(
   for (const stored of entry.retests) {
     tests.push({ ...(await create(retestName(entry, stored), stored)), isRegressionTest });
   }
+  // `proof` counts the runs that have passed, and those needed to consider the failure fixed.
   const { workload, needed, passed } = entry.proof;
   if (!isRegressionTest && passed < needed) {
     const { seed: _, ...stored } = entry.retests[0]!;

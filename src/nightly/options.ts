@@ -127,18 +127,23 @@ export const jobOptions = inGroup('Kubernetes Job', {
   },
 } as const satisfies OptionTable);
 
-/** The API lacks this option, because its functions return verdicts, and a dry run has none. */
+/** Only the command line has this option. The API returns verdicts, and a dry run has none. */
 export const dryRunOption = inGroup('Kubernetes Job', {
   dryRun: { name: 'dryRun', type: booleanType, description: "print the Job's manifest, and start nothing" },
 } as const satisfies OptionTable);
 
-/** Whether any option asks for a Job. `kubernetes` alone does not: it says where real nodes run. */
+/**
+ * Whether any option asks for a Job. `kubernetes` alone does not: it only puts the tested nodes on
+ * Kubernetes, while a Job runs the harness itself there.
+ */
 export function wantsJob(options: Fields): boolean {
   return ['shards', 'runnerImage', 'pendingTimeout', 'dryRun'].some((name) => (options[name] ?? false) !== false);
 }
 
+/** The options of `run` when its swarm is spread over a Job. */
 export const swarmJobOptions = { ...runCommandOptions, ...jobOptions };
 
+/** The options for collecting the results of a Job that was started earlier. */
 export const collectOptions = {
   kubernetes: {
     name: 'kubernetes',

@@ -51,7 +51,8 @@ interface TestContext extends Pick<PlanContext, 'hasDocker' | 'pastRuns' | 'nigh
 type Backend = TestCase['backend'];
 
 /**
- * The settings by which the report arranges tests. Null stands for one that varies between runs.
+ * The settings by which the report arranges tests. `workload`, `nemesis` and `nodes` are null if
+ * they vary between the runs of a test.
  */
 type TestLabels = Pick<TestCase, 'backend' | 'system' | 'workload' | 'nemesis' | 'nodes' | 'bug'>;
 
@@ -61,11 +62,11 @@ export async function expandTests(
   context: PlanContext,
 ): Promise<readonly TestCase[]> {
   const defaultBackends = matrices === undefined ? await usableBackends(context) : undefined;
-  const planned = matrices ?? defaultBackends?.map((backend) => ({ backend })) ?? [];
+  const testMatrices = matrices ?? defaultBackends?.map((backend) => ({ backend })) ?? [];
 
   // Overrides can make two tests identical, and those then have the same name.
   const testsByName = new Map<string, TestCase>();
-  for (const combination of planned.flatMap(expandMatrix)) {
+  for (const combination of testMatrices.flatMap(expandMatrix)) {
     const options = mergeOptions([context.defaults, combination, context.overrides]);
     const test = await createTestIfAvailable(options, { ...context, defaultBackends });
     if (test !== null) {
@@ -124,7 +125,13 @@ async function createTestIfAvailable(
   }
 }
 
-/** Validates the options of a test, and names it. Throws a UsageError if they are invalid. */
+/**
+ * Validates the options of a test, names it, and plans its runs. Throws a UsageError if the options
+ * are invalid.
+ *
+ * Unless the seed is fixed, the result's `planned` lists the *situations* that the runs should
+ * cover, such as workloads and kinds of faults, so that the report can name those never reached.
+ */
 export async function createTestCase(
   options: RunOptions,
   { hasDocker, pastRuns = [], nightlySeed, defaultBackends }: TestContext,
@@ -146,7 +153,7 @@ export async function createTestCase(
   }
 
   const mayVary = isSwarm(backend, seed) || defaultBackends !== undefined;
-  const workloads = mayVary ? openWorkloads(request, example) : [example.workload.name];
+  const workloads = mayVary ? possibleWorkloads(request, example) : [example.workload.name];
   const labels = {
     ...labelTest(request, seed, example),
     workload: workloads.length > 1 ? null : example.workload.name,
@@ -165,10 +172,14 @@ export async function createTestCase(
   }
   if (backend === 'sim') {
     const planned = swarmSituations(request, example, workloads);
+    // A default swarm starts at a seed whose first runs include as many kinds of faults as
+    // possible, because a short nightly run could otherwise miss the rare ones.
     const choosesSeed = defaultBackends !== undefined && nightlySeed !== undefined;
     return { ...test, planned, firstSeed: choosesSeed ? findFirstSeed(request, planned, nightlySeed) : undefined };
   }
 
+  // Docker runs cycle through a queue of *variants*, each a workload with a scenario. Of two that
+  // add equal coverage, the one that recent nights have run less often comes first.
   const queue = buildQueue(request, workloads, (variant) => countRecentRuns(pastRuns, name, variant));
   const timeLimitMs = Math.min(...queue.map(({ durationMs }) => durationMs));
   return { ...test, queue, timeLimitMs, planned: plannedSituations(scenarioSpecs(request), workloads) };
@@ -178,7 +189,7 @@ export async function createTestCase(
  * Returns the workloads that a test's runs may use: the requested one, or else all that the system
  * supports. Throws a UsageError if a workload conflicts with the other options.
  */
-function openWorkloads(request: RunRequest, example: RunSpec): readonly string[] {
+function possibleWorkloads(request: RunRequest, example: RunSpec): readonly string[] {
   // A planted bug determines the workload that exposes it.
   if (request.workload !== undefined || example.bug !== null) {
     return [example.workload.name];
@@ -202,13 +213,13 @@ function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpe
 
 /** Takes from `example` the settings that are the same in all runs of its test. */
 function labelTest(request: RunRequest, fixedSeed: number | undefined, example: RunSpec): Omit<TestLabels, 'workload'> {
-  const isDrawn = (setting: unknown): boolean => setting === undefined && isSwarm(request.backend, fixedSeed);
+  const isRandomized = (setting: unknown): boolean => setting === undefined && isSwarm(request.backend, fixedSeed);
   const variesFaults = request.nemeses === undefined && example.scenario !== undefined && fixedSeed === undefined;
   return {
     backend: request.backend,
     system: example.system.name,
     nemesis: variesFaults ? null : formatNemeses(request.nemeses ?? example.nemeses),
-    nodes: isDrawn(request.nodeCount) ? null : example.nodes.length,
+    nodes: isRandomized(request.nodeCount) ? null : example.nodes.length,
     bug: example.bug,
   };
 }

@@ -5,7 +5,7 @@ import type { BatchRecord } from './batch-record.ts';
 /** A progress event from any function of the API. Events are plain data. */
 export type ProgressEvent =
   | ApiEvent
-  /** A batch of a nightly run has ended. */
+  /** A batch, which is a group of runs of one nightly test, has ended. */
   | { readonly type: 'batch'; readonly batch: BatchRecord };
 
 export type NightlyContext = TaskContext<ProgressEvent>;

@@ -1,6 +1,9 @@
 // Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
 // variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
 // tested first.
+//
+// Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
+// cycle. Seed 1 selects the *standard* scenario, the default one.
 
 import { type RunRequest, resolveSpec, scenarioPeriodOf } from '../controller/spec/resolve.ts';
 import { maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
@@ -21,7 +24,8 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
   const specs = Array.from({ length: scenarioPeriodOf(request, 'single') }, (_, index) =>
     resolveSpec({ ...request, isSeries: true }, index + 1),
   );
-  // Remove duplicates: a seed whose scenario the options rule out gets the standard scenario.
+  // If the user's options rule out a seed's scenario, that seed gets the standard scenario instead.
+  // Remove these duplicates.
   return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
 }
 
@@ -31,8 +35,9 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
  * broadly. Ties go to the variant with the fewest runs in recent nights, so that coverage adds up
  * over a week.
  *
- * Remaining ties go to the standard scenario, and then to the other scenarios in reverse table
- * order, because the table ends with those that differ most from the standard one.
+ * Remaining ties go to the variant whose workload and scenario have had the fewest runs, then to
+ * the standard scenario, and then to the other scenarios in the reverse of the order in which they
+ * are defined, because the last ones differ most from the standard one.
  */
 export function buildQueue(
   request: RunRequest,

@@ -2,7 +2,8 @@
 // earlier night. Options that the user sets take their values from today's configuration, because
 // the fix may be a change of configuration. The others come from the ledger, the file that records
 // failed runs. That file is untrusted, and an option can name a program or an image. So it may
-// supply only numbers, and values that the system declares or generates.
+// supply only numbers, and values that the system declares, or that a scenario or a swarm would
+// choose.
 
 import { loadRequest } from '../api/run.ts';
 import { UsageError } from '../base/errors.ts';
@@ -25,10 +26,11 @@ const numeric = /^\d+(\.\d+)?(ms|s)?(\.\.\d+(\.\d+)?(ms|s)?)?$/;
 const drawCount = 200;
 
 /**
- * Returns the options with which to repeat the failed run `stored`, whose modules the caller must
- * have checked with `requireNamedCode`. `configured` names the system options that the user had set
- * in that run, and `tests` are today's tests of the same system. Throws a UsageError if the ledger
- * supplies a value that is not allowed.
+ * Returns the options with which to repeat the failed run `stored`. This loads the modules that
+ * `stored` names, so the caller must first verify that the user's own configuration names them too
+ * (`requireNamedCode`). `configured` names the system options that the user had set in that run,
+ * and `tests` are today's tests of the same system. Throws a UsageError if the ledger supplies a
+ * value that is not allowed.
  */
 export async function retestOptions(
   stored: RunOptions,
@@ -40,17 +42,20 @@ export async function retestOptions(
   const { module, definition } = (await loadRequest(values)).system;
   const test = closestTest(stored, tests, definition);
   const current = systemOptionsOf(test?.options.option);
+  // Keep a stored value only if the user set that option neither then nor today. If the system has
+  // no test today, keep all stored values.
   const kept = Object.entries(systemOptionsOf(option)).filter(
     ([name]) => test === undefined || !(Object.hasOwn(current, name) || configured.includes(name)),
   );
 
   const request = test && { ...(await loadRequest(parseOptions(runOptions, test.options))), backend: test.backend };
-  // Skip this check for the built-in system. None of its options selects code, and the values that
-  // it generates change between versions.
+  // Check that the values kept from the ledger are allowed. The built-in system, whose `module` is
+  // null, is exempt. None of its options selects code, and the values that it generates change
+  // between versions.
   for (const [name, value] of module === null ? [] : kept) {
     const declared = definition.options?.[name];
-    const isPlain = numeric.test(value) || [redacted, declared?.default, ...(declared?.values ?? [])].includes(value);
-    if (!isPlain && !(request && isDrawn(request, values.seed ?? 0, name, value))) {
+    const isSafe = numeric.test(value) || [redacted, declared?.default, ...(declared?.values ?? [])].includes(value);
+    if (!isSafe && !(request && isDrawn(request, values.seed ?? 0, name, value))) {
       throw new UsageError(
         'bad-option',
         `the ledger sets --option ${name} for this failure, but your nightly test does not set that option`,

@@ -1,4 +1,4 @@
-// A nightly run tests many combinations of options until its time budget ends:
+// A nightly run executes *tests* (sets of run options) with many seeds until its time budget ends:
 //
 // 1. It plans its tests (manifest.ts, plan.ts), and creates or reopens its folder (folder.ts).
 // 2. It executes batches: runs of one test that share a process (scheduler.ts, execute.ts).
@@ -6,8 +6,9 @@
 // 4. It groups the failures (triage.ts), and writes its report (finalize.ts, report/). It also does
 //    so at the start and after each batch, so that even SIGKILL leaves a report.
 //
-// The stored manifest and batch records are its whole state. So it can be resumed after a crash, or
-// be split into shards that run on several machines and are merged.
+// A nightly run's whole state is stored: the batch records, and the *manifest*, which has its seed,
+// budget and tests. So it can be resumed after a crash, or be split into shards that run on several
+// machines and are merged.
 
 import { isDeepStrictEqual } from 'node:util';
 import { loggerOf } from '../api/progress.ts';
@@ -51,8 +52,9 @@ export async function runNightly(
   context: NightlyContext,
   configured: NightlyOptions = {},
 ): Promise<NightlyResult> {
-  // A nightly run locks its folder with a Unix socket.
+  // A nightly run locks its folder with a Unix socket, so it cannot work on Windows.
   refuseOnWindows('a nightly run');
+  // The options will be stored in the manifest, so take out secret values first.
   const { options, defaults } = await withholdSecrets(overrides, configured);
   const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
   const { nightlyDir, resume } = values;
@@ -61,10 +63,13 @@ export async function runNightly(
   const unfinished = resume ? findUnfinished(nightlyDir) : null;
   if (unfinished !== null) {
     requireSameOptions(unfinished, options);
+    // Refuse to load a module that only the stored manifest names, and the user's options do not. A
+    // test's `queue` holds the variants of its options that its batches cycle through.
     for (const stored of unfinished.manifest.tests.flatMap((test) => [test.options, ...(test.queue ?? [])])) {
       requireNamedCode(stored, [defaults, options, ...(values.tests ?? [])], unfinished.folder);
     }
-    // Throw now if the environment lacks a secret option. Otherwise every batch would fail.
+    // Secret values were not stored, so they must come from environment variables. Throw now if one
+    // is missing, because otherwise every batch would fail.
     revealOptions(withheldOptionsOf(unfinished.manifest.tests));
   }
   const manifest = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
@@ -75,6 +80,7 @@ export async function runNightly(
   try {
     // Another process may have added results before this one got the lock.
     const nightly = readNightly(folder);
+    // Rewrite the batch file, to remove an incomplete last line that a crash may have left.
     writeBatches(nightly);
     if (unfinished !== null) {
       log(`resuming a nightly run after ${plural(nightly.batches.length, 'batch', 'batches')}`);
@@ -82,6 +88,7 @@ export async function runNightly(
       log('no nightly run to resume, starting a new one');
     }
 
+    // Writes a provisional report, marked as interrupted in case this process never replaces it.
     const checkpoint = (batches: readonly BatchRecord[]): void => {
       const unfinishedState = { wasInterrupted: true, mayBeRunning: true };
       finalizeNightly({ ...nightly, batches }, unfinishedState, values);

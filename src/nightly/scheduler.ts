@@ -1,12 +1,14 @@
-// Decides which runs a nightly run executes next. Each test has a queue of numbered batches, and
-// the test that is least far along its queue goes next.
+// Decides what a nightly run executes next. A test is a set of options that is run with many seeds.
+// Its runs are divided into numbered batches, and the waiting batch with the lowest number goes
+// next, so the tests take turns.
 //
 // A batch's seeds follow from the nightly run's seed, the test and the batch's number alone. So
-// shards need not talk to each other, and a resumed nightly run continues with the same seeds.
+// shards (parallel jobs that divide the batches among themselves) need not talk to each other, and
+// a resumed nightly run continues with the same seeds.
 //
-// Failures from earlier nights add tests. A retest repeats a seed that failed, and is called a
-// regression test once the failure is fixed. A test of further seeds runs the failure's options
-// with new seeds, to gather evidence of a fix.
+// Tests are also added for the failures of earlier nights. A *retest* repeats the seed that failed.
+// Once the failure is fixed, its retest is called a *regression test*. A *further-seeds test* runs
+// the failure's options with new seeds, to gather evidence of a fix.
 
 import { present } from '../base/assert.ts';
 import { seededRandom } from '../base/random.ts';
@@ -30,17 +32,26 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'variants' | 'rec
   readonly firstSeed?: number | undefined;
   /** The workloads, faults and other coverage targets that the test's runs should reach. */
   readonly planned?: readonly Situation[];
-  /** The number of its runs in recent nightly runs. */
+  /** How often the test was run in recent nights. */
   readonly recentRuns?: number;
   /** Set if the test is a retest, whose only run repeats this seed of a known failure. */
   readonly seed?: number | undefined;
   /** Whether it retests a fixed failure. `regressionShare` limits the time for such tests. */
   readonly isRegressionTest?: boolean;
-  /** The key of the earlier failure for which this test was added, if any. */
+  /**
+   * The earlier failure for which this test was added, if any, as `SYSTEM: SIGNATURE-ID`. A
+   * signature identifies the same failure in different runs.
+   */
   readonly failure?: string;
-  /** If `failure` is set, the names of the system options whose values the user has configured. */
+  /**
+   * If `failure` is set, the names of the system options that the user had set. The test uses their
+   * current values, instead of their values in the failed run.
+   */
   readonly configured?: readonly string[];
-  /** For a test of further seeds, their number. The test ends early if the failure recurs. */
+  /**
+   * The number of seeds in a further-seeds test. It is absent for other tests. The test ends early
+   * if the failure recurs.
+   */
   readonly furtherSeeds?: number;
   /**
    * Set if the test is a swarm of exactly this many consecutive seeds, starting at the nightly
@@ -105,13 +116,16 @@ interface TestProgress {
 
 /** Hands out one shard's batches. */
 export class BatchScheduler {
-  /** This order breaks ties: retests go first, and then the tests with the fewest recent runs. */
+  /**
+   * Sorted by `rankOf`, and then by fewest recent runs. Among batches with the same index, that of
+   * the earlier test starts first.
+   */
   readonly #tests: readonly TestProgress[];
   readonly #seed: number;
   readonly #runsPerTest: number;
   readonly #shardCount: number;
   readonly #budgetMs: number;
-  /** The keys of the failures that have recurred in the tests that were added for them. */
+  /** The earlier failures (see `TestCase.failure`) that have occurred again tonight. */
   readonly #unfixed = new Set<string | undefined>();
 
   /** `runsPerTest` is the number of runs for each test. Infinity means as many as time allows. */
@@ -123,7 +137,8 @@ export class BatchScheduler {
     budgetMs = Number.POSITIVE_INFINITY,
   ) {
     const progress = tests.map((test, position) => {
-      // Each test begins at another shard, so that tests with a single batch are spread too.
+      // Assign each test's first batch to the shards in turn. Otherwise shard 1 would get all tests
+      // that have only one batch.
       const firstIndex = (shard.number - 1 - (position % shard.count) + shard.count) % shard.count;
       return { test, firstIndex, durationsMs: new Map(), inconclusiveStreak: 0 };
     });
@@ -142,14 +157,14 @@ export class BatchScheduler {
    * `fits` reports whether a batch can finish in the remaining time.
    */
   next(backend: TestCase['backend'], fits: (batch: Batch) => boolean): Batch | null {
-    const regressionMs = this.#tests.reduce(
+    const regressionMsLeft = this.#tests.reduce(
       (leftMs, { test, durationsMs }) => leftMs - (test.isRegressionTest ? (durationsMs.get(0) ?? 0) : 0),
       regressionShare * this.#budgetMs,
     );
-    const isFirst = !this.#tests.some(
+    const isFirstRegressionTest = !this.#tests.some(
       ({ test, durationsMs }) => test.isRegressionTest && test.backend === backend && durationsMs.size > 0,
     );
-    const allowedMs = isFirst ? firstRegressionShare * this.#budgetMs : regressionMs;
+    const allowedMs = isFirstRegressionTest ? firstRegressionShare * this.#budgetMs : regressionMsLeft;
     const [batch] = this.#tests
       .filter(({ test, inconclusiveStreak }) => test.backend === backend && inconclusiveStreak < maxInconclusiveStreak)
       .filter(({ test }) => !test.isRegressionTest || estimateDurationMs({ test }) <= allowedMs)
@@ -163,10 +178,11 @@ export class BatchScheduler {
     return batch;
   }
 
-  /** Records the results of a batch that this process, or an earlier one, has executed. */
+  /** Records the results of a batch that has ended, possibly before the nightly run was resumed. */
   recordResult({ test, index, seconds, valid, invalid, inconclusive, runs }: BatchRecord): void {
     const progress = this.#progressOf(test);
     progress.durationsMs.set(index, seconds * 1000);
+    // `subsumed` lists the other failures that a failure has probably caused. They count too.
     const signatures = runs.flatMap((run) => run.signatures).flatMap((each) => [each, ...(each.subsumed ?? [])]);
     if (signatures.some(({ id }) => progress.test.failure?.endsWith(`: ${id}`))) {
       this.#unfixed.add(progress.test.failure);
@@ -209,17 +225,21 @@ export class BatchScheduler {
     if (variant === undefined) {
       return { test, index, runs, firstSeed: (baseSeed + offset) % 2 ** 32 };
     }
+    // Only the seeds `first + k * step` select the variant's scenario. Use one near `baseSeed`.
     const { first, step } = variant.seeds;
     return { test, index, runs, variant, firstSeed: first + step * (Math.floor(baseSeed / step) + index) };
   }
 }
 
-/** Ranks retests first, then regression tests, then the planned tests, and further seeds last. */
+/** Ranks retests first, then regression tests, then ordinary tests, and further-seeds tests. */
 function rankOf({ seed, furtherSeeds, isRegressionTest = false }: TestCase): number {
   return seed === undefined ? 2 + Number(furtherSeeds !== undefined) : Number(isRegressionTest);
 }
 
-/** Returns the number of runs in the batches before `index`, for a test with `total` runs. */
+/**
+ * Returns the number of runs in the batches before `index`, for a test with `total` runs. A Docker
+ * batch is a single run. A finite number of simulations is divided evenly among batches.
+ */
 function runsBefore({ backend }: TestCase, index: number, total: number): number {
   if (backend === 'docker' || index === 0) {
     return index;

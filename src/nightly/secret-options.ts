@@ -1,6 +1,6 @@
 // Keeps secret system options, such as passwords, out of a nightly run's files. Before the tests
 // are planned, each value moves to an environment variable, which the runs' subprocesses inherit.
-// The manifest, the test names and the Kubernetes Job contain only `[redacted]`.
+// The stored list of tests, their names and the Kubernetes Job contain only `[redacted]`.
 
 import { UsageError } from '../base/errors.ts';
 import { parseOption, parseOptions } from '../base/options.ts';
@@ -12,11 +12,13 @@ import type { SystemDefinition } from '../system/definition.ts';
 import type { SystemOptions } from '../system/tuning.ts';
 import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 
+/** System options in the form in which the user gave them, before parsing. */
 type Given = RunOptions['option'];
 
 /**
- * Returns the arguments of `runNightly` without their secrets. Throws a UsageError if tests differ
- * in a secret option, because they could not be told apart.
+ * Returns the arguments of `runNightly` without their secrets. `defaults` come from the
+ * configuration file, and `options` override them. Throws a UsageError if two tests give a secret
+ * option different values, because each option has only one environment variable.
  */
 export async function withholdSecrets(
   options: NightlyOptions,
@@ -38,14 +40,14 @@ export async function withholdSecrets(
     }
     return names.length === 0 ? given : { ...all, ...Object.fromEntries(names.map((name) => [name, redacted])) };
   };
-  const inTest = (test: Matrix): Matrix =>
+  const redactTest = (test: Matrix): Matrix =>
     test.option === undefined ? test : { ...test, option: [test.option].flat().map(withhold) };
-  const inLayer = (layer: NightlyOptions): NightlyOptions => ({
+  const redactOptions = (layer: NightlyOptions): NightlyOptions => ({
     ...layer,
     ...(layer.option !== undefined && { option: withhold(layer.option) }),
-    ...(layer.tests !== undefined && { tests: tests.map(inTest) }),
+    ...(layer.tests !== undefined && { tests: tests.map(redactTest) }),
   });
-  return { options: inLayer(options), defaults: inLayer(defaults) };
+  return { options: redactOptions(options), defaults: redactOptions(defaults) };
 }
 
 /** Returns the options that any of these tests takes from the environment. */
@@ -60,7 +62,8 @@ export function systemOptionsOf(given: Given): SystemOptions {
 
 function secretNamesOf(options: SystemOptions, systems: readonly SystemDefinition[]): readonly string[] {
   return Object.entries(options).flatMap(([name, value]) => {
-    // An option that no system has is refused later, but may still be a secret.
+    // If no system declares the option, ask all of them. Validation rejects such an option later,
+    // but its value may still be a secret.
     const owners = systems.filter((system) => system.options?.[name] !== undefined);
     const isSecret = (owners.length > 0 ? owners : systems).some((system) => {
       noteGivenSecrets(system, { [name]: value });
@@ -70,6 +73,7 @@ function secretNamesOf(options: SystemOptions, systems: readonly SystemDefinitio
   });
 }
 
+/** Puts an option's value in its environment variable. `exported` has the values set so far. */
 function exportOption(exported: Map<string, string>, name: string, value: string): void {
   if (value === redacted) {
     return;

@@ -4,6 +4,14 @@
 // A new, ongoing or regressed failure makes the nightly run invalid. Otherwise it is unknown if a
 // test has no verdict, if no run passed, or if it is incomplete: cut short, unable to run a planned
 // test, or missing a shard or the seeds of a swarm.
+//
+// Terms:
+// - A *test* is one combination of options. It is *planned*, unless it was added to reproduce a
+//   failure of an earlier night. Its *variants* are the pairs of workload and scenario that it ran.
+// - A *shard* is the part of a nightly run that one machine executes.
+// - An *inconclusive* run has no verdict. It is *excused*, and not counted, if it is tolerated
+//   because its faults merely had no effect.
+// - A *signature* identifies the same failure across runs.
 
 import { formatCount, plural } from '../base/format.ts';
 import { addToSet } from '../base/multimap.ts';
@@ -34,6 +42,8 @@ import { blameStartCrashes, describeAbandoned, excuseRuns } from './unchecked-ru
 /**
  * Summarizes a nightly run's results and groups its failures. The result depends only on the
  * arguments, so merging the shards from several machines gives the same result as running on one.
+ * `before` has the failures and statistics of earlier nights. `accept` lists the known failures
+ * that the user tolerates.
  */
 export function triage(
   metadata: NightlyMetadata,
@@ -42,6 +52,7 @@ export function triage(
   before: Ledger,
   accept: readonly Acceptance[] = [],
 ): NightlyRecord {
+  // A crash during startup counts as a failure if the system could start on an earlier night.
   const allBatches = storedBatches.map((batch) => blameStartCrashes(batch, testCases, before));
   const { batches, excused } = excuseRuns(testCases, allBatches);
   const tests = testCases
@@ -60,10 +71,13 @@ export function triage(
   const { id, startedAt, endedAt, commit, versions, machines, command, missingShards } = metadata;
   const swarmGaps = testCases.flatMap((test) => describeSwarmGap(test, tests, excused.get(test.name)));
   const isSwarm = testCases.some(({ swarmSize }) => swarmSize);
+  // A batch has an `unknownReason` if its runs, judged as a swarm of their own, give no verdict.
   const isUnknownSwarm = isSwarm && batches.every(({ unknownReason }) => unknownReason);
   const unknownSwarm = isUnknownSwarm ? [asSentence(batches[0]?.unknownReason ?? 'the swarm did not run')] : [];
+  // The scheduler abandons a test that can no longer run, for example because Docker has stopped.
   const abandoned = new Set(planned.flatMap((test) => describeAbandoned(test, allBatches)));
   const gaps = [...describeGaps(metadata), ...abandoned, ...swarmGaps, ...unknownSwarm];
+  // A test with a fixed `seed` only repeats a known failure.
   const inContainers = planned.filter(({ backend, seed }) => backend === 'docker' && seed === undefined);
   const lacksContainers = inContainers.length > 0 && !inContainers.some(({ name }) => executed.has(name));
   if (valid === true && gaps.length === 0 && lacksContainers) {
@@ -72,7 +86,8 @@ export function triage(
   const isFailing = failures.some(failsJob);
   const verdict = gaps.length > 0 ? 'unknown' : valid;
 
-  // The reason for the verdict comes first.
+  // Begin the summary with the reason for the verdict: the gaps if it is unknown, and otherwise the
+  // failures by state, such as new or fixed.
   const states = formatStates(currentFailures({ id, failures }));
   const headline = states === '' ? [] : [`${states}.`];
   const details = isFailing ? gaps : [...gaps, summary];
@@ -115,6 +130,7 @@ export function triage(
   };
 }
 
+/** Returns, for each system, the workloads with which a run has passed. */
 function passedWorkloadsOf(tests: readonly TestCase[], batches: readonly BatchRecord[]) {
   const bySystem = new Map<string, Set<string>>();
   for (const test of tests) {
@@ -172,7 +188,7 @@ function summarizeRuns(batches: readonly BatchRecord[]): Pick<NightlyTest, 'coun
 }
 
 /**
- * Whether a test lacks a verdict. It does if any run was aborted, if most of its runs are
+ * Whether a test lacks a verdict. That is so if any run was aborted, if most of its runs are
  * inconclusive, or if most runs of one workload or scenario are. In the last case, a single
  * inconclusive run is tolerated as bad luck, unless a run of the test ended with an error.
  */
@@ -210,7 +226,8 @@ function isAbort({ code }: InconclusiveReason): boolean {
 }
 
 /**
- * Adds up the reasons with the same code, the most frequent first. Each keeps its first sentence.
+ * Groups the inconclusive runs by the code of their reason, the largest group first. A group takes
+ * its description from its first run.
  */
 function groupInconclusive(batches: readonly BatchRecord[]): readonly InconclusiveReason[] {
   const byCode = new Map<string, InconclusiveReason>();
@@ -300,7 +317,7 @@ function describeSwarmGap(
 
 /** Returns the warnings that apply to every batch of a test, such as a fault without any effect. */
 function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchRecord[]): readonly string[] {
-  // A gap counts only if every batch has it, so the first batch's gaps are the only candidates.
+  // Every batch must have the problem, so only the first batch's problems are candidates.
   const [first, ...others] = allBatches.filter(({ test }) => test === name);
   const gaps = (first?.ineffectiveFaults ?? [])
     .filter((kind) => others.every(({ ineffectiveFaults }) => ineffectiveFaults?.includes(kind)))
@@ -340,6 +357,7 @@ export function sumCounts(tests: readonly Pick<NightlyTest, 'counts'>[]): RunCou
   return { valid: sum('valid'), invalid: sum('invalid'), inconclusive: sum('inconclusive') };
 }
 
+/** Adds up, for each kind of fault, how many operations began during it and how many succeeded. */
 function sumTallies(parts: readonly Pick<NightlyTest, 'duringFaults'>[]): Readonly<Record<string, SuccessTally>> {
   const sum = new Map<string, SuccessTally>();
   for (const [kind, { ok, all }] of parts.flatMap(({ duringFaults }) => Object.entries(duringFaults))) {

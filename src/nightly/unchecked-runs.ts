@@ -1,5 +1,9 @@
 // Handles special cases of runs without a verdict in a nightly run. The general rule, in triage.ts,
 // is that a test has a verdict if most of its runs do.
+//
+// A *test* is a set of options that is run with many seeds, in groups of runs called *batches*. A
+// run is *checked* if its verdict is valid or invalid, and otherwise *inconclusive*. The *ledger*
+// is the record of earlier nights.
 
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';
@@ -10,9 +14,10 @@ import type { Ledger } from './ledger.ts';
 import { maxInconclusiveStreak, type TestCase } from './scheduler.ts';
 
 /**
- * Removes the runs whose faults had no effect from the inconclusive runs, and counts them per test
- * in `excused`, which only causes a warning. They stay inconclusive if the user chose the faults,
- * or if no run of the test has a verdict.
+ * A run is inconclusive if its faults had no effect. This function removes such runs from each
+ * batch's `inconclusive` list, and counts them per test in `excused`, so that they cause only a
+ * warning. A test's runs are not excused if the user chose its faults, or if none of them is
+ * checked.
  */
 export function excuseRuns(
   tests: readonly TestCase[],
@@ -39,6 +44,7 @@ export function excuseRuns(
  */
 export function describeAbandoned({ name }: TestCase, allBatches: readonly BatchRecord[]): readonly string[] {
   const batches = allBatches.filter(({ test, wasInterrupted }) => test === name && !wasInterrupted);
+  // The scheduler gives up after this many inconclusive batches in a row.
   const last = batches.slice(-maxInconclusiveStreak);
   const hasStopped = last.every((batch) => !isChecked(batch) && countWithoutEffect(batch) === 0);
   const reason = last.at(-1)?.inconclusive[0];
@@ -52,6 +58,7 @@ export function describeAbandoned({ name }: TestCase, allBatches: readonly Batch
  */
 export function blameStartCrashes(batch: BatchRecord, tests: readonly TestCase[], ledger: Ledger): BatchRecord {
   const test = tests.find(({ name }) => name === batch.test);
+  // Signatures identify failures. A run without a verdict has one only if it crashed at startup.
   const crashes = batch.runs.filter(({ valid, signatures }) => valid === 'unknown' && signatures.length > 0);
   const hasStarted = (system: string): boolean =>
     ledger.nights.some(({ passedWorkloads }) => Object.hasOwn(passedWorkloads, system)) ||

@@ -5,8 +5,8 @@ import { Refused, ResponseError, type TestedNode } from '../system/tested-node.t
 import type { MicroOperation } from './program/commands.ts';
 
 /**
- * The clients for this project's Raft node. Each operation is one request to the node's HTTP API
- * (src/node/program/client-api.ts).
+ * The clients for the built-in node, keyed by workload. Each operation is one request to the node's
+ * HTTP API (src/node/program/client-api.ts).
  */
 export const raftClients: SystemClients = {
   broadcast: broadcastClient,
@@ -37,6 +37,7 @@ export const raftClients: SystemClients = {
   'rw-register': (node) => ({
     transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(toRegisterOp),
   }),
+  // Each request appends its key to one list, so the list shows how often each request took effect.
   requests: (node) => ({
     request: (key) => transact(node, [['append', 'requests', key]]),
     effects: async () => {
@@ -57,6 +58,7 @@ export const raftClients: SystemClients = {
   }),
   queue: (node) => ({
     enqueue: (element) => call(node, 'queue.enqueue', '', element),
+    // `attempt` is an idempotency key, so that a retry returns the same element.
     dequeue: (attempt) => call(node, 'queue.dequeue', '', { attempt }),
   }),
   bank: (node) => ({
@@ -97,7 +99,10 @@ function toRegisterOp([f, key, value]: MicroOperation) {
   return [f, key, f === 'r' && Array.isArray(value) ? null : value] as never;
 }
 
-/** Calls one of the node's stored procedures (program/procedures.ts). */
+/**
+ * Calls one of the node's stored procedures (program/procedures.ts). `key` is empty if the workload
+ * has only one object, such as a single queue.
+ */
 async function call<Result>(node: TestedNode, procedure: string, key = '', argument: unknown = null): Promise<Result> {
   return (await post<{ value: Result }>(node, '/call', { procedure, key, argument })).value;
 }

@@ -5,7 +5,7 @@ import { simulatedDirectory } from './simulated-log.ts';
 
 /**
  * Whether every other node has recorded the ids of this node's data directory and of its latest
- * incarnation.
+ * incarnation. An incarnation is one start of a node, and gets a random id.
  */
 export function isKnownToPeers(node: string, disks: ReadonlyMap<string, StoredFiles>): boolean {
   const identity = readIdentity(disks.get(node));

@@ -10,7 +10,11 @@ import { raftSettings } from './options.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
 import { withStepListener } from './steps.ts';
 
-/** Creates the monitors of one simulated cluster, and connects each starting node to them. */
+/**
+ * Creates the monitors of one simulated cluster, and connects each starting node to them. They call
+ * `onViolation` when a node breaks a rule, and `onStep` when a node does something that a fault can
+ * be timed to, such as starting an election.
+ */
 const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation, onStep, cluster) => {
   const monitor = new ProtocolMonitor(onViolation);
   const settings = raftSettings(cluster.options);
@@ -35,14 +39,18 @@ const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation
 };
 
 /**
- * Creates the observer for this project's Raft node. It checks Raft's invariants, detects rare
- * states and explains traces.
+ * Creates the observer for the built-in Raft node. It checks Raft's invariants and explains traces.
+ * It also records which *rare states* a run has reached: unusual situations in which bugs are
+ * likely to hide. A `HookedObserver` has extra hooks through which a simulation sees inside the
+ * nodes.
  */
 export function raftObserver(): HookedObserver {
   return {
     createMonitor,
     rareStates: allRareStates,
+    // Lets the disk nemesis flip bits in a node's stored log.
     corruption: logCorruption,
+    // Tells the restart nemesis whether the other nodes would recognize a node at a new address.
     isKnownToPeers,
     traces: completeTraceObserver((options) => raftSettings(options).timing.electionTimeoutMs[0]),
   };

@@ -116,6 +116,10 @@ export function raftSettings(options: SystemOptions): RaftSettings {
   };
 }
 
+/**
+ * Parses `name=value,name=value`. `parsePairs` is called only because it throws if a pair is
+ * malformed, or if a name has two different values.
+ */
 function parseLimits(text: string): Partial<Limits> {
   parsePairs('--option limits', text.split(','));
   try {

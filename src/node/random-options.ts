@@ -5,6 +5,10 @@
 //
 // A run is *dense* if it has a nemesis with `every=dense`, which injects many short faults that
 // protocol events trigger.
+//
+// The *application* is what a node runs on top of the Raft library: a state machine in `memory` or
+// on `disk`, one that also runs `leader`-only jobs or takes `backups`, or a reader of `deliveries`
+// without a state machine. *Padding* is random bytes that make a client's message larger.
 
 import type { Random } from '../base/random.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
@@ -35,7 +39,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, nemeses);
   const limits = formatLimits(randomLimits(random.fork('limits'), run, application, paddingBytes));
 
-  // The other options are left out where they have their default values.
+  // `snapshot-every` is always set. Every other option is set only if it differs from its default.
   const options: Record<string, string> = {
     ...randomLeases(random.fork('leases'), nemeses),
     ...randomRequestTimeout(random.fork('request timeout'), run),
@@ -51,6 +55,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
     options['padding'] = String(paddingBytes);
   }
   if (bug === null && random.fork('settings').integer(1, 3) === 1) {
+    // Each node gets different timeouts and snapshot settings whenever it starts.
     options['settings'] = 'uneven';
   }
   return options;
@@ -74,15 +79,18 @@ function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo
 
 /**
  * Chooses a random application for the nodes to run. Favors `disk`, which keeps its own data on
- * disk, if the run has disk faults or snapshot-triggered faults. Those faults test less in the
- * other applications, which do not notice a faulty disk and take identical snapshots on all nodes.
+ * disk, if the run has disk faults or snapshot-triggered faults. Those faults would find fewer bugs
+ * in the other applications, which do not notice a faulty disk and take identical snapshots on all
+ * nodes.
  */
 function randomApplication(random: Random, { nemeses, options }: SwarmRunInfo): ApplicationKind {
   const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
-  // Keep an application that the scenario or the user has chosen, so that the limits fit it.
+  // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
+  // which application will really run.
   if (given !== raftOptions.application.default) {
     return given;
   }
+  // These delays slow down the state machine, which `deliveries` does not have.
   if (applyDelayMs + streamDelayMs > 0) {
     return random.pick(weightedApplications.filter((application) => application !== 'deliveries'));
   }
@@ -123,8 +131,9 @@ const paddingLimits = [
 
 /**
  * Chooses a random limit for message padding, in bytes. Two thirds of runs use no padding. The rest
- * use up to 3 KB, or up to 1 MB if there are few enough messages to keep the run fast. Power cuts
- * between disk calls always get padding, because only a write of several sectors can be torn.
+ * use up to 3 KB, or up to 1 MB if there are few enough messages to keep the run fast. Runs that
+ * cut the power just before a chosen disk call (the nemesis option `call`) always get padding,
+ * because only a write of several sectors can be torn.
  */
 function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
   const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
@@ -166,9 +175,11 @@ function randomSnapshotEvery(random: Random, messages: number, nemeses: Nemeses)
  * Chooses random overrides for a node's limits. Half of the runs keep the defaults. The rest use
  * small log files, small snapshot chunks, and few entries per message.
  *
- * The chosen limits leave room for more than three times the in-flight log entries. Runs with
- * snapshot-triggered faults or with sessions always get small limits, because with the defaults
- * most snapshots fit in a single chunk and no session expires.
+ * `inFlight` is the average number of pending client operations. The limits let a leader have more
+ * than three times that many entries on their way to a follower, so that it can keep up.
+ *
+ * Runs with snapshot-triggered faults or with the `sessions` workload always get small limits,
+ * because with the defaults most snapshots fit in a single chunk and no session expires.
  */
 function randomLimits(
   random: Random,

@@ -1,6 +1,11 @@
 // The faults that the built-in node must survive, and the test scenarios that are specific to it. A
 // *scenario* is a combination of faults, node options and load. Its `weight` says how often a swarm
 // chooses it. Swarms also use the general scenarios in controller/scenarios/table.ts.
+//
+// A run gets one nemesis from each inner list of `faults`. The option `application` selects what
+// the node runs on top of the Raft library. The default is a state machine in memory. `disk` keeps
+// its state on disk and streams its snapshots, `backups` is the default plus backups, and
+// `deliveries` reads the committed messages without a state machine.
 
 import type { ScenarioDefinition } from '../system/definition.ts';
 import type { SystemOptions } from '../system/tuning.ts';
@@ -17,8 +22,9 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
   const { timing, application, bug } = raftSettings(options);
   const electionMs = Math.ceil(timing.electionTimeoutMs[0]);
   const hasStateMachine = application !== 'deliveries';
-  // The scenarios with slow snapshot streams switch to another application. They are disabled if a
-  // bug is planted, because only the default application is sure to contain that bug.
+  // `slow-restores`, `slow-streams` and `slow-backups` need the application `disk` or `backups`.
+  // They are disabled if a bug is planted, because only the default application is sure to contain
+  // that bug.
   const mayStream = hasStateMachine && bug === null;
   // A short run with enough clients that writes continue while one node is behind. The rate is
   // given in operations per election timeout.
@@ -27,13 +33,14 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     clientsPerNode: 4,
     timeLimitMs: 20 * electionMs,
   });
+  // `at` and `duration` are in election timeouts.
   const rollback = (at: number, duration: number) =>
     `disk:fault=rollback:at=${at * electionMs}ms:for=${duration * electionMs}ms`;
 
   return [
-    // This gives a low weight to a general scenario, which steers the cluster into difficult
-    // elections and log conflicts. The built-in node's monitors check every protocol step, so
-    // cheaper runs with many short faults find its bugs sooner.
+    // `hard-cases` is one of the general scenarios, and this entry only lowers its weight. The
+    // built-in node is checked after every protocol step, so cheaper runs with many short faults
+    // find its bugs sooner than hard cases do.
     { name: 'hard-cases', weight: 2 },
     // Without snapshots, logs are repaired entry by entry.
     {
@@ -105,9 +112,10 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
       rate: 50,
       timeLimitMs: 6000,
     },
-    // A disk stops responding, without an error, while the other nodes go on committing. The limits
-    // keep their defaults: with lower ones, backpressure would stop all writes for the 5 s until a
-    // leader's disk counts as hung.
+    // A disk stops responding, without an error, while the other nodes go on committing. A leader
+    // takes 5 s to decide that its disk is hung. With low limits on pending entries, backpressure
+    // would stop all writes for that time, so `limits: 'none'` keeps the defaults. `uneven` gives
+    // each node different settings.
     {
       name: 'hung-disk',
       weight: 3,
@@ -133,7 +141,8 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     },
     // A follower restarts on an earlier copy of its disk, which ordinary Raft does not survive.
     { name: 'old-directory', weight: 2, faults: [[rollback(5, 12), rollback(7, 8), rollback(10, 4)]] },
-    // Clients retry messages in sessions. Only this workload reaches the limit on sessions.
+    // Clients retry messages in sessions, which filter out duplicates. Only this workload opens
+    // more sessions than the nodes can keep.
     {
       name: 'retried-messages',
       weight: 10,

@@ -1,5 +1,6 @@
 // Reads the built-in node's log straight from a simulated disk, without the node. The disk nemesis
-// uses this to choose a bit to flip, and the monitors to compare the disk with the node's memory.
+// uses this to choose a bit to flip, and the checks of Raft's invariants use it to compare the disk
+// with the node's memory.
 
 import { ChaosError } from '../base/errors.ts';
 import { sectorBytes } from '../raft/storage/fragments.ts';
@@ -12,11 +13,11 @@ import type { CorruptionObserver, FlippedBit, StoredFiles } from '../system/obse
 export const simulatedDirectory = 'data';
 
 /**
- * Corrupts a simulated node's log. The node must detect the corruption and exit with a
- * `corrupt-log` error.
+ * Tells the nemesis where to corrupt a simulated node's log, and judges the node's reaction. The
+ * node must detect the corruption and exit with a `corrupt-log` error.
  */
 export const logCorruption: CorruptionObserver = {
-  /** Returns the byte that lies `fraction` of the way through all segments. */
+  /** Returns the byte that lies `fraction` of the way through all log files (segments). */
   chooseByte: (files, fraction) => {
     const segments = readSegments(files);
     const total = segments.reduce((sum, { bytes }) => sum + bytes.length, 0);
@@ -33,7 +34,8 @@ export const logCorruption: CorruptionObserver = {
   /**
    * Whether a node's `corrupt-log` error was caused by the injected bit flips rather than by a bug.
    * The error must point to a sector that contains a flipped bit, and the log must be valid once
-   * all flips are undone.
+   * all flips are undone. `readFlips` are the flips that the node may have read, and `currentFlips`
+   * are those that are still in its files.
    */
   isExpectedError: (error, readFlips, currentFlips, files) => {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') {

@@ -6,7 +6,10 @@ import type { NodeObserver } from './program/node-observer.ts';
 
 /**
  * Returns an observer that calls `onStep` on each protocol event that a nemesis can use as a fault
- * trigger. Forwards all events to `trace`.
+ * trigger. Forwards all events to the wrapped observer, `trace`.
+ *
+ * The trigger `catch-up` covers every stage of bringing a follower up to date with a snapshot:
+ * sending it, receiving it and installing it.
  */
 export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TriggerStep) => void): NodeObserver {
   return {
@@ -30,7 +33,13 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
   };
 }
 
-/** Classifies a protocol step as an event that can trigger a fault, or returns null. */
+/**
+ * Classifies a protocol step as an event that can trigger a fault, or returns null. A node takes
+ * snapshots only of committed entries, so a snapshot beyond its commit index must be the leader's.
+ *
+ * `DenseStepKind` lists all triggers. It is named after the schedule `every=dense`, which uses
+ * them.
+ */
 function stepBetween(before: State, after: State): DenseStepKind | null {
   if (after.snapshot !== before.snapshot) {
     const isFromLeader = after.logStart.index > before.commitIndex;

@@ -17,6 +17,7 @@ export const raftTuning: SystemTuning = {
     return { electionTimeoutMs, heartbeatIntervalMs };
   },
   validate: validateRaftOptions,
+  // These checks only find mistakes in a user's system definition, such as a broken client.
   skipSetupChecks: true,
   bugs: plantedBugs,
   swarm: { randomTiming, randomOptions: randomNodeOptions },
@@ -25,7 +26,8 @@ export const raftTuning: SystemTuning = {
 
 /**
  * Lists simpler node options to try when shrinking a failure: the defaults, no snapshots, or more
- * frequent ones, which need fewer operations.
+ * frequent snapshots, so that a shorter run still takes one. Each inner list has the alternatives
+ * for one option, the simplest first.
  */
 function simplify(options: SystemOptions): readonly (readonly SystemOptions[])[] {
   const changed = (['settings', 'stream-delay', 'application', 'padding', 'apply-delay', 'limits'] as const).filter(

@@ -1,7 +1,8 @@
 // The entry point of the probe, which writes a node's trace and serves its status to the harness.
-// If a system sets `raftLibrary`, Node.js loads this module before the user's program. The module
-// does nothing until the program creates a `Raft`, because wrappers such as npm, and other threads,
-// load it too. It must never make a correct program fail, or keep its process alive.
+// If a system's definition sets `raftLibrary`, to say that its program uses our Raft library,
+// Node.js loads this module before that program. Wrappers such as npm, and worker threads, load the
+// module too, so it does nothing until a `Raft` is created. The probe must never make a correct
+// program fail, or keep its process alive.
 
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -20,14 +21,16 @@ import { probeRoutes } from './routes.ts';
 import type { TraceSink } from './tracer.ts';
 
 /**
- * The time limit for a membership change or a leadership transfer. It is shorter than the harness's
- * own limit, or a change that the harness has given up on could undo a newer one.
+ * The time limit for a membership change or a leadership transfer. It must be shorter than the
+ * harness's timeout for the request. Otherwise a change that the harness has given up on could
+ * still take effect, and undo a newer change.
  */
 const adminTimeoutMs = 2500;
 const maxSummaryChars = 120;
 
 /** The data directories of all `Raft` instances that this process has created. */
 const paths = new Set<string>();
+/** Where the trace goes. A simulation provides its own sink, as a property of `process`. */
 const trace: TraceSink = Reflect.get(process, simulatedTraceKey) ?? {
   nowNs: realClock().nowNs,
   append: createAppender('/data/trace.jsonl'),
@@ -38,6 +41,7 @@ const trace: TraceSink = Reflect.get(process, simulatedTraceKey) ?? {
  */
 let current: Creation<Raft> | undefined;
 
+// This runs whenever the program constructs a `Raft`, and may still replace its settings.
 onCreation((creation) => {
   const { settings } = creation;
   paths.add(settings.path);
@@ -47,7 +51,8 @@ onCreation((creation) => {
     return;
   }
   current = creation;
-  // Without a state machine, a snapshot discards messages that the program may still need.
+  // Force snapshots only if a state machine saves the program's state in them. Otherwise they would
+  // just discard messages that the program may still need.
   if (creation.stateMachine !== undefined) {
     creation.settings = withEarlySnapshots(settings);
   }

@@ -19,7 +19,10 @@ export interface StatusResponse
   /** The members in the node's latest configuration, which may not be committed yet. */
   readonly members: RaftStatus['members'];
   readonly membersCommitted: boolean;
-  /** The position of the last message that this node has applied. */
+  /**
+   * The position of the last message that this node has applied. Unlike a log index, a position
+   * counts only broadcast messages, and no other log entries.
+   */
   readonly position: number;
   /**
    * The node's monotonic clock, in nanoseconds. Timestamps in the node's trace use the same clock.
@@ -31,8 +34,8 @@ export interface StatusResponse
 
 const status: ProbeRoute = async ({ raft, clock }) => {
   const { self, followers, ...current } = raft.status();
-  // Empty the library's array on purpose, to test that a caller cannot corrupt the node by
-  // modifying its status.
+  // `splice` empties the array that `raft.status()` returned. This is on purpose: it tests that a
+  // caller cannot corrupt the node by modifying the returned status.
   const members = (current.members as StatusResponse['members'][number][]).splice(0);
   return okResponse({
     node: self,

@@ -7,7 +7,7 @@ import type { MessageTrace, TracedEntry, TracedMember, TraceEvent, TraceLine } f
 
 type WithoutTimestamp<T extends TraceLine> = T extends TraceLine ? Omit<T, keyof TraceLine> : never;
 
-/** Writes a node's trace. */
+/** The destination of a node's trace. */
 export interface TraceSink {
   /** Returns the timestamp for the next line, in nanoseconds. */
   nowNs(): number;
@@ -22,18 +22,26 @@ export interface TraceSink {
 export class Tracer implements DriverTrace {
   readonly #sink: TraceSink;
   readonly #node: string;
+  /** The number of times that the node has started. */
   readonly #boot: number;
   readonly #formatPayload: (payload: Uint8Array) => string;
   #state: State | null = null;
-  /** The index that `onDurable` has traced since the last step. */
+  /**
+   * The durable index that `onDurable` has traced since the last step, so that the next step does
+   * not trace it again.
+   */
   #earlyDurableIndex: number | undefined;
+  /** Whether the node serves reads under a leader lease. */
   #hasLeases = false;
-  /** The ids of the unanswered reads that the node's callers began during its leadership. */
+  /**
+   * The ids of the unanswered reads that began on this node while it was leader. A read is traced
+   * twice: with a null index when it begins, and with the commit index when it is served.
+   */
   readonly #reads = new Set<number>();
 
   /**
-   * `formatPayload` describes a message's payload. It must always return the same description for
-   * the same payload.
+   * `formatPayload` describes the payload of a log entry. It must always return the same
+   * description for the same payload.
    */
   constructor(sink: TraceSink, node: string, boot: number, formatPayload: (payload: Uint8Array) => string) {
     this.#sink = sink;
@@ -48,8 +56,9 @@ export class Tracer implements DriverTrace {
   }
 
   /**
-   * Traces a completed sync immediately. The sync releases acknowledgements before the node's next
-   * step, so waiting for that step would make them look premature.
+   * Called when the disk writes up to number `write` have been synced. The node sends the
+   * acknowledgements that waited for them before its next step. So the sync is traced at once, or
+   * the trace would show entries being acknowledged before they were durable.
    */
   onDurable(write: number): void {
     const { unsynced = [], durableIndex = 0 } = this.#state ?? {};
@@ -134,6 +143,10 @@ export class Tracer implements DriverTrace {
     this.#write({ event, id, from, to, kind, term, index: indexOf(message), ...contentOf(message) });
   }
 
+  /**
+   * Traces the state that the node loaded from its disk. `terms` summarizes the log as an `[index,
+   * term]` pair for its start and for each change of term.
+   */
   #traceRecovery({ term, votedFor, log, logStart, snapshot, configurations }: State): void {
     const terms: [number, number][] = [[logStart.index, logStart.term]];
     let lastTerm = logStart.term;

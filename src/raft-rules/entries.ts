@@ -20,6 +20,7 @@ export function sameEntry(a: Entry, b: Entry | undefined): boolean {
   return b.kind === a.kind;
 }
 
+/** A stamp identifies a message within a client's session, so that retries can be recognized. */
 export function sameStamp(a: SessionStamp | null, b: SessionStamp | null): boolean {
   if (a === null || b === null) {
     return a === b;

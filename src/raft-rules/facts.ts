@@ -44,6 +44,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   readonly #entries = new Map<number, LoggedEntry<E>>();
   /** The committed entries by index, each with a node that has committed it. */
   readonly #committed = new Map<number, CommittedEntry<E> & { readonly node: string }>();
+  /** The highest index that any node has committed. */
   lastCommitted = 0;
   /** The highest index up to which every committed entry is known. */
   #contiguousIndex = 0;
@@ -95,7 +96,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Records a new leader. It must be the term's only one, and have the last committed entry. */
+  /**
+   * Records a new leader. No other node may lead this term, and the leader's log must contain the
+   * last committed entry.
+   */
   recordElection(node: string, term: number, log: LogView): void {
     this.recordLeader(node, term);
     this.checkLeaderLog(node, term, log);
@@ -199,7 +203,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
-  /** Reports a violation unless it has already been reported. */
+  /** Reports a violation unless its rule has been violated before. */
   check(violation: RuleViolation | null): void {
     if (violation === null || this.#violated.has(violation.rule)) {
       return;

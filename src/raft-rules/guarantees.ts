@@ -1,6 +1,11 @@
-// The Raft library's guarantees to its callers. As in invariants.ts, each function takes an
-// observation and the relevant history, and returns the violation, or null. Positions number the
-// delivered messages, from 1.
+// The Raft library's guarantees to its callers. Monitors observe the nodes, and pass the relevant
+// facts to these functions, which return a violation or null. Where the fact is a boolean, the
+// monitor has already made the decision, and the function only describes the violation. `rule` is a
+// broad category, which several checks share.
+//
+// A *message* is what a caller broadcasts, and its *position* is its place in the delivery order,
+// from 1. A caller may send messages in a *session*, which gives them sequence numbers so that
+// duplicates can be recognized. A *definite* failure promises that the message is never delivered.
 
 import { formatList } from '../checker/verdict.ts';
 import type { Verdict } from './invariants.ts';
@@ -57,7 +62,10 @@ export function checkReadQuorum(
   return { rule: 'current-leader', nodes: [node], sentence, term };
 }
 
-/** Checks that a leader's read includes an entry that was committed in an earlier term. */
+/**
+ * Checks that the log index at which a leader serves a read is at least `committed.index`, the
+ * commit index that was reached in an earlier term.
+ */
 export function checkReadIndex(
   node: string,
   term: number,
@@ -92,7 +100,10 @@ export function checkDeliveredOnce(node: string, position: number, earlier: numb
   return { rule: 'delivered-once', nodes: [node], sentence };
 }
 
-/** Checks that a session's ordered message is not delivered after one with a higher number. */
+/**
+ * Checks a session's message that must be delivered in order. `highest` is the highest sequence
+ * number of that session that has been delivered so far.
+ */
 export function checkSessionOrder(node: string, session: number, sequence: number, highest: number): Verdict {
   const sentence = `${node} delivers message ${sequence} of session ${session} after its message ${highest}`;
   return sequence < highest ? { rule: 'delivered-once', nodes: [node], sentence } : null;
@@ -112,8 +123,8 @@ export function checkSessionAckMonotonic(node: string, session: number, before: 
 }
 
 /**
- * Reports a session that has expired, although it is among the `maxSessions` most recently used
- * ones.
+ * Checks that a node keeps the `maxSessions` most recently used sessions. `evicted` is one of them
+ * that the node has dropped, if there is any.
  */
 export function checkSessionEviction(node: string, evicted: number | undefined, maxSessions: number): Verdict {
   if (evicted === undefined) {
@@ -133,8 +144,9 @@ export function checkAckDelivered(node: string, position: number, isDelivered: b
 }
 
 /**
- * Checks that a message is delivered no more often than it was broadcast. A broadcast that was
- * reported to its caller as a definite failure must never be delivered.
+ * Checks that a broadcast that failed definitely is never delivered. Several broadcasts may have
+ * the same content, so the monitor counts them. `isExcess` says that a message has more deliveries
+ * than broadcasts that did not fail definitely.
  */
 export function checkRejectedNotDelivered(node: string, isExcess: boolean): Verdict {
   if (!isExcess) {

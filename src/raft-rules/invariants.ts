@@ -1,10 +1,13 @@
-// Raft's invariants. Each function takes an observation and the relevant history, and returns the
-// violation, or null. The model checker, the simulation and trace monitors, and the tests of the
-// protocol all use them. None calls a function of the protocol, so a bug in the protocol cannot
-// mask its own detection.
+// Raft's invariants. Each function takes an observation and the relevant facts from the past, and
+// returns the violation, or null. The model checker, the simulation and trace monitors, and the
+// tests of the protocol all use them. None calls a function of the protocol, so a bug in the
+// protocol cannot mask its own detection.
 //
 // Two more invariants, which can also be checked from any system's `status`, are in
 // checker/protocol.ts. The rules about what callers see are in guarantees.ts.
+//
+// In parameters, `last` is the index of a log's last entry, and `match` is Raft's matchIndex: the
+// index up to which a follower has acknowledged its leader's log.
 
 import type { RuleViolation } from '../checker/protocol.ts';
 import { formatList } from '../checker/verdict.ts';
@@ -17,7 +20,10 @@ export interface LogView {
   /** The index just before the first entry. */
   readonly start: number;
   readonly last: number;
-  /** Returns the term of the entry at this index, or null if the entry is not in the log. */
+  /**
+   * Returns the term of the entry at this index, or null if it is unknown. A view may also know the
+   * term at `start`.
+   */
   termAt(index: number): number | null;
 }
 
@@ -109,7 +115,8 @@ export function checkAppendRejection(
 /**
  * Checks that a majority has persisted a vote for the new leader. `voters` are the nodes that have
  * done so. `configurations` holds the membership before and after the step that elected the leader,
- * and a majority in either one is enough.
+ * and a majority in either one is enough. `evidence` only changes the wording: it is `received` if
+ * `voters` comes from the votes that reached the leader, not from the nodes' disks.
  */
 export function checkVoteQuorum(
   node: string,
@@ -331,8 +338,8 @@ export function checkStateMachineSafety<E>(
 }
 
 /**
- * Checks that all nodes deliver the same number of messages up to a given log index. `expected` is
- * the number that node `otherNode` delivered.
+ * Checks that all nodes deliver the same number of messages up to a given log index. `position` is
+ * the number that `node` delivered, and `expected` the number that `otherNode` did.
  */
 export function checkDeliveryCount(
   node: string,
@@ -351,7 +358,9 @@ export function checkDeliveryCount(
 /**
  * Checks that a majority has stored a committed entry. `replicas` are the nodes that have stored
  * it. The step that committed the entry may have changed the membership, so `configurations` lists
- * each membership that may have applied. A majority in any one of them is enough.
+ * each membership that may have applied. A majority in any one of them is enough. `evidence` only
+ * changes the wording: it is `acknowledged` if `replicas` comes from the followers' responses, not
+ * from their disks.
  */
 export function checkCommitQuorum(
   node: string,
@@ -566,6 +575,8 @@ export function missingMajority(
 }
 
 function votersWithoutMajority(configuration: readonly TracedMember[], replicas: readonly string[]): string | null {
+  // In a joint configuration, an `incoming` member is only among the new voters, and an `outgoing`
+  // member only among the old ones. A `voter` is among both.
   const after = configuration.filter(({ role }) => role === 'voter' || role === 'incoming');
   const before = configuration.filter(({ role }) => role !== 'learner' && role !== 'incoming');
   const lacksMajority = (group: readonly TracedMember[]): boolean =>

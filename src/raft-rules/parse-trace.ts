@@ -27,6 +27,7 @@ export function parseTraceLine(line: string, node: string): TraceEvent | Invalid
 function fillDefaults(event: Record<string, unknown>, node: string): void {
   const { entries } = event;
   event['node'] = node;
+  // `boot` counts how often the node has been started.
   event['boot'] ??= 1;
   switch (event['event']) {
     case 'send':

@@ -19,11 +19,18 @@ import { TraceCollector } from './trace-summary.ts';
  */
 const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
 
+/**
+ * Explains an anomaly, which `focus` describes, from traces that may be partial. It uses the
+ * explainer for complete traces, and removes the unproven clauses from each sentence (`step`) that
+ * the explainer emits. It never assumes that the nodes' timestamps come from one clock (`isExact`).
+ */
 const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
   const view = new ClusterView(nodes, { isExact: false });
   const unknownElectionTimeoutMs = 0;
   const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, (step) => {
     const text = step.text.replace(unprovenClause, '');
+    // An "although" clause says which rule was broken. So a shortened sentence shows a violation
+    // only if it still has such a clause.
     emit(text === step.text ? step : { ...step, text, isViolation: text.includes(', although') });
   });
 
@@ -49,8 +56,9 @@ export const raftTraceObserver: TraceObserver = {
 };
 
 /**
- * Reads the traces of our library. They have every event, so an explanation may also conclude from
- * what is missing. `minElectionTimeoutMs` returns 0 if the timeout is unknown.
+ * Reads the traces of our library. They have every event, so an explanation may also conclude that
+ * an event did not happen because it is missing. `minElectionTimeoutMs` returns 0 if the timeout
+ * is unknown.
  */
 export function completeTraceObserver(
   minElectionTimeoutMs: (options: SystemOptions) => number = () => 0,

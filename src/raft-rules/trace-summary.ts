@@ -13,11 +13,13 @@ const commitStepNs = 20e6;
 const maxRoleChanges = 50_000;
 const maxCommits = 50_000;
 const maxGaps = 10_000;
+/** A milestone is a snapshot that the node took or installed, or a membership change. */
 const maxMilestones = 10_000;
 
 /** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
   readonly #node: string;
+  /** The time span of each boot, which lasts from a start of the node's process to its end. */
   readonly #boots: { boot: number; firstTime: number; lastTime: number }[] = [];
   readonly #roles: RoleChange[] = [];
   readonly #commits: CommitPoint[] = [];

@@ -38,13 +38,14 @@ export interface CommitTrace extends TraceLine {
   readonly event: 'commit';
   readonly term: number;
   readonly commitIndex: number;
-  /** The number of messages delivered up to the commit index. */
+  /** The number of client messages (broadcasts) delivered up to the commit index. */
   readonly position?: number;
 }
 
 /**
- * A message was sent, received, or dropped before sending. `id` is unique within a run and is the
- * same for sender and receiver. `index` is the log index that the message refers to, if any.
+ * A Raft message between nodes was sent, received, or dropped before sending. `id` is unique within
+ * a run and is the same for sender and receiver. `index` is the log index that the message refers
+ * to, if any.
  */
 export interface MessageTrace extends TraceLine {
   readonly event: 'send' | 'receive' | 'drop';
@@ -134,7 +135,7 @@ export interface SnapshotTrace extends TraceLine {
   /** The term of the last entry in the snapshot, and the members at that point. */
   readonly term: number;
   readonly members: readonly TracedMember[];
-  /** The number of messages that the snapshot covers. */
+  /** The number of client messages (broadcasts) that the snapshot covers. */
   readonly position?: number;
 }
 

@@ -1,10 +1,11 @@
-// Validates the configuration and the arguments of the public API, for callers without TypeScript
-// too. Each problem is a `bad-config` error that names the option, its value and a remedy. The
-// checks are written by hand, so that the library needs no dependency for them.
+// Validates the configuration and the arguments of the public API. Types are checked too, since
+// callers may use plain JavaScript. Each problem is a `bad-config` error that names the option, its
+// value and a remedy. The checks are written by hand, so that the library needs no dependency for
+// them.
 //
-// A `check…` function throws if its value is invalid. A `resolve…` function does too, and returns
-// the value that the node will use. It returns a copy, because the caller may modify its own object
-// later.
+// A `check…` function throws if its value is invalid. A `resolve…` function validates too, and
+// returns the value that the node will use. That value is a copy, because the caller may modify its
+// own object later.
 
 import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
@@ -187,10 +188,12 @@ export function checkCallOptions<Options extends CallOptions>(
   return options;
 }
 
+/** Rejects a surplus third argument, so that options passed there are not silently ignored. */
 export function checkNoThirdArgument([third]: readonly unknown[]): void {
   check(third === undefined, 'the third argument', third, 'Pass { signal, timeoutMs } as the second argument.');
 }
 
+/** Validates the options of a membership change. */
 export function checkChangeOptions(options: ChangeOptions, ...otherKeys: readonly string[]): void {
   const { force = false } = checkCallOptions(options, ...otherKeys, 'force');
   check(typeof force === 'boolean', 'force', force, 'Pass a boolean, or omit it.');
@@ -222,6 +225,10 @@ export function checkPosition(option: string, position: number, min = 1): void {
   check(isIntegerAtLeast(position, min), option, position, `Pass an integer of at least ${min}.`);
 }
 
+/**
+ * Validates a *stamp*, which identifies a message by its client session and sequence number, so
+ * that a resent message is delivered only once.
+ */
 export function resolveStamp(stamp: SessionStamp): SessionStamp {
   checkKeys('the stamp', stamp, ['session', 'sequence', 'acknowledged', 'after']);
   const { session, sequence, acknowledged, after } = stamp;
@@ -316,6 +323,10 @@ function resolveTiming(params: Partial<Timing> = {}): Timing {
  */
 const maxTimerMs = 0x7fff_ffff;
 
+/**
+ * Validates `leaseClockDrift`, the fraction by which a leader shortens its read lease to allow for
+ * clocks that run at different rates. Null turns leases off.
+ */
 function resolveDrift(
   drift: number | null,
   { electionTimeoutMs: [minMs], heartbeatIntervalMs }: Timing,
@@ -361,9 +372,9 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
 }
 
 /**
- * Limits the size of the session table, in slots of 16 bytes. A pending message takes one slot, and
- * a session about two. The whole table is sent along with a snapshot chunk, so it must fit in a
- * peer's send queue.
+ * Limits the size of the table of client sessions, which detects resent messages, in slots of 16
+ * bytes. A pending message takes one slot, and a session about two. The whole table is sent along
+ * with a snapshot chunk, so it must fit in a peer's send queue.
  */
 const maxSessionSlots = 250_000;
 
@@ -386,6 +397,10 @@ function checkInteger(option: string, value: unknown, { min }: { readonly min: n
   check(isIntegerAtLeast(value, min), option, value, `Pass an integer >= ${min}.`);
 }
 
+/**
+ * Checks that a state machine has the required methods. A *streamed* state machine reads its
+ * snapshots in chunks, with `restoreFrom` instead of `restore`.
+ */
 function checkStateMachine(machine: AnyStateMachine | undefined): void {
   if (machine === undefined) {
     return;

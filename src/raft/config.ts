@@ -8,9 +8,9 @@ import type { NodeId, SessionLimits, SessionStamp } from './protocol/messages.ts
 export interface RaftConfig<Result = unknown> {
   /**
    * The cluster's initial members, as either a list of `host:port` addresses or an object that maps
-   * names to addresses. Initial members that list different names reject each other. A node with
-   * `join` set only needs to list itself. The names are persisted on first start, so changing them
-   * here later has no effect.
+   * names to addresses. All initial members must list the same names, or they reject each other's
+   * connections. A node with `join` set only needs to list itself. The names are persisted on first
+   * start, so changing them here later has no effect.
    */
   readonly peers: readonly string[] | Readonly<Record<NodeId, string>>;
   /** This node's name in `peers`, or its address if `peers` is a list of addresses. */
@@ -50,13 +50,15 @@ export interface RaftConfig<Result = unknown> {
   readonly stateMachine?: AnyStateMachine<Result> | undefined;
   /**
    * Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults
-   * to a snapshot every 50,000 entries, of which 5,000 stay. Set to null to disable snapshots.
+   * to a snapshot every 50,000 entries, after which the last 5,000 entries stay in memory. Set to
+   * null to disable snapshots.
    */
   readonly compaction?: Compaction | null;
   /**
-   * The limits for the sessions that this node opens: by default 1,000 sessions with 100 pending
-   * messages each. They may differ between nodes and starts. Every snapshot lists the sessions, so
-   * `maxSessions * (maxPendingMessages + 2)` must be at most 250,000.
+   * The limits for the client sessions that this node opens. A session ensures that a retried
+   * message is delivered only once. The default is 1,000 sessions with 100 pending messages each.
+   * The limits may differ between nodes, and may change at a restart. Every snapshot lists the
+   * sessions, so `maxSessions * (maxPendingMessages + 2)` must be at most 250,000.
    */
   readonly sessions?: Partial<SessionLimits>;
   /** The default request timeout in milliseconds. Defaults to 10 seconds. */
@@ -76,7 +78,7 @@ export interface RaftConfig<Result = unknown> {
   /**
    * Enables lease reads, which the leader serves without contacting other nodes. The value is the
    * maximum difference in clock rate between any two nodes, such as 0.1 for 10%. A node with lease
-   * reads rejects peers that have none, or that have another minimum election timeout.
+   * reads rejects peers that have them disabled, or that have a different minimum election timeout.
    *
    * Lease reads are safe only if that bound holds and a node's clock keeps running while its
    * process is paused. The default, null, disables leases, so reads are linearizable regardless of
@@ -91,7 +93,8 @@ export interface RaftConfig<Result = unknown> {
   /**
    * Receives notices for operators, such as a rejected peer connection. `message` is a
    * human-readable message. Base alerts on `notice.code`, which is stable across versions, rather
-   * than on that text. If this callback is not set, serious notices are process warnings.
+   * than on that text. If this callback is not set, serious notices are emitted as Node.js process
+   * warnings.
    */
   readonly onNotice?: (message: string, notice: Notice) => void;
   /**
@@ -159,13 +162,16 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Ends the call as a timeout would, but with the code `aborted` and the signal's reason as the
-   * `cause`. Unless that error is `definite`, the call may still take effect.
+   * `cause`. The call may still take effect, unless the error's `definite` property is true.
    */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface BroadcastOptions extends CallOptions {
-  /** Identifies the message in a session that a client holds. See `Raft.broadcast`. */
+  /**
+   * The session ID and sequence number by which the cluster recognizes a retry of this message, for
+   * clients that manage their own sessions. See `Raft.broadcast`.
+   */
   readonly stamp?: SessionStamp | undefined;
 }
 
@@ -201,8 +207,8 @@ export interface StateMachine<Result = unknown> {
   /** Returns the entire state. The returned bytes must not be modified afterward. */
   snapshot(): Uint8Array;
   /**
-   * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
-   * from any node.
+   * Replaces the state with a snapshot taken after the message at `position`. Positions number the
+   * delivered messages from 1. The snapshot may come from any node.
    */
   restore(snapshot: Uint8Array, position: number): void;
 }
@@ -231,10 +237,14 @@ export interface StreamedStateMachine<Result = unknown> {
    */
   storedPosition?(): number | StoredPosition;
   /**
-   * Returns what `apply` returned for a stored message, or undefined if that is not known. Called
-   * in place of `apply` for the messages of sessions that a restart skips. Without it, their
-   * retries may reject with `result-unknown`. At each call of `snapshot`, the results from before
-   * this process's previous call can be deleted.
+   * Returns what `apply` returned for a stored message, or undefined if that is not known.
+   *
+   * The library keeps the results of session messages in order to answer retries. After a restart,
+   * it does not apply the messages up to `storedPosition` again, so it gets their results from this
+   * method. If the method is missing, a retry of such a message may reject with `result-unknown`.
+   *
+   * Results need not be stored forever. When `snapshot` is called, you can delete those from before
+   * the previous call of `snapshot`, provided that the process has not restarted in between.
    */
   storedResult?(position: number): Result | undefined;
 }

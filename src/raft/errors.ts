@@ -13,7 +13,10 @@ export class RaftError extends ChaosError {
    * may still do so.
    */
   readonly definite: boolean;
-  /** The position of the committed message if the code is `result-unknown`, otherwise null. */
+  /**
+   * If the code is `result-unknown`, the message was committed, and this is its position in the
+   * delivery order. Otherwise null.
+   */
   readonly position: number | null;
 
   constructor(

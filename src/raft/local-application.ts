@@ -1,6 +1,13 @@
 // The boundary between the library and the user's application. A message's *position* is its number
 // in the order of delivery, starting at 1. A message that is sent in a *session* may be retried, so
 // its result is stored (see session-results.ts).
+//
+// A state machine may keep its state in its own storage, such as a database. After a restart, that
+// storage can be ahead of the node, which delivers the log again from its last snapshot. Messages
+// up to the *stored position* are then not applied a second time.
+//
+// The boolean argument of `RaftError` and `throwIfAborted` says whether the failure is *definite*:
+// the request has not taken effect, and never will.
 
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { decodePlainData } from './codec/plain-data.ts';
@@ -27,6 +34,7 @@ export interface AppliedMessage<Result> {
 export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly sessionResults = new SessionResults();
+  /** Restores a snapshot from a stream. Present only if the state machine supports that. */
   readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
   readonly #clock: Clock;
   readonly #machine: GuardedStateMachine<Result> | null;
@@ -137,6 +145,7 @@ export class LocalApplication<Result> implements Application {
     return count;
   }
 
+  /** Fetches a session message's result from the state machine's storage, to answer retries. */
   #recallResult(machine: GuardedStateMachine<Result>, { position, isInSession }: Delivery): void {
     const result = isInSession ? machine.storedResult(position) : undefined;
     if (result !== undefined) {
@@ -302,7 +311,10 @@ export class LocalApplication<Result> implements Application {
     }
   }
 
-  /** Rejects all waiting callers with this error, because no more messages will be delivered. */
+  /**
+   * Rejects all waiting callers with this error, because no more messages will be delivered. The
+   * error has a `cause` if the node failed, and none if the user stopped it.
+   */
   end(error: RaftError): void {
     this.#endError ??= error;
     this.#isStateWhole &&= error.cause === undefined;

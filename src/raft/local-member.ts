@@ -1,10 +1,15 @@
-// The life cycle of a node, below the public class `Raft`. It only moves forward:
+// Implements the life cycle of a node for the public class `Raft`. A node never returns to an
+// earlier phase:
 //
 //   new -> starting -> running -> draining -> stopped
 //
+// A *draining* node refuses new requests, waits for the pending ones, and gives up its leadership.
 // Only a graceful stop drains; a failure or an immediate stop goes straight to `stopped`. This file
-// also passes each protocol step on to the parts that follow it: requests, metrics, the user's
-// callbacks and the check of the stored position.
+// also reports each protocol step to the parts that react to it, such as the pending requests, the
+// metrics and the user's callbacks.
+//
+// The boolean argument of `RaftError` and `stoppedError` says whether the error is *definite*,
+// which means that the request certainly had no effect.
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
@@ -66,14 +71,21 @@ export class LocalMember {
   readonly #leaderTasks: LeaderTaskRunner;
   readonly #callbacks: ReturnType<typeof wrapCallbacks>;
   readonly #tlsSource: RaftConfig['tls'];
+  /** Whether other machines may be able to connect without authentication. */
   readonly #isExposed: boolean;
   readonly #diskWatchdog: DiskWatchdog;
   readonly #metrics = new MetricsCollector();
   readonly #requests: RequestRunner;
   readonly #certificates: Certificates | null;
+  /**
+   * An application with its own database reports at startup how many messages that database holds,
+   * and those messages are not delivered again. This object verifies that the cluster has committed
+   * that many. Otherwise the database is *ahead of the cluster*, and may belong to another cluster.
+   */
   #positionCheck: StoredPositionCheck | null = null;
   #driver: RaftDriver | null = null;
   #transport: PeerTransport | null = null;
+  /** How many times the node has been started, including this time. */
   #boot = 0;
   #stuckSinceMs: number | null = null;
   /**
@@ -198,8 +210,9 @@ export class LocalMember {
   }
 
   /**
-   * Submits a request once the application's database is known not to be ahead of the cluster. If
-   * it were, it would silently skip the message.
+   * Submits a broadcast once the application's database is known not to be ahead of the cluster.
+   * Otherwise the message could get a position that the database claims to hold already, and would
+   * never be delivered to the application.
    */
   async #submitAfterCheck(
     positionCheck: StoredPositionCheck,
@@ -223,8 +236,9 @@ export class LocalMember {
   }
 
   /**
-   * Makes a graceful stop wait for a session's message, until the returned function is called.
-   * Returns null if the node is already draining.
+   * A client session calls this when it accepts a message to broadcast. A graceful stop then waits
+   * for that message, until the returned function is called. Returns null if the node is already
+   * draining.
    */
   admit(): (() => void) | null {
     return this.#draining === null ? this.#requests.delayDrain() : null;
@@ -238,6 +252,10 @@ export class LocalMember {
     });
   }
 
+  /**
+   * `named` is the node that the user asked to add or promote, if any. It must pass
+   * `checkDirectory` even if it already has the requested role.
+   */
   async changeMembers(plan: MembershipPlan, options: ChangeOptions, named?: NodeId): Promise<void> {
     const { timing, requestTimeoutMs } = this.#settings;
     const { timeoutMs = requestTimeoutMs, signal, force = false } = options;
@@ -477,11 +495,12 @@ export class LocalMember {
 
   /**
    * Transfers leadership if this leader has been stuck for `maxStuckMs`. A leader is *stuck* while
-   * no new entry becomes durable on it, and either it refuses new entries (`applyLag.isFull`) or
-   * its disk lacks committed entries.
+   * no new entry becomes durable on it, and either its disk lacks committed entries, or it refuses
+   * new entries because its application is too far behind (`applyLag.isFull`).
    *
-   * The transfer is tried at each quorum check. The successor must pass `canServe`, which a stuck
-   * node fails, so leadership does not come back to this node.
+   * The transfer is tried whenever the election timer fires, which on a leader triggers
+   * CheckQuorum. The successor must have stored all committed entries, and its application must not
+   * be behind. A stuck node fails that test, so leadership is not handed back to it.
    */
   #handOverIfStuck(
     before: State,

@@ -70,8 +70,9 @@ export interface RaftPorts {
   /** Overrides the random number generator derived from the configuration's `seed`. */
   readonly random?: Random | undefined;
   /**
-   * The source of directory, incarnation and log IDs. By default, they are derived from `random`
-   * and the current time.
+   * The source of the random IDs that identify the node's data directory, each start of the node
+   * (an *incarnation*), and the cluster's log. By default, they are derived from `random` and the
+   * current time.
    */
   readonly ids?: Pick<Random, 'integer'> | undefined;
   /**
@@ -84,7 +85,8 @@ export interface RaftPorts {
    * message for a broadcast or null for a read.
    *
    * It returns a callback, which is called when that request completes. The callback receives the
-   * outcome and the position of the last message applied on this node.
+   * outcome and the position of the last message applied on this node. A position counts only
+   * broadcast messages, not all log entries.
    */
   readonly onRequest?:
     | ((message: BroadcastInfo | null) => (result: RequestResult, applied: number) => void)
@@ -97,7 +99,10 @@ export interface RaftPorts {
 
 export type BroadcastInfo = Pick<Request & { readonly type: 'broadcast' }, 'payload' | 'stamp'>;
 
-/** The outcome of a broadcast or read, as reported to its caller. */
+/**
+ * The outcome of a broadcast or read, as reported to its caller. A failure is `definite` if the
+ * request certainly had no effect.
+ */
 export type RequestResult =
   | { readonly ok: true; readonly position: number }
   | { readonly ok: false; readonly definite: boolean };
@@ -163,7 +168,9 @@ export async function assembleMember(
 }
 
 /**
- * Returns the stored cluster record, updated with the settings on which all nodes must agree.
+ * Returns what this node has stored about its cluster, updated with two values on which all nodes
+ * must agree. `foundersId` is a checksum of the initial members' names. A node that joins later has
+ * no initial members, and learns the value from a peer.
  *
  * `leaseGrantMs` is how long this node refuses to vote after it has heard from a leader. A leader's
  * lease may still rely on the value from before this node's restart. So a longer value is persisted
@@ -214,8 +221,9 @@ function transportSettings(config: ResolvedRaftConfig, boot: number): PeerTransp
  * but not beyond 2 MiB. Only one chunk is sent per round trip, so with small chunks a snapshot
  * could be outdated before it has arrived.
  *
- * 2 MiB is enough, because the log grows by at most 4 MiB per round trip. During a transfer it
- * therefore grows by at most twice the snapshot's size, and the leader keeps that much.
+ * 2 MiB is enough, because by default the log grows by at most 4 MiB per round trip (16 messages in
+ * flight, of 256 KiB each). During a transfer it therefore grows by at most twice the snapshot's
+ * size, and the leader keeps that much log for lagging followers (see `catchUpBytes`).
  */
 function maxChunkBytesFor(firstChunkBytes: number): number {
   const ceilingBytes = Math.max(firstChunkBytes, 2 * 1024 * 1024);
@@ -223,17 +231,18 @@ function maxChunkBytesFor(firstChunkBytes: number): number {
 }
 
 /**
- * Returns the initial members listed in `peers`, or an empty list if this node is joining an
- * existing cluster.
+ * Returns the initial members listed in the user's option `peers` (here `addresses`), or an empty
+ * list if this node is joining an existing cluster.
  */
 export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 'join' | 'addresses'>): Configuration {
   return join ? [] : toVoters(addresses);
 }
 
 /**
- * Returns the settings that `Raft` uses by default, to pass to `recover`. `voters` names the
- * founding members. It must be the same on all of them and at every start, and empty on a node that
- * joins later. The settings assume the timeouts of `defaultTiming`.
+ * Returns the settings that `Raft` uses by default. They are for users who drive the protocol
+ * themselves, and pass them to its `recover` function. `voters` names the founding members. It must
+ * be the same on all of them and at every start, and empty on a node that joins later. The settings
+ * assume the timeouts of `defaultTiming`.
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
   const { segmentBytes: _segment, catchUpBytes: _catchUp, maxUnappliedBytes: _unapplied, ...limits } = defaultLimits;

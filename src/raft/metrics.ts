@@ -7,7 +7,7 @@ import { leaderOf, type State } from './protocol/state.ts';
 /**
  * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and
  * start at 0 for each `Raft` instance. An index counts all log entries, whereas a position counts
- * only messages.
+ * only the messages that the application has broadcast.
  */
 export interface RaftMetrics {
   /** 1 while the node is running, otherwise 0. */
@@ -28,7 +28,9 @@ export interface RaftMetrics {
   /** The number of elections in which this node was a candidate. */
   readonly electionsTotal: number;
   readonly leaderChangesTotal: number;
-  /** The number of messages and bytes that this node has exchanged with the other members. */
+  /**
+   * The number of protocol messages and bytes that this node has exchanged with the other members.
+   */
   readonly messagesSentTotal: number;
   readonly messagesReceivedTotal: number;
   readonly bytesSentTotal: number;
@@ -41,7 +43,7 @@ export interface RaftMetrics {
   readonly snapshotsTotal: number;
   /**
    * How long the last snapshot took. If there is no state machine, this includes the time spent
-   * waiting for `trim`.
+   * waiting for the application to call `trim`, which allows old entries to be deleted.
    */
   readonly snapshotSeconds: number;
   /** The number of completed writes and syncs. */

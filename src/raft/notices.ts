@@ -29,8 +29,8 @@ export type NoticeCode =
   /** A member is using a different directory than before, so it may have lost its data. */
   | 'directory-mismatch'
   /**
-   * This node's directory is a copy or an old backup. It has no record of a later start of this
-   * node, which another member remembers.
+   * This node's data directory is a copy or an old backup: another member has seen a more recent
+   * start of this node than the directory records.
    */
   | 'stale-directory'
   /** This leader has found that a follower lacks entries which it had acknowledged. */
@@ -60,11 +60,14 @@ export type NoticeCode =
   | 'slow-link'
   /** 16 MiB of messages are waiting for the state machine. Reported at most once a minute. */
   | 'slow-apply'
-  /** The log that the leader kept for a follower has grown too long, or is damaged. */
+  /**
+   * The leader has stopped keeping old log entries for a lagging follower, because they are too
+   * many or damaged. The follower will need a new snapshot.
+   */
   | 'catch-up-abandoned'
   /** A peer sent an invalid message. */
   | 'bad-message'
-  /** A new member's directory ID cannot be persisted. */
+  /** This node cannot persist the ID by which it recognizes a new member's data directory. */
   | 'disk-error'
   /**
    * A disk call has been pending for more than 5 seconds, in the disk or in the queue of libuv's

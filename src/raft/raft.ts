@@ -105,13 +105,15 @@ export class Raft<Result = unknown> {
    * Broadcasts a message to all members. Resolves to its position once a majority has stored it
    * durably. Waits for a leader if there is none.
    *
-   * Rejects with a `RaftError`. If the error is not `definite`, the message may still be delivered,
-   * so broadcasting it again may deliver it twice. Use `openSession` to avoid duplicates.
+   * Rejects with a `RaftError`. If its `definite` is true, the message will never be delivered.
+   * Otherwise the message may still be delivered, so broadcasting it again may deliver it twice.
+   * Use `openSession` to avoid duplicates.
    *
-   * `stamp` is for servers whose own clients hold sessions and number their messages. A message
-   * with a given session and sequence number is delivered only once, even if the client sends it
-   * several times or to several nodes. This node cannot know of the client's other attempts, so
-   * with a stamp, only errors about invalid arguments are `definite`.
+   * `options.stamp`, a session and a sequence number, is for servers whose own clients hold
+   * sessions and number their messages. A message with a given session and sequence number is
+   * delivered only once, even if the client sends it several times or to several nodes. This node
+   * cannot know of the client's other attempts, so with a stamp, only errors about invalid
+   * arguments are `definite`.
    */
   async broadcast(payload: Uint8Array, options: BroadcastOptions = {}, ...extra: never[]): Promise<number> {
     checkNoThirdArgument(extra);
@@ -129,9 +131,9 @@ export class Raft<Result = unknown> {
    * Like `broadcast`, but also waits until this node has applied the message. Resolves to the
    * position and the value returned by the state machine's `apply`.
    *
-   * With a `stamp`, a retry on any node resolves to the first result. Without one, this rejects
-   * with `result-unknown` if the message is committed, but was not applied in time or was replaced
-   * by a snapshot. The error includes the `position`.
+   * With a `stamp`, a retry on any node resolves to the result of the original message. Without a
+   * stamp, this rejects with `result-unknown` if the message is committed, but was not applied in
+   * time or was replaced by a snapshot. The error includes the `position`.
    */
   async apply(payload: Uint8Array, options: BroadcastOptions = {}, ...extra: never[]): Promise<AppliedMessage<Result>> {
     checkNoThirdArgument(extra);
@@ -184,7 +186,11 @@ export class Raft<Result = unknown> {
     });
   }
 
-  /** See `SessionDeps.send`. */
+  /**
+   * Broadcasts a message with its stamp, retrying until it is answered. `mayBeDelivered` says that
+   * an earlier call may have delivered the message, so no error is `definite`. `isAdmitted` says
+   * that the user's call preceded any graceful stop, so a stopping node still makes one attempt.
+   */
   async #sendInSession(
     payload: Uint8Array,
     stamp: SessionStamp,
@@ -253,8 +259,9 @@ export class Raft<Result = unknown> {
    */
   read<Value>(query: (position: number) => Value, options?: CallOptions): Promise<Value>;
   /**
-   * Reads only the position, for readiness probes and readers of `deliveries`. Do not read a state
-   * machine afterwards, because a restore may have begun by then.
+   * Reads only the position, for readiness probes and readers of `deliveries`. To read a state
+   * machine, pass a `query` instead: by the time this promise resolves, the node may be in the
+   * middle of restoring a snapshot.
    */
   read(options?: CallOptions): Promise<number>;
   async read(query?: CallOptions | ((position: number) => unknown), options: CallOptions = {}): Promise<unknown> {
@@ -333,9 +340,10 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Adds the node `id` at `address` (`host:port`), by default as a voter. Start it with `join`
-   * first. A voter catches up as a learner, and remains one after `not-caught-up`. Rejects with
-   * `bad-membership` if the name or the address is taken. See `changeMembership` for other errors.
+   * Adds the node `id` at `address` (`host:port`), by default as a voter. First start that node
+   * with the `join` setting. A new voter begins as a learner. If it does not catch up, it remains a
+   * learner, and the call rejects with `not-caught-up`. Rejects with `bad-membership` if the name
+   * or the address is taken. See `changeMembership` for other errors.
    */
   async addMember(
     id: NodeId,
@@ -379,12 +387,14 @@ export class Raft<Result = unknown> {
 
   /**
    * Replaces all members and their addresses at once. `expected` is the `status().members` from
-   * which you derived them. Rejects with `membership-changed` if the cluster has others by now.
+   * which you derived the new membership. Rejects with `membership-changed` if the cluster's
+   * members no longer match `expected`.
    *
-   * Like the changes of one member, this may be called on any member, waits for other changes, and
-   * resolves once the new membership is committed. They all reject with `no-live-majority` if most
-   * future voters do not respond, with `not-caught-up` if a new voter does not catch up, and with
-   * `bad-membership` if no voter would be left.
+   * Like `addMember`, `promoteMember`, `demoteMember` and `removeMember`, this method may be called
+   * on any member, waits for other changes, and resolves once the new membership is committed. All
+   * five methods reject with `no-live-majority` if most future voters do not respond, with
+   * `not-caught-up` if a new voter does not catch up, and with `bad-membership` if no voter would
+   * be left.
    *
    * After an error that is not `definite`, the change may have happened, or may happen until a
    * later change succeeds. It is safe to repeat the call.

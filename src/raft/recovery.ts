@@ -1,5 +1,5 @@
-// Backups, and new clusters from them. Each of the three entry points copies a snapshot and the
-// entries after it into an empty directory:
+// Makes backups, and creates new clusters from them. Each of the three entry points copies a
+// snapshot and the entries after it into an empty directory:
 //
 //   backUp           a node's files            -> a backup
 //   backUpState      a running node's state    -> a backup (for `Raft.backup`)
@@ -161,12 +161,13 @@ async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promi
  * messages that it had received are delivered, even if they were never acknowledged.
  *
  * The new cluster's terms and session IDs are above those of the old one. They are also above those
- * of earlier recoveries, if this machine's wall clock is not behind the time of the last one.
+ * of earlier recoveries, provided that the wall clock has not gone back since then, because they
+ * are derived from the time.
  *
  * Rejects with `directory-in-use` if the node is still running, with `wrong-directory` if `path` is
  * not empty or is inside `from`, with `corrupt-backup` if a file of a backup is missing, truncated,
- * changed or stray, and with `corrupt-log` or a similar code if a node's directory is corrupt. In
- * these cases nothing is written to `path`.
+ * changed or not in the manifest, and with `corrupt-log` or a similar code if a node's directory is
+ * corrupt. In these cases nothing is written to `path`.
  */
 export async function recoverCluster(config: RecoveryConfig, ports: RecoveryDeps | null = null): Promise<Recovery> {
   checkKeys('the recovery configuration', config, ['from', 'path', 'self', 'address', 'clusterId']);
@@ -329,6 +330,10 @@ async function lockUnlessReadOnly(directory: Directory): Promise<() => Promise<v
   }
 }
 
+/**
+ * Reads a directory's snapshot and the entries after it. A `stale` log, one that does not contain
+ * the snapshot's last entry, is left out.
+ */
 async function readState(from: Directory, { manifest, initialMembers }: Source): Promise<CopiedState> {
   const snapshots = new SnapshotFiles(from, chunkBytes);
   const { snapshot, replay, entries } = await readStored(from, snapshots);
@@ -361,6 +366,10 @@ async function* readChunks(snapshots: SnapshotFiles, snapshot: SnapshotMeta | nu
   }
 }
 
+/**
+ * Writes a backup. It leaves out the file in which a node's storage records how far its log is
+ * synced (`markFileName`).
+ */
 async function storeBackup(
   { clock, disk }: RecoveryDeps,
   to: Directory,
@@ -386,7 +395,8 @@ async function storeState(
   const storage = new FileStorage(clock, disk, to.path, { isLocked: true });
   const writes = toLogWrites(term, snapshot, entries);
 
-  // The storage reports on writes through these events. They settle the wait for the log below.
+  // The storage reports on writes through these events. They call `onLogStored` once the last write
+  // is durable, or a write fails. That callback is set below, when the log is written.
   let onLogStored: Callback<void> = () => {};
   const events = {
     onDurable: (write: number) => {
@@ -446,9 +456,10 @@ function summarizeState({ snapshot, entries }: CopiedState, initialMembers: Conf
 }
 
 /**
- * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID. A
- * configuration entry gets the new node as its only member, because that node could not win an
- * election if it needed the old members' votes. Other entries are unchanged.
+ * Rewrites a log entry for the new cluster. The log's first entry gets the new log ID, a random
+ * number that distinguishes this cluster's log from the old cluster's. A configuration entry gets
+ * the new node as its only member, because that node could not win an election if it needed the old
+ * members' votes. Other entries are unchanged.
  */
 function rewriteEntry(entry: Entry, singleVoter: Configuration, logId: number): Entry {
   if (entry.kind === 'log-id') {

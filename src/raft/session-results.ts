@@ -2,7 +2,8 @@
 // retry (Ongaro's dissertation, section 6.3). The protocol maps a message's session and sequence
 // number to its position in the delivery order, and this file maps the position to the result.
 //
-// A node that restores a snapshot never applies its messages, so the results are part of its data:
+// A node that restores a snapshot never applies the messages that the snapshot covers, and so
+// cannot compute their results. They are therefore stored in the snapshot's data:
 //
 //   length of the results (u32) | results | the state machine's bytes
 
@@ -18,9 +19,9 @@ const minResultsBetweenSweeps = 16;
 
 export class SessionResults {
   /**
-   * The session table of the protocol, which says which results are still needed. It may be ahead
-   * of the state machine. That is harmless, because a message that has left the table can never be
-   * retried.
+   * The protocol's session table, which lists the messages that may still be retried. Only their
+   * results are needed. The table may reflect later log entries than the state machine has applied.
+   * That is harmless, because a message that has left the table can never be retried.
    */
   sessions: readonly SessionRecord[] = [];
   /**
@@ -37,7 +38,7 @@ export class SessionResults {
     }
   }
 
-  /** Returns the encoded result, null if it was not plain data, or undefined if there is none. */
+  /** Returns the encoded result, null if it could not be encoded, or undefined if there is none. */
   get(position: number): string | null | undefined {
     return this.#encoded.get(position);
   }

@@ -24,7 +24,7 @@ export interface RaftStatus {
   readonly leader: NodeId | null;
   /**
    * The index of the last log entry, committed or not. An index counts all entries, whereas a
-   * position counts only messages.
+   * position counts only the messages that the application has broadcast.
    */
   readonly lastIndex: number;
   /**
@@ -38,10 +38,7 @@ export interface RaftStatus {
   readonly stalledDiskCall: StalledDiskCall | null;
   /** The index of the last entry that this node knows to be committed. */
   readonly commitIndex: number;
-  /**
-   * The position of the last message that this node has applied. Positions count only messages, not
-   * other log entries.
-   */
+  /** The position (see `lastIndex`) of the last message that this node has applied. */
   readonly position: number;
   /** The last index covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
@@ -118,6 +115,10 @@ type StatusContext = Pick<RaftStatus, 'boot' | 'logId' | 'isRemoved' | 'stalledD
   readonly clientAddressOf: (member: NodeId) => string | null;
 };
 
+/**
+ * Builds a node's status. `state.configurations` holds the last committed configuration and all
+ * later ones, so it has one item exactly if the latest configuration is committed.
+ */
 export function statusOf(state: State, { clientAddressOf, isConnected, ...context }: StatusContext): RaftStatus {
   const { config, role, term, log, commitIndex, snapshot, configurations } = state;
   const clientAddresses = latestConfiguration(state).flatMap(({ id }) => {
@@ -163,6 +164,10 @@ function changeStatus(state: State): ChangeStatus | null {
   return { stage: change.finalIndex === null ? 'catching-up' : 'settling', target: copyMembers(change.target) };
 }
 
+/**
+ * `missedQuorumChecks` counts the leader's quorum checks, one per election timeout, since a
+ * follower last responded. At 2, the follower has been silent for at least a whole timeout.
+ */
 function followerStatuses(
   state: State,
   progress: readonly Progress[],
@@ -193,7 +198,8 @@ function followerStatuses(
 
 /**
  * Chooses a successor for a leader that is stopping: the responsive voter with the least lag.
- * Returns null if no voter is responsive.
+ * Returns null if no voter is responsive. An `incoming` member is a new voter in a joint
+ * configuration.
  */
 export function pickTransferTarget(followers: readonly FollowerStatus[]): NodeId | null {
   let best: FollowerStatus | null = null;

@@ -8,14 +8,14 @@ import { leaderOf, type State } from './protocol/state.ts';
 import { Waiters } from './requests/waiters.ts';
 
 /**
- * A state machine with its own database reports a *stored position* at startup: the last message
- * that the database contains. This class checks that position against the cluster, to detect a
- * database from another cluster before it is used:
+ * A state machine with its own database reports a *stored position* at startup: the number of
+ * messages that the database contains, and the `logId` (the random id of the cluster's log) that
+ * they came from. This class checks both, to detect a database from another cluster:
  * - The `logId` is compared as soon as this node knows the cluster's, which is before the first
  *   message is delivered.
- * - The position is confirmed once this node has committed that many messages, and refuted by a
- *   read that finds fewer. Messages up to it are skipped anyway, so deliveries need not wait for
- *   this.
+ * - The position is confirmed once this node has committed that many messages. It is wrong if a
+ *   linearizable read finds that the cluster has fewer. Deliveries need not wait for this check,
+ *   because the messages up to the stored position are not applied again.
  */
 export class StoredPositionCheck {
   readonly #stored: StoredPosition;

@@ -74,7 +74,8 @@ const edgeDescriptions: Readonly<Record<string, string>> = {
 
 /**
  * Returns the explanation for an anomaly kind, or null if anomalies of that kind are
- * self-explanatory. An `example` of that kind tells whether it is about a log.
+ * self-explanatory. Some kinds, such as `stale-read`, mean something else for ordered logs.
+ * `example` is an anomaly of the kind, from which the right meaning is chosen.
  */
 export function describeAnomalyKind(kind: string, example?: Anomaly): string | null {
   if (example !== undefined && logPositionOf(example) !== null) {

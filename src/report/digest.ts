@@ -2,7 +2,8 @@
 // up. `results.json` has the full reason of every check.
 //
 // A *hard case* is a scripted sequence of faults that aims at one difficult situation, and is
-// *reached* if that situation came about. An *episode* is a hard case or a single fault.
+// *reached* if that situation came about. An *episode* is a hard case or a single fault. A *gap* is
+// something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
@@ -45,7 +46,10 @@ export interface RunDigest {
   }[];
   /** A line for each of the most frequent kinds of errors. */
   readonly errors: readonly string[];
-  /** The run's warnings, except those about nodes that no fault hit. */
+  /**
+   * The run's warnings, except those about nodes that a kind of fault never hit, which `notTested`
+   * sums up.
+   */
   readonly warnings: readonly string[];
   /** The hard cases that were not reached, each with the reason. */
   readonly missedCases: readonly string[];
@@ -71,7 +75,8 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     errors: describeErrors(results.errors, test.options.system.kind),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     missedCases: describeMissedCases(results),
-    // A scripted run, such as a shrunk one, has few faults by design, so its gaps are not listed.
+    // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
+    // its gaps are not listed.
     notTested:
       test.options.script === null ? [...untestedSituations(run, missed), ...kinds.map(faultGap), ...unlistedGap] : [],
     nextCommand: nextCommand(test, kinds),
@@ -87,13 +92,13 @@ function describeActivity({ results: { faults, hardCases = [] }, operations }: R
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
-  const plain = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
-  const attempts = episodes.length - plain.length;
+  const singleFaults = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
+  const attempts = episodes.length - singleFaults.length;
   const actions = faults.filter(isPlainAction).length;
   const parts = [
     planned > 0 &&
       `${reached} of ${plural(planned, 'hard case')} reached${attempts > reached ? ` in ${plural(attempts, 'try', 'tries')}` : ''}`,
-    (attempts === 0 || plain.length > 0) && describeFaults(plain, attempts > 0 ? 'other ' : ''),
+    (attempts === 0 || singleFaults.length > 0) && describeFaults(singleFaults, attempts > 0 ? 'other ' : ''),
     actions > 0 && plural(actions, 'operator action'),
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
@@ -106,8 +111,8 @@ function describeFaults(faults: Results['faults'], prefix: string): string {
   if (kind === undefined) {
     return 'no faults';
   }
-  const idle = faults.filter(({ effective }) => !effective).length;
-  const note = idle === 0 ? '' : ` (${formatCount(idle)} with no effect seen)`;
+  const ineffective = faults.filter(({ effective }) => !effective).length;
+  const note = ineffective === 0 ? '' : ` (${formatCount(ineffective)} with no effect seen)`;
   if (others.length > 0) {
     return `${plural(faults.length, `${prefix}fault`)} of ${others.length + 1} kinds${note}`;
   }
@@ -132,14 +137,15 @@ const healthChecks: ReadonlyMap<string, string | null> = new Map([
 ]);
 
 function checkLines({ test, results, operations }: RunData): CheckLine[] {
-  // If only the nodes' `status` was checked, "Raft invariants" would claim too much. The `protocol`
-  // check then gets a line of its own, which says what it saw.
+  // The `protocol` check sees every step of the nodes if an observer `watched` them or their traces
+  // were checked. Otherwise it sees only their status responses, and "Raft invariants" would claim
+  // too much. The check then gets a line of its own, which says what it saw.
   const seesOnlyStatus = !test.options.watched && checkedTraces(operations) === undefined;
   const lines: CheckLine[] = [];
   const passed: string[] = [];
   for (const [name, check] of Object.entries(results.checkers)) {
     const outcome = checkOutcome(check);
-    const word = name === 'protocol' && seesOnlyStatus ? undefined : healthChecks.get(name);
+    const healthName = name === 'protocol' && seesOnlyStatus ? undefined : healthChecks.get(name);
     // An untested `progress` check is listed in `notTested` instead.
     if (outcome === 'untested' && name === 'progress') {
       continue;
@@ -148,8 +154,8 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
     if (isClean && name === 'recovery' && finalRestartIndex(operations) >= 0) {
       const event = hasFinalPowerCut(operations) ? 'power cut' : 'restart';
       lines.push({ outcome, name, text: `the system served clients again, also after a final ${event} of all nodes` });
-    } else if (isClean && word !== undefined) {
-      passed.push(...(word === null ? [] : [word]));
+    } else if (isClean && healthName !== undefined) {
+      passed.push(...(healthName === null ? [] : [healthName]));
     } else if (name === 'total-order' && check.stats?.['endReads'] !== undefined) {
       lines.push(...totalOrderLines(check, operations));
     } else {
@@ -173,6 +179,11 @@ const violatedGuarantees: ReadonlyMap<string, string> = new Map([
  * Splits the result of the total-order checker into three guarantees: total order, linearizability
  * and convergence. If one is violated, the others are shown as passed only if the order is intact
  * and every node's log was read to its end, in every round of final reads.
+ *
+ * The checker runs after each such round. `check` is the result of one round, and `otherRounds` are
+ * the other rounds that were not valid. `unlisted` counts, by kind, the anomalies omitted from
+ * `anomalies`. `endReads` counts the `read-end` operations, which ask for the log's last position
+ * and must be linearizable.
  */
 function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
   const { valid, reason, anomalies, unlisted = {}, stats = {}, otherRounds = [] } = check;
@@ -225,22 +236,22 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[])
  * replaced while that fault was still active.
  */
 function countDeposedReads(operations: readonly Operation[]): number {
-  const heldLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
+  const faultedLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
   let count = 0;
   for (const operation of operations) {
     const { type, f, node } = operation;
     const { fault, leader, hit } = recordOf(operation.value);
     const phase = faultEventOf(operation)?.phase;
     if (phase === 'injecting' && Array.isArray(hit) && hit.includes(leader)) {
-      heldLeaders.set(fault, { node: leader, isDeposed: false });
+      faultedLeaders.set(fault, { node: leader, isDeposed: false });
     } else if (phase === 'healing') {
-      heldLeaders.delete(fault);
+      faultedLeaders.delete(fault);
     } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {
-      for (const held of heldLeaders.values()) {
-        held.isDeposed = held.node !== operation.value.node;
+      for (const faulted of faultedLeaders.values()) {
+        faulted.isDeposed = faulted.node !== operation.value.node;
       }
     } else if (type === 'invoke' && f === 'read-end') {
-      count += Number([...heldLeaders.values()].some((held) => held.isDeposed && held.node === node));
+      count += Number([...faultedLeaders.values()].some((faulted) => faulted.isDeposed && faulted.node === node));
     }
   }
   return count;
@@ -274,7 +285,7 @@ function describeMissedCases({ hardCases = [] }: Results): string[] {
   });
 }
 
-/** The default faults that the machine could not inject. */
+/** The default faults that the machine running the test could not inject. */
 export function unavailableNames({ unavailableFaults = [] }: Results): string[] {
   return [...new Set(unavailableFaults.flatMap(({ faults }) => faults))];
 }
@@ -307,11 +318,12 @@ export function untestedFaults(spec: RunSpec, results: Results): readonly string
 
 /**
  * Returns a command that tests more than this run did, by using the default faults or more seeds.
- * It names no faults, because the system may not be meant to survive them.
+ * The command does not ask for the untested kinds of faults by name, because the system may not be
+ * meant to survive them.
  */
 function nextCommand({ options, command }: RunData['test'], untestedKinds: readonly string[]): string {
   const { system, workload, backend, scenario } = options;
-  // Copy flags from the run's command, not from its spec. The spec also has defaults and the
+  // Copy flags from the run's command, not from `options`, which also holds defaults and the
   // scenario's choices, which other seeds must be free to vary.
   const words = shellSplit(command);
   const keep = (flag: string) => words.includes(flag) && `${flag} ${shellQuote(words[words.indexOf(flag) + 1] ?? '')}`;

@@ -11,7 +11,11 @@ import { anomalyId } from './timeline/timeline.ts';
 const maxExamples = 3;
 const maxSentenceLength = 600;
 
-/** Returns the lines that `summary.md` and `junit.xml` have below a finding's title. */
+/**
+ * Returns the labeled lines that `summary.md` and `junit.xml` show below a finding's title. A
+ * *finding* is a group of anomalies with one cause. Its `kind` is that of the anomaly that users
+ * notice, such as `lost`. `explanation` is what the nodes' traces reveal about the cause.
+ */
 export function findingFacts(
   { results, operations }: AnalyzedHistory,
   finding: Finding,
@@ -22,6 +26,7 @@ export function findingFacts(
     return anomaly === undefined ? [] : [{ ...anomaly, id: anomalyId(index) }];
   });
   const examples = anomalies.filter(({ kind }) => kind === finding.kind).slice(0, maxExamples);
+  // The finding may also include the violation of a Raft invariant that led to the anomalies.
   const violation = anomalies.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
 
   // A fact without a text is left out.
@@ -36,7 +41,7 @@ export function findingFacts(
   return facts.flatMap(([label, text]) => (text == null ? [] : [[label, truncateText(text, maxSentenceLength)]]));
 }
 
-/** The step that caused a finding, with its line of the user's code. */
+/** Describes the event that caused a finding, with its location in the user's code if known. */
 export function describeCause(explanation: Explanation | undefined): string | undefined {
   const { text, source } = explanation?.cause ?? {};
   return source === undefined ? text : `${text} (at ${source})`;

@@ -24,7 +24,8 @@ export function formatTime(ns: number | undefined): string {
 }
 
 /**
- * Formats the time of an operation. A time from an imported history is quoted as the file has it.
+ * Formats the time of an operation. If the history was imported from another tool's file, the time
+ * is shown as written there.
  */
 export function formatTimeOf(operation: Operation | null): string {
   return String(operation?.fileTime ?? formatTime(operation?.time));

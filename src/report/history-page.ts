@@ -22,7 +22,8 @@ import { buildTimeline } from './timeline/timeline.ts';
  * that `raft-chaos run` did not record.
  */
 export function renderHistoryReport(history: ImportedHistory): string {
-  // Times that are too small to be nanoseconds are hidden from the sections that speak of seconds.
+  // Some histories use small numbers, such as 20 and 40, as times. Read as nanoseconds, they would
+  // all be shown as 0 s, so they are removed from the input of the sections that print seconds.
   const hasTimes = hasMeasurableTimes(history.results.stats);
   const input = hasTimes ? history : { ...history, operations: history.operations.map(({ time: _, ...rest }) => rest) };
   const { name, format, command, results, operations, warnings, shrunkFrom } = input;
@@ -31,6 +32,7 @@ export function renderHistoryReport(history: ImportedHistory): string {
   const findings = findingsSection(input, timeline);
   const checks = checksSection(results, noteList('Warnings about the file', warnings));
 
+  // The history to draw on the time axis, or null if the page can have no time axis.
   const drawn = hasTimes ? history : inFileUnits(history);
   const axis = drawn?.isUnitless ? buildTimeline(drawn) : timeline;
   const rows = operationsPanel(drawn ?? input, name);
@@ -59,8 +61,9 @@ ${statisticsSection(input, pairs)}
 }
 
 /**
- * Stretches a history so that the time axis shows the file's own numbers. Returns null if the file
- * has no times, or if they are not small numbers that count from its start.
+ * Multiplies all times by 1e9. The time axis converts nanoseconds to seconds, so it then shows the
+ * numbers as the file has them (`fileTime`). Returns null if the file has no times, or if they are
+ * not small numbers that count from the start of the history.
  */
 function inFileUnits(history: ImportedHistory): ImportedHistory | null {
   const { operations, results } = history;

@@ -11,8 +11,8 @@ export interface AnalyzedHistory {
   readonly results: Results;
   readonly operations: readonly Operation[];
   /**
-   * Set if the unit of a file's times is unknown. Each unit has then been stretched to a second,
-   * and times are shown as bare numbers.
+   * Set if an imported history's timestamps have an unknown unit. They have then been read as
+   * seconds, and the report shows them without a unit.
    */
   readonly isUnitless?: boolean;
 }
@@ -24,7 +24,7 @@ export interface ImportedHistory extends AnalyzedHistory {
   /** The command that repeats the check. */
   readonly command: string;
   readonly warnings: readonly string[];
-  /** The history that was shrunk to this one. `path` is relative to the page. */
+  /** The history that was shrunk to this one. `path` is relative to the report's HTML file. */
   readonly shrunkFrom?: { readonly path: string; readonly operations: number };
 }
 
@@ -32,8 +32,8 @@ export interface ImportedHistory extends AnalyzedHistory {
 export interface RunData extends AnalyzedHistory {
   readonly test: TestRecord;
   /**
-   * Set if `raft-chaos serve` shows a run that has no stored report yet. A silent run has stopped
-   * writing its files.
+   * Set if `raft-chaos serve` shows a run that has no stored report yet. `silent` means that the
+   * run has stopped writing its files.
    */
   readonly live?: 'running' | 'silent';
   /**
@@ -79,12 +79,14 @@ export interface ReportInput extends RunData {
   /** The traces, keyed by node. Nodes without a trace are omitted. */
   readonly traces: ReadonlyMap<string, NodeTrace>;
   /**
-   * The events that led to the first anomaly of each of the first few findings, in the order of
-   * `results.findings`. An unknown verdict has no findings, but one explanation if nodes stalled.
+   * An explanation lists the events that led to an anomaly. The first few of `results.findings`
+   * (groups of anomalies with a common cause) each have an explanation of their first anomaly. A
+   * run with an unknown verdict has no findings, but it has one explanation if nodes made no
+   * progress.
    */
   readonly explanations: readonly Explanation[];
   readonly output: NodeOutput;
-  /** The steps that the sequence diagram shows when no anomaly's explanation is selected. */
+  /** The rows that the sequence diagram shows when no anomaly's explanation is selected. */
   readonly runSteps: RunSteps;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;

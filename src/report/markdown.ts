@@ -9,7 +9,8 @@ export function escapeMarkdown(text: string): string {
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;');
   const escaped = oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
-  // Outside a code span, GitHub would link an operation's number to the issue with that number.
+  // Put the `#12` of "operation #12" in a code span, or GitHub would link it to issue 12. The
+  // pattern omits the first letter so that it also matches "Operation".
   return escaped.replace(/(?<=peration )\\(#\d+)/g, '`$1`');
 }
 

@@ -5,7 +5,8 @@ const maxElements = 8;
 const maxMicroOperations = 24;
 
 /**
- * Describes a transaction, such as `r k1 [1,2] · append k4 14`. Malformed values are shown as is.
+ * Describes a transaction, which as in Elle is a list of micro-operations `[f, key, value]`. An
+ * example is `r k1 [1 2] · append k4 14`. Malformed values are shown as they are.
  */
 export function formatTransaction(value: unknown): string {
   if (!Array.isArray(value)) {
@@ -21,7 +22,7 @@ function formatMicroOperation(micro: unknown): string {
   return micro.map((part: unknown) => (Array.isArray(part) ? formatListTail(part) : previewValue(part, 40))).join(' ');
 }
 
-/** Formats only the last elements of a list, since they are the most relevant. */
+/** Formats only the last elements of a list, which are the most recently appended. */
 function formatListTail(list: readonly unknown[]): string {
   const last = list.slice(-maxElements).map((element) => previewValue(element, 40));
   return `[${list.length > maxElements ? '… ' : ''}${last.join(' ')}]`;

@@ -34,7 +34,7 @@ export type LatencySeries = Readonly<Record<(typeof quantileNames)[number], read
 
 /**
  * An operation's start time in seconds since the start of the run, its latency in milliseconds, its
- * number, and what it did on which node.
+ * index in the history, and what it did on which node.
  */
 export type LatencyPoint = readonly [time: number, latencyMs: number, index: number, description: string];
 
@@ -52,10 +52,11 @@ export interface ReportData {
   readonly quantiles: LatencySeries;
   readonly bands: readonly FaultBand[];
   /**
-   * Every anomaly, in order of time. `count` is more than 1 if several are too close together to
-   * tell apart.
+   * The marks for anomalies on the time axis, in order of time. `count` is more than 1 if several
+   * are too close together to tell apart.
    */
   readonly ticks: readonly {
+    /** What a click selects: an anomaly such as `A1`, or an operation such as `op417`. */
     readonly item: string;
     readonly kind: string;
     readonly time: number;
@@ -63,6 +64,7 @@ export interface ReportData {
   }[];
 }
 
+/** The period of one fault, which is drawn as a coloured band along the time axis. */
 export interface FaultBand {
   readonly id: string;
   readonly nemesis: string;
@@ -75,6 +77,7 @@ export interface FaultBand {
   readonly colour: number;
 }
 
+/** A list of facts, each with the period in which it holds. */
 type During<Facts> = readonly (Readonly<Facts> & { readonly from: number; readonly to: number })[];
 
 /**
@@ -85,6 +88,7 @@ export interface NetworkData {
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [string, string])[];
   readonly leaders: During<{ node: string }>;
+  /** An episode is one fault or hard case, together with the cluster's recovery from it. */
   readonly episodes: During<{ title: string; outcome: string }>;
   /**
    * `cut` lists links, such as `n1 n2` for the link from n1 to n2. The other two list node names.

@@ -33,9 +33,12 @@ export function renderReport(input: ReportInput): string {
   const { test, results } = input;
   const pairs = clientOperations(input.operations);
   const timeline = buildTimeline(input);
+  // An episode is a fault together with the cluster's reaction. The digest is a short summary of
+  // the run. A finding is a group of anomalies with one cause.
   const episodes = findEpisodes(input.operations);
   const digest = digestOf(input, episodes);
   const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline), {
+    // If the nodes' roles are drawn below, collapse the findings' details to keep them in view.
     isBrief: hasRoles(input),
   });
   const checks = checksSection(results, runLimits(input, digest));
@@ -46,8 +49,9 @@ export function renderReport(input: ReportInput): string {
   const faults = faultsSection(input, timeline, systemMap(input, timeline), episodes);
   const charts = chartsSection(results, pairs, timeline);
 
-  // The first screen has the verdict, its cause, and the picture of the nodes. Single steps and
-  // operations come next only if there is a failure to investigate.
+  // The first screen has the verdict, its cause, and the nodes' timelines. The details (the
+  // sequence diagram, operations and logs) come next, unless the run passed. Then the faults and
+  // charts go before them.
   return renderDocument({
     title: `${status} · ${workload.name} on ${system.name} · seed ${seed}`,
     body: html`${headerSection(input)}

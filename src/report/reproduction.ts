@@ -1,5 +1,5 @@
 // The parts of a report that let someone else reproduce its run: the data for `raft-chaos replay`,
-// and the link from a shrunk run to its original.
+// and the link from a *shrunk* run, the minimized version of a failing run, to its original.
 
 import { UsageError } from '../base/errors.ts';
 import { storedFailureOf } from '../controller/store/replay.ts';
@@ -10,7 +10,10 @@ import { extractFaultPlan } from '../nemesis/plan.ts';
 import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
 import type { ReportInput, RunData } from './input.ts';
 
-/** Embeds what `raft-chaos replay report.html` needs. */
+/**
+ * Returns a script element with the data that `raft-chaos replay report.html` needs. A `live`
+ * report, which shows a run that has not finished, gets none.
+ */
 export function embeddedRun(input: ReportInput): Content {
   const { test, results, explanations, live } = input;
   if (live !== undefined) {

@@ -25,9 +25,12 @@ const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFile
 
 /** The conclusions that a report adds to a run's results. */
 export interface Diagnosis {
-  /** Describes the step that the report names as the cause, if there is one. */
+  /** Describes the event that the report names as the cause of a failure, if there is one. */
   readonly cause?: string;
-  /** The run's findings. If a finding's cause cites a fault, that is the first of its faults. */
+  /**
+   * The run's findings, which are groups of anomalies with one cause. If the report blames a fault
+   * for a finding, that fault comes first in the finding's `faults`.
+   */
   readonly findings: RunData['results']['findings'];
 }
 
@@ -82,8 +85,8 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
       ? new Map<string, NodeTrace>()
       : await readTraces(folder, options.nodes, observer.summarize);
 
-  // A swarm discards the traces of its many valid runs. Reading them again for a diagram would only
-  // slow it down.
+  // Do not draw a diagram from traces that are about to be deleted, and so are not in `files`. That
+  // is the case for a swarm's many valid runs, and reading them again would slow the swarm down.
   const usesTraces = files?.some(({ path }) => path.endsWith('/trace.jsonl')) ?? true;
   const diagram = await readDiagram(folder, run, { usesTraces });
 
@@ -94,6 +97,7 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
       continue;
     }
     traces.set(node, trace);
+    // These times are already on the run's clock, so they need no offset.
     traceOffsetsNs[node] = 0;
   }
 

@@ -8,7 +8,9 @@ import { restoreEnvironment, type StoredEnvironment } from '../system/module-env
 export interface WorkerTask {
   /** The URL of the module that executes the task. */
   readonly worker: string;
+  /** The user's modules that define the system, the workload and the nemeses. */
   readonly modules: InputOf<typeof codeOptions>;
+  /** The environment variables to restore before those modules are loaded. */
   readonly environment: StoredEnvironment;
   readonly task: unknown;
 }
@@ -16,8 +18,8 @@ export interface WorkerTask {
 let definitions: Definitions | undefined;
 
 /**
- * The entry point of a process in a `SimulationPool`. All its tasks have the same modules, so it
- * loads them once.
+ * The entry point of each subprocess in a `SimulationPool`, which runs simulations in parallel. All
+ * tasks of a pool have the same `modules`, so they are loaded only for the first task.
  */
 export default async function executeTask(request: WorkerTask, context: TaskContext<unknown>): Promise<unknown> {
   const { worker, modules, environment, task } = request;

@@ -87,8 +87,9 @@ export class SimulationPool {
   }
 
   /**
-   * Calls the default export of the module `worker` with the task, the `Definitions` and the
-   * context. Rejects with an AbortedError if its process dies or takes too long.
+   * Calls the default export of the module `worker` with three arguments: `task`, the loaded
+   * system, workload and nemeses, and `options.context`. Rejects with an AbortedError if the
+   * subprocess dies or takes too long.
    */
   async run<Result, Event = never>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     this.#activeCount++;
@@ -127,8 +128,8 @@ export class SimulationPool {
 
   #runInSubprocess<Result, Event>(worker: URL, task: object, options: TaskOptions<Event>): Promise<Result> {
     const { timeLimitMs, timeoutMs = defaultTimeoutMs(timeLimitMs), context } = options;
-    // The process that has been idle longest goes first, so that a repeated run tends to get
-    // another process, which reveals more nondeterminism.
+    // Take the process that has been idle longest. A repeated run then tends to get a different
+    // process than before, which reveals whether its result depends on the process's state.
     const subprocess = this.#idle.shift() ?? new Subprocess({ execArgv: workerFlags });
     this.#subprocesses.add(subprocess);
 

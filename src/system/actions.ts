@@ -3,11 +3,12 @@ import type { TestedNode } from './tested-node.ts';
 
 /**
  * Something that an operator does to one node, such as a compaction. The function resolves when the
- * action is done. Its time limit is 10 seconds, or `failoverMs` if that is longer. It must be safe
- * at any time and on any node, but may reject, for example on a follower.
+ * action is done. Its time limit is 10 seconds, or the system's `failoverMs` if that is longer. It
+ * must be safe at any time and on any node, but may reject, for example on a follower.
  *
  * A run warns about an action that never succeeds. An action that has succeeded once must succeed
- * again after the faults are healed, or throw `new Refused(reason, 'declined')`.
+ * again after the faults are healed, or throw `new Refused(reason, 'declined')` to show that the
+ * refusal is a normal result.
  */
 export type Action<Options extends string = string> = (
   node: TestedNode,
@@ -29,7 +30,8 @@ export interface ClusterChanges<Options extends string = string> {
   /**
    * Changes the cluster's membership to `members`. `node` is the node that receives the request:
    * the leader if it is known, otherwise any running node. Each call has 3 seconds, and a failed
-   * one is usually repeated, so it must be able to finish what an earlier call has begun.
+   * call is usually repeated, so the function must be able to finish what an earlier call has
+   * begun.
    */
   readonly changeMembers?: (
     node: TestedNode,
@@ -37,9 +39,10 @@ export interface ClusterChanges<Options extends string = string> {
     cluster: ClusterInfo<Options>,
   ) => Promise<unknown>;
   /**
-   * Removes `member` by a request to `node`, which is the leader if `status` shows one. With this
-   * action, the `membership` nemesis replaces nodes: it removes a member, wipes its disk, calls
-   * `addMember`, and starts the member with `NodeDescriptor.joins` set.
+   * Removes `member` by a request to `node`, which is the leader if the system's `status` function
+   * reports a leader. With this action, the `membership` nemesis replaces nodes: it removes a
+   * member, wipes its disk, calls `addMember`, and starts the member with `NodeDescriptor.joins`
+   * set, which tells it to join the existing cluster.
    *
    * The member may be running or down. Each call has 3 seconds and may be retried, so the function
    * must also resolve if the member is already gone. It must not resolve before the removal is

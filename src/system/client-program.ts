@@ -23,6 +23,7 @@ export function clientProgram<Client extends object>(
 ): ClientFactory<Client> {
   const open: ClientFactory<Client> = async (node, cluster) => {
     const program = new ClientProcess(command(node, cluster));
+    // While the node is in this set, timeouts are not blamed on the system under test.
     startingClients.add(node);
     const operations = await program.operations().finally(() => startingClients.delete(node));
     const methods = operations.map((name) => [name, (...args: readonly unknown[]) => program.call(name, args)]);

@@ -9,14 +9,15 @@ export interface NodeDescriptor {
    */
   readonly host: string;
   /**
-   * The node's current IP address on the simulated network. It is set only for a simulated
-   * `program`, whose `host` is a DNS name. The nemesis `restart:addresses=new` changes it, possibly
-   * to an address that another node had before.
+   * The node's current IP address on the simulated network. It is set only if the simulator runs a
+   * Node.js program on the node, in which case `host` is a DNS name. The nemesis
+   * `restart:addresses=new` changes it, possibly to an address that another node had before.
    */
   readonly address?: string;
   /**
-   * Tells `command`, `environment` and `files` that the node has been wiped (see `removeMember`).
-   * The node must then join the running cluster instead of bootstrapping a new one.
+   * Tells the system's functions, such as `command`, that a fault has removed the node from the
+   * cluster and erased its data. The node must then join the running cluster instead of
+   * bootstrapping a new one.
    */
   readonly joins?: boolean;
 }

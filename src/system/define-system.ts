@@ -1,6 +1,12 @@
 // Validates a system's definition, so that no setting is silently ignored. definition-schema.ts
 // checks each field alone, and this file finds conflicts between fields. All problems are reported
 // at once, so the functions here cannot assume that a field has the right type.
+//
+// A dependency may be a *stub*, which stands in for an outside service and is named after its host,
+// or a *worker*, a background program. A worker with `intervalMs` is a cron job.
+//
+// `existingNodes` is a phrase such as "Compose containers" if the system runs on nodes that the
+// harness does not start. Otherwise it is null.
 
 import * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
@@ -82,6 +88,7 @@ function* systemConflicts(definition: unknown): Iterable<string> {
   }
 }
 
+/** Checks the actions that replace a member: its node is removed, wiped, and added again. */
 function* replacementConflicts({ actions, observer }: Fields, existingNodes: string | null): Iterable<string> {
   const { removeMember, addMember } = recordOf(actions);
   if (removeMember === undefined && addMember !== undefined) {
@@ -95,6 +102,10 @@ function* replacementConflicts({ actions, observer }: Fields, existingNodes: str
   }
 }
 
+/**
+ * Checks a system with `raftLibrary`, whose program uses this package's Raft library. The harness
+ * preloads a module into such a program, the probe, which reports its status and writes its trace.
+ */
 function* libraryConflicts({ simulate, observer, actions }: Fields, existingNodes: string | null): Iterable<string> {
   if (simulate !== undefined) {
     yield 'raftLibrary: the probe can be preloaded into a program or an image, but not into simulate';
@@ -164,7 +175,7 @@ function hasProgram({ program, image, simulate }: Fields): boolean {
   return (program ?? image ?? simulate) !== undefined;
 }
 
-/** Names the kind of nodes that an image stands for, if the harness does not start them. */
+/** Describes the running nodes that `image` refers to, or returns null for an ordinary image. */
 function describeExisting(image: unknown): string | null {
   if (recordOf(image)['compose'] !== undefined) {
     return 'Compose containers';

@@ -1,5 +1,7 @@
 // The type of each field of a system's definition. The rules that span several fields are in
 // define-system.ts. A field that is added to the types does not compile until it is listed here.
+//
+// A type named `Hooked...` is a public type plus the internal hooks that only this package sets.
 
 import * as v from 'valibot';
 import {

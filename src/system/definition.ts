@@ -3,7 +3,7 @@
 //
 // - Nodes all run the same program, and serve clients.
 // - Dependencies, such as a database, serve only other programs. Each has a machine of its own.
-// - A worker is a dependency that is itself under test, and a cron job a worker that runs
+// - A worker is a dependency that is itself under test. A cron job is a worker that runs
 //   repeatedly.
 // - A stub is a dependency that stands in for an outside host, such as api.stripe.com.
 
@@ -59,10 +59,10 @@ export interface SystemDefinition<Options extends string = string> {
    * refused: use a Dockerfile.
    *
    * A simulation uses UTC and `en-US` unless `environment` sets `TZ`, `LC_ALL` or `LANG`. It
-   * rejects variables that Node.js reads at startup, except for `--import` and `--require` in
-   * `NODE_OPTIONS`, and `files` inside the package. It loads ES modules as leniently as `tsx`.
-   * `crypto.generateKey` and `generateKeyPair` stay nondeterministic, so keep their keys out of
-   * responses.
+   * rejects environment variables that Node.js reads at startup, except that `NODE_OPTIONS` may
+   * have `--import` and `--require`. It also rejects entries of `files` whose paths are inside the
+   * package. It loads ES modules as leniently as `tsx`. `crypto.generateKey` and `generateKeyPair`
+   * stay nondeterministic, so keep their keys out of responses.
    */
   readonly program?: string;
   /**
@@ -112,10 +112,11 @@ export interface SystemDefinition<Options extends string = string> {
    * names is enough.
    *
    * A dependency with a host name such as `api.stripe.com` is the stub of an outside service. It
-   * serves plain HTTP on its `port`. Programs reach it through a proxy on ports 80 and 443, whose
-   * certificate they trust unless they pin their own, and which injects `http-errors`. The proxy
-   * speaks HTTP/1.1, without WebSockets. Containers have the certificates in
-   * /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE` name.
+   * serves plain HTTP on its `port`. Programs reach it through a proxy on ports 80 and 443, which
+   * injects the faults of the `http-errors` nemesis. They trust the proxy's certificate unless
+   * they pin their own. The proxy speaks HTTP/1.1, without WebSockets. Containers have the
+   * certificates in /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE`
+   * name.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
@@ -128,11 +129,11 @@ export interface SystemDefinition<Options extends string = string> {
   readonly restart?: 'on-failure';
 
   /**
-   * Native add-ons that the system's programs may load in a simulation, by package name, or by file
-   * name without `.node` if they are in no package. argon2, bcrypt, their `@node-rs` versions and
-   * sharp need no entry. Virtual time stands still during each call, and all nodes share one
-   * instance. So list only add-ons whose results follow from their arguments: nothing keeps them
-   * from the real disk, network or clock. Docker loads all add-ons.
+   * Native add-ons that the system's programs may load in a simulation, by package name, or by
+   * file name without `.node` if they are in no package. argon2, bcrypt, their `@node-rs` versions
+   * and sharp need no entry. Virtual time stands still during each call, and all nodes share one
+   * instance. So list only add-ons whose results follow from their arguments: the simulator cannot
+   * stop an add-on from using the real disk, network or clock. Docker loads all add-ons.
    */
   readonly addOns?: readonly string[];
   /**
@@ -144,10 +145,11 @@ export interface SystemDefinition<Options extends string = string> {
   readonly optionalCommands?: readonly string[];
 
   /**
-   * Declares that each node is a Node.js program with one `Raft` of this package's library. The
-   * harness then preloads a probe, which provides `status`, traces, and the actions
-   * `transferLeadership` and `changeMembers`. It also makes the library take snapshots early, and
-   * compares the replicas' states. The system's own `status` and `actions` are merged over these.
+   * Declares that each node is a Node.js program that runs one instance of this package's `Raft`
+   * class. The harness then preloads a module into the program, the probe, which provides
+   * `status`, traces, and the actions `transferLeadership` and `changeMembers`. It also makes the
+   * library take snapshots early, and compares the replicas' states. The system's own `status` and
+   * `actions` take precedence over the probe's.
    */
   readonly raftLibrary?: true | RaftLibraryOptions;
 
@@ -174,8 +176,9 @@ export interface SystemDefinition<Options extends string = string> {
   readonly ignorePatterns?: readonly RegExp[];
   /**
    * Patterns for the errors that the system may return without a fault, such as
-   * `/status 503.*could not serialize/`. They are matched against messages as summaries show them.
-   * In a service, any other 5xx, lost connection or timeout that no fault excuses is an anomaly.
+   * `/status 503.*could not serialize/`. They are matched against the error messages as they
+   * appear in a run's summary. In a service, any other 5xx, lost connection or timeout that no
+   * fault excuses is an anomaly.
    */
   readonly expectedErrors?: readonly RegExp[];
   /**
@@ -185,7 +188,10 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly finalChecks?: Readonly<Record<string, FinalCheck<Options>>>;
 
-  /** The things that an operator does to a running cluster. Default runs mix them in. */
+  /**
+   * The things that an operator does to a running cluster. By default, a run performs them in
+   * addition to its faults.
+   */
   readonly actions?: Actions<Options>;
 
   /**
@@ -194,7 +200,9 @@ export interface SystemDefinition<Options extends string = string> {
    * Raft library. Each node gets its own copy of the module, and crashes on an uncaught exception.
    */
   readonly simulate?: (machine: SimulatedMachine) => Promise<unknown>;
+  /** Inspects what clients cannot see, such as the nodes' traces. */
   readonly observer?: SystemObserver;
+  /** Adapts the harness to the system's internals, such as its election timeout. */
   readonly tuning?: SystemTuning;
 
   /**
@@ -276,7 +284,8 @@ export interface Dependency
   /**
    * Declares that the nodes can do without this dependency, as with a cache:
    * `{ ...redis(), optional: true }`. While it is down, paused or cut off, requests may fail only
-   * for `failoverMs`, or else 3 seconds. Swarms also erase its data, except that of `postgres()`.
+   * for the system's `failoverMs`, or for 3 seconds if that is not set. Swarms also erase an
+   * optional dependency's data, unless it is a `postgres()` database.
    */
   readonly optional?: boolean;
   /**
@@ -294,9 +303,9 @@ export interface Dependency
 
 export interface RaftLibraryOptions {
   /**
-   * By default, the snapshots of replicas at the same position must have the same bytes. If equal
-   * states may differ in their bytes, give a function that returns a canonical form, of any length.
-   * `false` turns the comparison off.
+   * By default, the snapshots of replicas that have applied the same messages must have the same
+   * bytes. If equal states may differ in their bytes, give a function that returns a canonical
+   * form, of any length. `false` turns the comparison off.
    */
   readonly digest?: false | ((snapshot: Uint8Array) => string | Uint8Array);
 }
@@ -365,7 +374,10 @@ export interface ScenarioDefinition {
   /** Operations per second. Defaults to between one and three for each election timeout. */
   readonly rate?: number;
   readonly clientsPerNode?: number;
-  /** Defaults to 40 election timeouts, or to 18 s if the system does not state them. */
+  /**
+   * Defaults to 40 election timeouts, or to 18 s if the system's `tuning` states no election
+   * timeout.
+   */
   readonly timeLimitMs?: number;
 }
 

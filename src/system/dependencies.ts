@@ -6,12 +6,15 @@ import { isTexts } from '../base/value-checks.ts';
 import type { Dependency, SystemDefinition } from './definition.ts';
 import { existingNodesOf } from './image.ts';
 
-/** A dependency with the internal hook that `postgres()` sets. */
+/**
+ * A dependency with an internal hook. `postgres()`, the ready-made PostgreSQL dependency, sets it.
+ */
 export interface HookedDependency extends Dependency {
   /**
-   * Returns the kind of server that simulates this dependency in a run, if there are several, as
-   * for `postgres()`. Throws to refuse the run. The kind is stored with the run, named in its
-   * verdict, and passed to `simulate` as `machine.serverKind`.
+   * Chooses which kind of server backs this dependency in a simulation, for example a locally
+   * installed PostgreSQL or one in a container. Throws to refuse the run. The kind is stored with
+   * the run, named in its verdict, and passed to the dependency's `simulate` function as
+   * `machine.serverKind`.
    */
   readonly chooseServer?: (request: ServerRequest) => string;
 }
@@ -41,7 +44,10 @@ export function dependenciesOf({
   return new Map(Object.entries(dependencies).flatMap(instancesOf));
 }
 
-/** Returns a warning for each dependency that has a `prepare`, but was running already. */
+/**
+ * Returns a warning for each dependency whose setup hook `prepare` is skipped, because the run uses
+ * an existing deployment on Compose or Kubernetes.
+ */
 export function skippedPreparations(system: SystemDefinition, backend: 'docker' | 'sim'): readonly string[] {
   if (backend === 'sim' || existingNodesOf(system) === null) {
     return [];
@@ -51,6 +57,7 @@ export function skippedPreparations(system: SystemDefinition, backend: 'docker' 
     .map(([name]) => `${name} ran as it was deployed, so its \`migrations\` or \`prepare\` did not run`);
 }
 
+/** The faults that a worker is expected to survive by default. */
 const workerFaults = ['kill', 'pause', 'power', 'restart', 'clock', 'disk'];
 
 function instancesOf([name, dependency]: [string, Dependency]): readonly (readonly [string, Dependency])[] {
@@ -80,7 +87,10 @@ export function optionalDependenciesOf(system: SystemDefinition): readonly strin
   return [...dependenciesOf(system)].filter(([, { optional }]) => optional).map(([name]) => name);
 }
 
-/** Whether the program on this machine is restarted after it has exited with an error. */
+/**
+ * Whether the program on this machine is restarted after it has exited with an error. That is
+ * always so for a cron job, which is a worker with `intervalMs`.
+ */
 export function isSupervised(system: Pick<SystemDefinition, 'restart' | 'dependencies'>, node: string): boolean {
   return system.restart !== undefined || dependenciesOf(system).get(node)?.intervalMs !== undefined;
 }
@@ -106,8 +116,8 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
     const { PORT: _, ...shared } = system.environment?.(...args) ?? {};
     return { ...shared, ...dependency.environment?.(...args) };
   };
-  // The stub of an outside host is no part of the project, and would only be slowed by the modules
-  // that the nodes' environment preloads.
+  // A stub is named after the host that it replaces, such as `api.stripe.com`. It does not get the
+  // nodes' environment, because that may preload modules which would only slow the stub down.
   const isStub = node.includes('.');
   const sharesEnvironment = dependency.program !== undefined && !isStub;
 

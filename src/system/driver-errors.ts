@@ -11,6 +11,7 @@ import type { SystemDefinition } from './definition.ts';
  * handler for their uncaught errors. Uncaught errors from outside the context still end the run.
  */
 const context = new AsyncLocalStorage<{ readonly node: string; onError(error: unknown): void } | undefined>();
+// If a client blocks the main thread, this lets the watchdog thread report which client it was.
 addNodeLocator(() => {
   const node = context.getStore()?.node;
   return node ? `the client of ${node}` : undefined;

@@ -5,8 +5,8 @@ import type { Anomaly } from '../checker/verdict.ts';
 import type { Operation, Pair } from '../history/operation.ts';
 
 /**
- * The anomaly to explain. For the diagram of the whole run, `anomaly` is blank. Times are in
- * nanoseconds since the run began.
+ * The anomaly to explain, and the period to show. The report also has a diagram of the whole run,
+ * for which `anomaly` is an empty placeholder. Times are in nanoseconds since the run began.
  */
 export interface AnomalyFocus {
   readonly anomaly: Anomaly;
@@ -53,8 +53,8 @@ export interface StallCause extends Pick<ExplanationStep, 'nodes' | 'text'> {
 export interface ExplanationStep {
   readonly timeNs: number;
   /**
-   * A `late` message was sent before the anomaly and arrived after it. Like a `lost` one, it has
-   * the time at which it was sent.
+   * A `late` message was sent before the anomaly and arrived after it. For `late` and `lost`
+   * messages, `timeNs` is the time of sending.
    */
   readonly kind: 'event' | 'message' | 'late' | 'lost' | 'crash' | 'start';
   /** The nodes affected by the step. For a message, this is the receiver. */
@@ -68,16 +68,17 @@ export interface ExplanationStep {
   readonly priority: 1 | 2 | 3 | 4 | 5 | 6;
   /** Whether this step is something that a correct system would not do. */
   readonly isViolation?: boolean;
-  /** Whether a node finds that a power cut has lost a file's unsynced data. */
+  /** Whether, in this step, a node finds that a power cut has lost a file's unsynced data. */
   readonly isDataLoss?: boolean;
   /** Whether the anomaly is about this step. */
   readonly isCited?: boolean;
+  /** The stage of an election that this step belongs to, if any. */
   readonly election?: 'pre-vote' | 'started' | 'won';
   /** The history index of the client's invocation or completion that this step shows. */
   readonly operation?: number;
   /** Set if the step is a client's request to a node, or a node's successful response. */
   readonly client?: 'request' | 'response';
-  /** The fault's index in the page's fault list. */
+  /** If the step is about a fault, that fault's index in the report's list of faults. */
   readonly fault?: number;
   /**
    * A key for grouping repetitive steps, such as successive election attempts. The diagram shows

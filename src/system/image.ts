@@ -40,23 +40,27 @@ export type ImageSource =
     }
   /**
    * Containers already started by docker-compose. Each listed service becomes a node with the same
-   * name. After the run, all faults are healed, but data is not restored. Each run uses fresh keys;
-   * a client for a workload without keys can separate runs by `cluster.id`.
+   * name. After the run, all faults are healed, but data is not restored. So that old data does not
+   * interfere, each run uses fresh keys. If a workload has no keys, its client can use `cluster.id`
+   * to keep the runs' data apart.
    *
-   * `command`, `environment` and `files` do not apply, and only files that match `keepFiles` are
-   * stored. Services with `network_mode`, `pid` or IPv6 addresses are rejected. The nemeses `disk`
-   * and `power` need a restart with `raft-chaos.override.yml`, which the first such run writes.
-   * Only data in volumes survives that, and disk faults are not injected into replicas.
+   * The system's `command`, `environment` and `files` do not apply, and a node's files are stored
+   * with the run only if they match the system's `keepFiles`. Services with `network_mode`, `pid`
+   * or IPv6 addresses are rejected.
+   *
+   * For the nemeses `disk` and `power`, you must restart the services with the Compose file
+   * `raft-chaos.override.yml`, which the first run with such a nemesis writes. Only data in volumes
+   * survives the restart. A service that Compose scales to several containers gets no disk faults.
    */
   | { readonly compose: string; readonly services: readonly string[] }
   /**
    * Pods that already run in the Kubernetes namespace `kubernetes`. Each becomes a node with the
-   * same name, as for docker-compose. A run must name the context, with
-   * `--kubernetes CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by
-   * default the one that kubectl chooses.
+   * same name, as for docker-compose. A run must name the kubectl context, with `--kubernetes
+   * CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by default the one
+   * that kubectl chooses.
    *
    * Pods with `hostNetwork`, `hostPID`, `shareProcessNamespace` or IPv6 addresses are rejected.
-   * `keepFiles` sees only volumes in `/data`.
+   * `keepFiles` can keep only files from volumes that are mounted at or below `/data`.
    */
   | { readonly kubernetes: string; readonly pods: readonly string[]; readonly containerName?: string }
   /**

@@ -4,8 +4,9 @@ export const systemKinds = ['replicated', 'service'] as const;
 export type SystemKind = (typeof systemKinds)[number];
 
 /**
- * Returns the declared kind. The default is `replicated` for a system that reports its leader, and
- * otherwise `service`, which gets more checks.
+ * Returns the declared kind. The default is `replicated` for a system that reports its leader
+ * (through `status`, or because it uses our Raft library), and otherwise `service`, which gets more
+ * checks.
  */
 export function kindOf({
   kind,

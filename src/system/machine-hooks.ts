@@ -1,5 +1,6 @@
-// The internal side of a simulated machine. The Node.js runtime, the databases and the built-in
-// node use these hooks. A user's `simulate` function sees only `SimulatedMachine`.
+// A `HookedMachine` is a simulated machine with extra members, called hooks, that are internal to
+// this project. The simulator's Node.js runtime, its databases and the built-in node use them. A
+// user's `simulate` function sees only `SimulatedMachine`.
 
 import { assert } from '../base/assert.ts';
 import type { EventLoop } from '../base/ports/event-loop.ts';
@@ -10,7 +11,8 @@ import type { SimulatedMachine, TraceWriter } from './simulated-machine.ts';
 
 export interface HookedMachine extends SimulatedMachine {
   /**
-   * Which kind of server simulates this dependency in this run (`HookedDependency.chooseServer`).
+   * If this machine runs a dependency, the kind of server that was chosen for it. For PostgreSQL,
+   * that is `installed` or `container`.
    */
   readonly serverKind?: string | undefined;
   /**
@@ -35,8 +37,12 @@ export interface HookedMachine extends SimulatedMachine {
   readonly obstacles: Obstacles;
   /** Like the machine's `exit`, but also says where in the user's code the process ended. */
   readonly exitAt?: ((error: Error, origin: CrashOrigin) => void) | undefined;
+  /** Records the errors and pending requests of the process's HTTP servers. */
   readonly serverLog?: ServerLog;
-  /** Reports an HTTP request from the host `peer`, such as `GET /a`, to detect a hang. */
+  /**
+   * Tells the harness about an HTTP request from the host `peer`, with a `text` such as `GET /a`.
+   * The harness later calls `isPending` to find requests that are never answered.
+   */
   readonly watchRequest?: (peer: string, text: string, isPending: () => boolean) => void;
   /**
    * Returns a value that outlasts the node's restarts, such as a handle to something on the real
@@ -45,7 +51,10 @@ export interface HookedMachine extends SimulatedMachine {
    */
   readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
   readonly trace: HookedTraceWriter | null;
-  /** The probe of `raftLibrary` writes its trace here, safe from clock and disk faults. */
+  /**
+   * If a system sets `raftLibrary`, the harness loads a probe (`src/probe/`) into its program. The
+   * probe writes its trace here, where clock and disk faults do not affect it.
+   */
   readonly probeTrace?: TraceWriter;
   /**
    * The object through which the node's program reports to the system's observer. It is the value
@@ -72,14 +81,14 @@ interface HookedTraceWriter extends TraceWriter {
    * is responsible, such as `src/db.ts:12`.
    */
   readonly log?: (line: string, source: string | undefined) => void;
-  /** Sets a function that appends the last lines, if the process lives until the run ends. */
+  /** Calls `listener` at the end of the run if the process is still alive, to finish its trace. */
   readonly onRunEnd?: (listener: () => void) => void;
 }
 
 /**
- * The hashes of a database's initial `data`, which a migration command has produced outside the
- * simulation, and of the `project`'s files at that time. Both are needed, because the same files
- * may produce different data.
+ * A database's initial contents come from a migration command that runs outside the simulation.
+ * `data` is the hash of those contents, and `project` is the hash of the user's project files at
+ * that time. Both are needed, because the same files may produce different contents.
  */
 export interface DumpDigests {
   readonly project: string;

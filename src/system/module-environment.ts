@@ -22,11 +22,12 @@ const realEnv = process.env;
 const accessed = new Map<string, string | undefined>();
 /** The variables that each module read when this process evaluated it, by file. */
 const readAtLoad = new Map<string, typeof accessed>();
+/** The stored variables of the run that is being replayed. Empty outside a replay. */
 let restored: StoredEnvironment = {};
 
 /**
- * Variables that describe the machine or can execute code. They are never restored, because a run's
- * folder is untrusted.
+ * Variables that describe the machine, or that can make a process execute code. They are never
+ * restored, because a stored run may come from someone else and is untrusted.
  */
 const hostVariables = [
   'PATH|PATHEXT|HOME|PWD|TMPDIR|SHELL|SHELLOPTS|COMSPEC|ENV|PS4|CC|CXX|CLASSPATH|KUBECONFIG',
@@ -62,12 +63,15 @@ function readVariable(name: string): string | undefined {
   return value;
 }
 
-/** A handler of the proxy. On the stack, the code that reads a variable is right below it. */
+/** A trap of the `process.env` proxy. Its caller on the stack is the code that reads a variable. */
 type Trap = (...args: never[]) => unknown;
 
 /**
- * Creates a `process.env` that records what user code reads, and shows it the variables of a
- * restored run. The harness and Node.js see the real ones. Assignments go to `target`.
+ * Creates a proxy for `process.env` that records what user code reads, and shows that code the
+ * variables of a replayed run. The harness and Node.js see the real variables.
+ *
+ * Assignments go to `target`. That is either the real `process.env`, if the proxy replaces it for
+ * the whole process, or a separate object, if only user code gets the proxy.
  */
 export function moduleEnvironment(target: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
   const isUserVariable = (name: string, trap: Trap): boolean => {
@@ -124,15 +128,17 @@ export async function recordEnvironment<Module>(file: string, load: () => Promis
 }
 
 /**
- * Registers secret environment variables for redaction. It considers every variable that user code
- * has read. The configuration file and child processes may use further variables, which are
- * considered only if their names clearly mark them as secrets. Otherwise a stored history would
- * depend on a machine's unrelated variables.
+ * Finds the secrets among the environment variables, and registers them for redaction. `declared`
+ * lists the names that the system declares as secret.
+ *
+ * Every variable that user code has read is examined. The configuration file and child processes
+ * may read others unnoticed, so those are examined too, but only if their names clearly mark them
+ * as secrets. Examining all would make the redacted history depend on unrelated variables.
  */
 export function noteEnvironment(declared: readonly string[]): void {
-  const isCertain = (name: string): boolean =>
+  const hasSecretName = (name: string): boolean =>
     isDeclaredSecret(name, declared) || /^(?!RAFT_CHAOS_OPTION).*(pass|password|secret|token|key)$/i.test(name);
-  const variables = [...Object.entries(realEnv).filter(([name]) => isCertain(name)), ...accessed];
+  const variables = [...Object.entries(realEnv).filter(([name]) => hasSecretName(name)), ...accessed];
   noteSettings(Object.fromEntries(variables), declared);
 }
 

@@ -49,6 +49,9 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
   throw badSystem(`expected ${expected}, found ${found}`);
 }
 
+/**
+ * Registers the passwords and other secrets in each field, so that they are redacted from output.
+ */
 const noteSecretsOf: { readonly [Field in keyof NodeConfig]: (result: NodeConfig[Field]) => void } = {
   command: (words) => noteCredentials(words.join(' ')),
   environment: noteSettings,

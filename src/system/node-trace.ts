@@ -18,11 +18,13 @@ export interface NodeTrace {
   readonly commits: readonly CommitPoint[];
   readonly gaps: readonly TraceGap[];
   readonly milestones: readonly Milestone[];
+  /** The numbers of messages that the node sent, received, and dropped before sending. */
   readonly sent: number;
   readonly received: number;
   readonly dropped: number;
 }
 
+/** One lifetime of the node's process: its number, and the times of its first and last lines. */
 interface Boot {
   readonly boot: number;
   readonly firstTime: number;

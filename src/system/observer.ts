@@ -23,7 +23,7 @@ export interface SystemObserver {
   readonly traceFile?: {
     readonly clock: 'wall' | 'monotonic';
     readonly when?: ((options: SystemOptions) => boolean) | undefined;
-    /** Declares that the traces record every kind of event. `raftLibrary` sets this. */
+    /** Declares that the traces record every kind of event. The Raft library's traces do. */
     readonly isComplete?: true;
   };
 }
@@ -49,8 +49,8 @@ export interface HookedObserver extends SystemObserver {
   readonly corruption?: CorruptionObserver;
   /**
    * Whether every other node has recorded this node's identity, and so recognizes it at a new
-   * address. Until then, `restart:addresses=new` keeps its address. `disks` maps each node's name
-   * to its disk.
+   * address. Until then, the nemesis `restart:addresses=new` does not change the node's address.
+   * `disks` maps each node's name to its disk.
    */
   readonly isKnownToPeers?: (node: string, disks: ReadonlyMap<string, StoredFiles>) => boolean;
 }
@@ -62,9 +62,10 @@ export function observerHooksOf(system: { readonly observer?: SystemObserver }):
 /**
  * Returns an observer for a Raft implementation whose nodes append events to `/data/trace.jsonl`
  * (see docs/reference/raft-traces.md). It checks the invariants that these events can show, and
- * adds them to the sequence diagram. Their `time` is in nanoseconds since the Unix epoch, or, with
- * `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. A run has no observer if
- * `when` returns false for the system's options. Throws a UsageError for any other option.
+ * adds the events to the sequence diagram. An event's `time` is in nanoseconds since the Unix
+ * epoch, or, with `clock: 'monotonic'`, on the clock that `status` reports as `nowNs`. If `when`
+ * returns false for the system's options, the run has no observer. Throws a UsageError if the
+ * argument has fields other than `clock` and `when`.
  */
 export function raftTraces({
   clock = 'wall',
@@ -97,7 +98,7 @@ export const stepKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'config-
 export type StepKind = (typeof stepKinds)[number];
 
 /**
- * Steps that can trigger a fault with `every=dense`: those above, and these:
+ * The schedule `every=dense` injects many short faults. The steps above trigger them, as do these:
  * - `elected`: the node has become the leader.
  * - `append`: the node adds entries to its log.
  * - `truncation`: the node drops or replaces entries at the end of its log.
@@ -206,7 +207,8 @@ export interface TraceObserver {
   summarize?(node: string): TraceSummarizer;
   /**
    * Explains an anomaly in terms of the nodes' actions. `isExact` is true if all times come from a
-   * single clock, as in a simulation.
+   * single clock, as in a simulation. `focus` has the anomaly and the period to explain, and `emit`
+   * adds a row to the report's sequence diagram.
    */
   explain(
     focus: AnomalyFocus,
@@ -223,7 +225,7 @@ export interface TraceContext {
   readonly nodes: readonly string[];
   /** Whether a fault may change the members. */
   readonly mayChangeMembers: boolean;
-  /** Whether a user-defined nemesis may wipe a node, of which the harness would not know. */
+  /** Whether a user-defined nemesis may erase a node's data without the harness knowing. */
   readonly mayWipeNodes: boolean;
   /** The nodes whose files a fault may have damaged. */
   readonly damagedNodes: ReadonlySet<string>;
@@ -282,11 +284,12 @@ export interface TraceExplainer {
    */
   describeStall?(): StallCause | null;
   /**
-   * Describes how the anomaly's failed request calls one of these dependencies, which it names in
-   * `nodes`. Returns null if the traces do not show that.
+   * If the anomaly is a failed request, describes the call that its handler made to one of these
+   * dependencies. The result's `nodes` names that dependency. Returns null if the traces show no
+   * such call.
    */
   describeCall?(dependencies: readonly string[]): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null;
-  /** Called when the power returns to a node. */
+  /** Records that a node has had a power loss. It is called when the power returns. */
   addPowerLoss?(node: string): void;
   /**
    * The node that sent a successful operation's response, if the traces show it. A client may have
@@ -294,8 +297,8 @@ export interface TraceExplainer {
    */
   findResponder?(operation: Pair): string | undefined;
   /**
-   * Adds the steps that are only known at the end, such as messages that never arrived. The traces
-   * are read beyond the anomaly to find that out.
+   * Adds the diagram's rows that are only known at the end, such as messages that never arrived.
+   * The traces are read beyond the anomaly to find that out.
    */
   finish(nowNs: number): void;
 }

@@ -1,9 +1,10 @@
-// The harness and the probe inside a program on the Raft library (src/probe) both import this file.
+// The protocol between the harness and the probe (src/probe), which runs inside a program that uses
+// the Raft library.
 
 /** The probe serves HTTP on this port, which is below the range of ephemeral ports. */
 export const probePort = 29_471;
 
-/** In a simulation, this property of `process` is the writer that replaces the trace file. */
+/** In a simulation, the probe writes its trace to `process[simulatedTraceKey]`, not to a file. */
 export const simulatedTraceKey = Symbol.for('raft-chaos.trace');
 
 /** The response to `GET /setup` describes how the program has configured the library. */
@@ -13,6 +14,7 @@ export interface LibrarySetup {
   readonly addresses: Readonly<Record<string, string>>;
   /** The data directories of all nodes that the process has created. */
   readonly paths: readonly string[];
+  /** A `plain` state machine restores a snapshot from one buffer, a `streamed` one from chunks. */
   readonly stateMachine: 'none' | 'plain' | 'streamed';
 }
 

@@ -1,3 +1,6 @@
+// Finds the environment, working directory and package of a system's `program`, the Node.js script
+// that its nodes run.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { present } from '../base/assert.ts';
@@ -25,7 +28,11 @@ export function programEnvironment(
   return { PORT: String(system.port), NODE_NAME: node.name, NODES: names.join(','), ...overrides };
 }
 
-/** Like `programOf`, but with the result of a dependency's `prepare`. */
+/**
+ * Returns the definition of the program that runs on the node or dependency `name`. If a dependency
+ * has a `prepare` hook, for example to run migrations, this calls the hook first. The fields that
+ * the hook returns override those of the definition.
+ */
 export async function prepareProgram(
   system: SystemDefinition,
   name: string,
@@ -36,7 +43,8 @@ export async function prepareProgram(
     return programOf(system, name);
   }
 
-  // `prepare` may cache its result, so it must see the same environment in every run.
+  // `prepare` may cache its result, so it must see the same environment in every run. Replace what
+  // varies between runs (addresses, the cluster's ID and the seed) with fixed values.
   const byName = (node: NodeDescriptor): NodeDescriptor => ({ name: node.name, host: node.name });
   const nodes = cluster.nodes.map(byName);
   const dependencies = cluster.dependencies.map(byName);

@@ -1,5 +1,7 @@
-// Implements the field `raftLibrary`. The harness preloads a probe (src/probe) into each node's
-// program, and this file derives ordinary fields of the definition from the probe's HTTP routes.
+// Implements the field `raftLibrary` of a system's definition, which declares that the system is
+// built on this project's Raft library. The harness preloads a probe (src/probe) into each node's
+// program, and this file derives the definition's `status` and `actions` from the probe's HTTP
+// routes.
 
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
@@ -12,7 +14,7 @@ import type { AppliedState, NodeStatus } from './node-status.ts';
 import { type LibrarySetup, type ProbedSnapshot, probePort } from './probe-protocol.ts';
 import type { TestedNode } from './tested-node.ts';
 
-/** The build bundles the probe into this file, which imports only Node.js modules. */
+/** The path of the bundled probe. The bundle imports only built-in Node.js modules. */
 export const probeFile = join(builtFolder, 'probe', 'preload.cjs');
 
 /** Makes Node.js load `file` before the program, and before the program's own preloads. */
@@ -59,8 +61,8 @@ export function probedActions(
   return {
     changeMembers: async (node, { voters, learners }) => {
       const found = addressesAt(node);
-      // Avoid a needless `await`: a simulation of the built-in node could advance its clock
-      // meanwhile.
+      // Await only a real promise. The built-in node also uses these actions, and in its simulation
+      // virtual time could advance during a needless `await`.
       const addressOf = typeof found === 'function' ? found : await found;
       const byName = (members: readonly NodeDescriptor[]) =>
         Object.fromEntries(members.map((member) => [member.name, addressOf(member)]));
@@ -76,7 +78,7 @@ export function fetchSetup(node: TestedNode): Promise<LibrarySetup> {
 
 async function fetchAddresses(node: TestedNode): Promise<AddressOf> {
   const { addresses } = await fetchSetup(node);
-  // `requireProbeable` has made sure that `peers` lists every node.
+  // `requireProbeable` has made sure that the program's Raft option `peers` lists every node.
   return ({ name }) => addresses[name]!;
 }
 
@@ -87,6 +89,10 @@ export function comparesBytes({ raftLibrary }: SystemDefinition): boolean {
 
 type Digest = Exclude<RaftLibraryOptions['digest'], false | undefined>;
 
+/**
+ * Returns the function that turns a snapshot into the value by which replicas are compared. By
+ * default, that value is the snapshot itself. Returns false if the user has disabled comparisons.
+ */
 function digestOf({ raftLibrary }: SystemDefinition): Digest | false {
   return (raftLibrary === true ? undefined : raftLibrary?.digest) ?? ((snapshot) => snapshot);
 }
@@ -143,8 +149,9 @@ export function requireProbeable(
   }
 
   if (stateMachine !== 'plain' && digestOf(system) !== false) {
-    // A streamed snapshot may hold a transaction open or delete old results, so an additional one
-    // could break a correct program.
+    // To compare replicas, the probe takes extra snapshots. That is safe only for a plain
+    // `StateMachine`. In a `StreamedStateMachine`, taking a snapshot may have side effects, such as
+    // holding a database transaction open, so an extra one could break a correct program.
     throw refusal(
       `has ${stateMachine === 'none' ? 'no' : 'a streamed'} state machine, so its replicas cannot be compared by snapshots`,
       'Set `raftLibrary: { digest: false }`. To compare them in another way, report `applied` in a `status` of your own.',

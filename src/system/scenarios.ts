@@ -1,5 +1,6 @@
-// Reads a definition's `survives` and `scenarios`, which decide a run's default faults. Each field
-// may be a function of the system's options; the function's result is validated here.
+// Reads two fields of a system definition that decide a run's default faults: `survives`, the
+// faults that the system claims to tolerate, and `scenarios`, its own scenarios. Each field may be
+// a function of the system's options; the function's result is validated here.
 
 import type * as v from 'valibot';
 import { UsageError } from '../base/errors.ts';
@@ -13,7 +14,10 @@ export function listedFaults({ survives }: SystemDefinition, options: SystemOpti
   return typeof survives === 'function' ? validated('survives', stringArray, survives(options)) : survives;
 }
 
-/** Whether `survives` lists the nemesis without restricting its options, or is not set at all. */
+/**
+ * Whether the system claims to tolerate every fault of a nemesis. It does if `survives` is not set,
+ * or has the bare name: `kill` counts, but `kill:target=one` does not.
+ */
 export function maySurvive(system: SystemDefinition, options: SystemOptions, nemesis: string): boolean {
   return listedFaults(system, options)?.includes(nemesis) ?? true;
 }

@@ -9,6 +9,7 @@ export class ServerLog {
   readonly errors: ServerError[];
   /** The requests whose clients are still waiting for a complete response. */
   readonly unanswered = new Set<{ readonly acceptedNs: number }>();
+  /** The ports of the servers that the program has closed, as in a graceful shutdown. */
   readonly closedPorts = new Set<number>();
   hasSigtermListener = (): boolean => false;
   /** Describes what keeps the process alive. Null unless it is a Node.js program with a server. */

@@ -21,8 +21,8 @@ export interface SimulatedClients {
   /** These fields replace those of the definition. Their functions run on the clients' machine. */
   readonly system: Partial<SystemDefinition>;
   /**
-   * Sends the clients' HTTP requests to the nodes. Null if the nodes use `SimulatedMachine.server`
-   * instead of serving HTTP.
+   * Sends the clients' HTTP requests to the nodes. Null if the nodes do not serve HTTP, but receive
+   * requests directly from the simulator, through `SimulatedMachine.server`.
    */
   readonly http: RequestClient | null;
   /**

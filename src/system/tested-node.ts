@@ -56,8 +56,8 @@ export class TestedNode {
   }
 
   /**
-   * Returns a dependency by name, such as the stub `api.stripe.com`. No fault is injected into
-   * these requests. Throws if there is none.
+   * Returns a handle on a dependency, such as a database or the stand-in for `api.stripe.com`.
+   * Faults do not affect requests through this handle. Throws if no dependency has this name.
    */
   dependency(name: string): TestedNode {
     const { nodes = [] } = this.#access;
@@ -84,9 +84,10 @@ export class TestedNode {
    * response. Rejects with `Refused` if nothing was sent, with a `ResponseError` if the status is
    * not 2xx, and otherwise with the underlying error, such as a timeout.
    *
-   * In clients and final checks, a response that is not JSON, such as a login page, rejects with
-   * the code `bad-response`, unless it is empty or only says `OK`, `Created` or `Accepted`, without
-   * a JSON content type. Elsewhere, as in `ready`, it resolves to its text.
+   * Clients and final checks must not mistake a login page for a success. For them, a response that
+   * is not JSON rejects with the code `bad-response`. An empty body, `OK`, `Created` and `Accepted`
+   * are allowed, unless the content type claims JSON. In a system's other functions, such as
+   * `ready`, a response that is not JSON resolves to its text.
    */
   post<Body>(path: string, body: unknown, headers?: ApiRequest['headers']): Promise<Body> {
     return this.#send(toRequest('POST', path, body, headers), this.#jsonOf<Body>);
@@ -184,6 +185,7 @@ export class TestedNode {
     if (status < 200 || status > 299) {
       throw new ResponseError(requestLine, status, body);
     }
+    // Only clients and final checks log their requests. `isRaw` means that the body is not JSON.
     const isResultChecked = this.#requests !== undefined;
     if (!isRaw || !isResultChecked) {
       return body as Body;
@@ -366,11 +368,15 @@ export function isRefused(error: unknown): error is Refused {
  * repeats the whole operation with the clients of other nodes. `hint` is the leader according to
  * the server: a node's name, host or `host:port`. A hint that matches no node is ignored.
  *
- * Every operation goes to its own node first, then to the hinted node, the last known leader and
- * the others: each at most once, within one timeout. If nobody leads, it fails with `no-leader`. It
- * is not repeated if one of its HTTP writes has succeeded. `deliveries` and the release of a lock
- * are never redirected. A follower has recovered once the leader serves its operation and its
- * `commitIndex`, if it reports one, has caught up.
+ * An operation goes to its own node first, then to the hinted node, the last known leader and the
+ * remaining nodes. Each is tried at most once, and all attempts share one timeout. If no node is
+ * the leader, the operation fails with `no-leader`.
+ *
+ * An operation is not repeated if one of its HTTP writes has succeeded, or if it is tied to its
+ * node, like reading the messages that the node has delivered (`deliveries`) or releasing a lock.
+ *
+ * After the faults, every node must serve clients again. A follower that redirects passes this test
+ * once the redirected operation succeeds and its `commitIndex`, if reported, has caught up.
  */
 export class NotLeader extends Refused {
   readonly hint: string;

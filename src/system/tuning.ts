@@ -16,10 +16,10 @@ export interface SystemTuning {
     readonly clientsPerNode?: number;
   };
   /**
-   * Returns the election timeout and heartbeat interval. They decide how fast the system must fail
-   * over unless it sets `failoverMs`, how often a swarm injects faults, and how much machine load a
-   * run tolerates. An election timeout below 300 ms also shortens a simulation's waits and its
-   * default operation timeout.
+   * Returns the election timeout and heartbeat interval. From these, the harness derives how fast
+   * the system must fail over (unless the system sets `failoverMs`), how often a swarm injects
+   * faults, and how much machine load a run tolerates. An election timeout below 300 ms also
+   * shortens a simulation's waits and its default operation timeout.
    */
   readonly timing?: (options: SystemOptions) => ElectionTiming;
   /**
@@ -33,8 +33,8 @@ export interface SystemTuning {
    */
   readonly resolveWorkload?: (name: string) => string;
   /**
-   * Skips the checks that only find mistakes in a definition: that clients work before the first
-   * fault, and which connections the nodes open.
+   * Skips two checks that only find mistakes in a system's definition: the check that the clients
+   * work before the first fault, and the check of the connections that the nodes open.
    */
   readonly skipSetupChecks?: true;
   /**
@@ -44,8 +44,8 @@ export interface SystemTuning {
   readonly bugs?: readonly BugPreset[];
   readonly swarm?: SwarmTuning;
   /**
-   * Simpler system options to try while shrinking a failed run. Each group lists alternatives, the
-   * simplest first.
+   * Simpler system options to try while shrinking a failed run. Each inner array lists
+   * alternatives, the simplest first.
    */
   readonly simplify?: (options: SystemOptions) => readonly (readonly SystemOptions[])[];
 }
@@ -66,7 +66,10 @@ export interface RunConditions {
   readonly maxLatencyUs: { readonly link: number; readonly sync: number } | null;
 }
 
-/** A planted bug, with the defaults of runs that expose it. */
+/**
+ * A planted bug, with the workload, nemeses and options that expose it. They are the defaults of a
+ * run with that bug.
+ */
 export interface BugPreset {
   readonly name: string;
   readonly summary: string;
@@ -85,6 +88,7 @@ export interface SwarmTuning {
    * quick succession.
    */
   readonly randomTiming: (random: Random, options: SystemOptions, isDense: boolean) => SystemOptions;
+  /** Chooses the other options, once the run's timing, workload and faults are known. */
   readonly randomOptions: (random: Random, run: SwarmRunInfo) => SystemOptions;
 }
 

@@ -2,9 +2,9 @@ import type { Scalar } from '../base/value-checks.ts';
 import type { WatchResponse } from '../checker/log/watch.ts';
 
 /**
- * The client type that each workload uses. Every client in a run opens one such typed client and
- * closes it when done. A method throws `Refused` if the operation definitely had no effect. After
- * any other error, the operation's outcome is unknown.
+ * The client type that each workload uses. Each of a run's concurrent client processes opens one
+ * instance, and closes it when done. A method throws `Refused` if the operation definitely had no
+ * effect. After any other error, the operation's outcome is unknown.
  */
 export interface WorkloadClients {
   readonly broadcast: BroadcastClient;
@@ -172,8 +172,9 @@ export interface LogClient extends ClosableClient {
   send(key: string, value: number): Promise<number>;
   /**
    * Makes these the only keys that `poll` reads, and ends a subscription. Keys that were already
-   * assigned continue where they were, and the others start at any offset. This or `subscribe` is
-   * called before the first `seek` or `poll`, and again after one of them has thrown.
+   * assigned continue where they were, and the others start at any offset. The workload calls
+   * `assign` or `subscribe` before the first `seek` or `poll`, and again after one of these calls
+   * has thrown.
    */
   assign(keys: readonly string[]): Promise<unknown>;
   /**
@@ -188,12 +189,13 @@ export interface LogClient extends ClosableClient {
   poll(): Promise<PolledRecords>;
   /**
    * Replaces the assignment by membership in a consumer group, which decides before each `poll`
-   * which of these keys it reads, and from where. The guarantee `consumer-groups` requires it.
+   * which of these keys this client reads, and from where. A system that guarantees
+   * `consumer-groups` must have this method.
    */
   subscribe?(keys: readonly string[]): Promise<unknown>;
   /**
-   * Starts a transaction, to which every `send` and `poll` belongs until `commit` or `abort`. The
-   * guarantee `transactions` requires all three.
+   * Starts a transaction, to which every `send` and `poll` belongs until `commit` or `abort`. A
+   * system that guarantees `transactions` must have `begin`, `commit` and `abort`.
    */
   begin?(): Promise<unknown>;
   /** Commits the transaction. Any error, even `Refused`, leaves its outcome unknown. */
@@ -215,7 +217,8 @@ export type PolledRecords = Readonly<Record<string, readonly (readonly [offset: 
 export interface WatchClient extends ClosableClient {
   /**
    * Puts these values atomically; null deletes a key. Resolves to the update's revision, or the
-   * current one if nothing changed. `deleted` has the keys whose delete caused an event.
+   * current one if nothing changed. `deleted` has the keys whose deletion caused an event for
+   * watchers.
    */
   update(
     changes: Readonly<Record<string, number | null>>,
@@ -241,11 +244,11 @@ export interface WatchClient extends ClosableClient {
 }
 
 /**
- * Accounts with arbitrary names and balances, as the first read shows them. If it shows fewer than
- * two, the workload adds `a1` to `a8`, which start at 0 and may go negative. Throw
- * `new Refused('...', 'declined')` if there are insufficient funds for a transfer. If the system
- * guarantees `no-overdrafts`, no read may show a negative balance, so the accounts must start with
- * funds.
+ * Bank accounts. The workload learns their names and initial balances from its first read. If that
+ * read shows fewer than two accounts, the workload adds `a1` to `a8`, which start at 0 and may go
+ * negative. Throw `new Refused('...', 'declined')` if there are insufficient funds for a transfer.
+ * If the system guarantees `no-overdrafts`, no read may show a negative balance, so the accounts
+ * must start with funds.
  */
 export interface BankClient extends ClosableClient {
   /** Moves money from one account to another atomically. */

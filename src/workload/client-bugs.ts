@@ -8,7 +8,10 @@ import type { OperationError } from '../history/operation.ts';
 import type { Completion, Invocation } from '../system/tested-node.ts';
 import { wrongResultCode } from './results.ts';
 
-/** The error code of a client's ReferenceError, which no response can cause. */
+/**
+ * The error code of a client's ReferenceError, which is always a bug in the client, whatever the
+ * system responded.
+ */
 export const clientBugCode = 'client-bug';
 
 /**
@@ -19,7 +22,7 @@ export const typeErrorCode = 'client-type-error';
 
 /**
  * Describes a programming error in a client, with its source line. Returns null for any other
- * error, such as one of a driver or of `fetch`.
+ * error, such as an error thrown inside a database driver or `fetch`.
  */
 export function detectClientBug(thrown: unknown): OperationError | null {
   const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
@@ -43,10 +46,12 @@ export function detectClientBug(thrown: unknown): OperationError | null {
 
 /** The facts about an operation besides its completion. */
 export interface CallDetails {
+  /** The error that the operation threw, if any. */
   readonly thrown?: unknown;
   /**
-   * Whether the operation sent a request through `TestedNode`. The harness does not see the
-   * requests of database drivers or `fetch`.
+   * Whether the operation sent a request through `TestedNode`, the object that the harness gives a
+   * client for calling its node. The harness does not see the requests of database drivers or
+   * `fetch`.
    */
   readonly usedNode?: boolean;
 }
@@ -56,15 +61,25 @@ export interface CallDetails {
  * response that the client cannot handle, the system is blamed instead of the client.
  */
 export class WorkingOperations {
+  /** The names (`f`) of the operations that have succeeded at least once. */
   readonly #succeeded = new Set<string>();
+  /** The operations that have succeeded without `TestedNode`, so their requests are not visible. */
   readonly #succeededWithoutNode = new Set<string>();
+  /** The operations for which the client has shown that it converts responses correctly. */
   readonly #returnedData = new Set<string>();
   /** The operations that have returned a *negative* result: null, false or an empty list. */
   readonly #returnedNegative = new Set<string>();
 
-  /** Takes every completion, and returns it with the error code that says who is at fault. */
+  /**
+   * Must be called with every completion. Returns it unchanged, unless its error blames the client
+   * although the system is probably at fault. Then a result of the wrong type (`wrongResultCode`)
+   * becomes `corruptResultCode`, and a TypeError becomes `bad-response`.
+   */
   attribute({ f, value }: Invocation, completion: Completion, { thrown, usedNode }: CallDetails = {}): Completion {
     const { type, error } = completion;
+    // The workload validates each result of a client, and sets these flags on the errors that it
+    // throws. `isNegativeResult`: the client returned false, as for a failed compare-and-set.
+    // `mayMeanNegative`: it returned undefined where false or null would have been valid.
     const { isNegativeResult, mayMeanNegative } = recordOf(thrown);
     if (isNegativeResult || (type === 'ok' && isNegative(completion.value))) {
       this.#returnedNegative.add(f);
@@ -74,8 +89,9 @@ export class WorkingOperations {
     }
     if (type === 'ok' && !this.#returnedData.has(f)) {
       this.#succeeded.add(f);
-      // Only real data shows that a client converts results correctly. A client that wrongly
-      // returns "5" for 5 still gets null and [] right.
+      // A client that wrongly returns "5" for 5 still gets null and [] right, and also values that
+      // it copies from the request. So only other, truthy values show that it converts responses
+      // correctly. An operation without a result, such as a write, has nothing to convert.
       const requested = leavesOf(value);
       const isData = (leaf: unknown): boolean => Boolean(leaf) && !requested.includes(leaf);
       if (completion.value === undefined || leavesOf(completion.value).some(isData)) {
@@ -83,12 +99,14 @@ export class WorkingOperations {
       }
     }
 
-    // If the client has never returned a negative result, `undefined` may be a missing
-    // `return false`.
+    // If the client returned undefined, and has never returned a negative result, it may just lack
+    // a `return false`. It then keeps the blame.
     const mayLackReturn = mayMeanNegative && !this.#returnedNegative.has(f);
     if (error?.code === wrongResultCode && this.#returnedData.has(f) && !mayLackReturn) {
       return { ...completion, error: { ...error, code: corruptResultCode } };
     }
+    // A response can have caused a TypeError only if a request was sent. Assume that one was sent
+    // if the harness cannot see this operation's requests.
     const mayHaveResponse = usedNode !== false || this.#succeededWithoutNode.has(f);
     if (error?.code === typeErrorCode && this.#succeeded.has(f) && mayHaveResponse) {
       return { ...completion, error: { ...error, code: 'bad-response' } };
@@ -109,8 +127,8 @@ function isNegative(result: unknown): boolean {
 
 /**
  * The number of TypeErrors after which an operation counts as a client bug. A single one may come
- * from an unexpected response during a fault. They count only if thrown before the operation's
- * first success, or before it sends a request.
+ * from an unexpected response during a fault. TypeErrors that `WorkingOperations` has blamed on
+ * the system have another code by now, and are not counted.
  */
 const maxTypeErrors = 5;
 

@@ -10,8 +10,8 @@ export const minReadAttempts = 3;
 type OnWait = (subject: string) => void;
 
 /**
- * Finishes the workload after all faults are healed: calls `settle`, and then performs the final
- * reads. Resolves to whether both succeeded.
+ * Finishes the workload after all faults are healed: calls its `settle`, which completes tasks such
+ * as emptying a queue, and then performs the final reads. Resolves to whether both succeeded.
  */
 export async function finishWorkload(
   run: WorkloadRun,
@@ -28,8 +28,8 @@ export async function finishWorkload(
 }
 
 /**
- * Retries each read until it succeeds, or one fails after the deadline. Resolves to whether all
- * succeeded.
+ * Retries each read until it succeeds. Gives up as soon as any read fails after the deadline.
+ * Resolves to whether all succeeded.
  */
 export async function readAll(
   reads: readonly FinalRead[],

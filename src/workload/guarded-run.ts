@@ -8,6 +8,7 @@ const fixClient = "Fix the client in the system's module. See docs/reference/wor
 /**
  * Starts a run of a workload. If the workload throws, the error is passed to `onError` and the load
  * stops. The workload is called from timers, so the error would otherwise crash the program.
+ * `onError` is also called if an operation's outcome reveals a bug in the system's client.
  */
 export function guardedRun(
   { name, operations, start }: Workload,
@@ -28,6 +29,7 @@ export function guardedRun(
     return (client: IdleClient) => {
       try {
         const next = generator(client);
+        // A string, such as `pending` or `done`, means that there is no operation to send.
         if (typeof next === 'string' || Object.hasOwn(operations, next.f)) {
           return next;
         }

@@ -1,6 +1,10 @@
-// Reads each node's log to its end after the faults, for the `log` and `watch` workloads. A
-// *reader* is a consumer or a watch. Opening and polling it takes several operations of the same
-// process, which a workload's `finalReads` cannot express.
+// After the faults, reads the data of the `log` workload (a Kafka-style log) or the `watch`
+// workload (a stream of changes) to its end, through each node. A *reader* is a consumer or a
+// watch. Opening and polling a reader takes several operations of the same client, which a
+// workload's `finalReads` cannot express.
+//
+// A scan ends with a *final read*. Its flag `final` tells the checker that the node has had time to
+// catch up, and must not lack any entries.
 
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
 import type { Invocation } from '../system/tested-node.ts';
@@ -13,13 +17,16 @@ export interface LogScan {
   open(): readonly Invocation[];
   /** The operation that returns the reader's next entries. */
   readonly read: Invocation;
-  /** Moves the position past what `read` returned. Returns false if that ended the reader. */
+  /**
+   * Moves the position past what `read` returned. Returns false if the result shows that the reader
+   * was closed.
+   */
   advance(result: unknown): boolean;
   /** How many positions remain up to the last entry that any response has shown. */
   remaining(): number;
   /**
-   * The most pauses that any reader of this scan needed before its first entry arrived. Set by
-   * `scanAll`.
+   * The largest number of pauses (see `idlePausesMs`) that a reader of this scan has needed before
+   * its first entry arrived. Set by `scanAll`.
    */
   startPauses?: number;
 }
@@ -44,7 +51,7 @@ export async function scanAll(
   deadline: Deadline,
 ): Promise<boolean> {
   let isComplete = true;
-  // A client has one reader, so the nodes take turns.
+  // All scans use the same client, which can have only one reader open, so they run one at a time.
   for (const scan of scans) {
     for (let attempt = 1; !(await readToEnd(scan, clock, perform, deadline)); attempt++) {
       if (attempt >= minAttempts && deadline.isExpired()) {
@@ -70,9 +77,10 @@ async function readToEnd(scan: LogScan, clock: Clock, perform: Perform, deadline
   let hasStarted = false;
   for (;;) {
     const remaining = scan.remaining();
-    // Allow extra pauses before a reader's first entry, because connecting may be slow. If the log
-    // has lost its tail, no entry will come, so allow only as many as earlier readers needed. If no
-    // reader has received an entry yet, wait until the deadline.
+    // Allow extra pauses before a reader's first entry, because connecting may be slow. But that
+    // entry never comes if the system has lost the rest of the log. So limit the extra pauses to
+    // the number that earlier readers needed or, if none has received an entry yet, by the
+    // deadline.
     const startPauses = hasStarted || deadline.isExpired() ? 0 : (scan.startPauses ?? Number.POSITIVE_INFINITY);
     const isIdle = idleCount >= idlePausesMs.length + startPauses;
     const isFinal = remaining === 0 || isIdle;

@@ -1,7 +1,8 @@
 // Keeps some subscriptions (watches or consumers) open through faults. The harness closes a client
 // after a timeout, so a client that reads often loses its subscription in every pause or partition.
-// The second read-only client of each node is therefore *long-lived*. It avoids timeouts by reading
-// seldom, and only just after its node has acknowledged a write.
+// So one read-only client of each node, the second, is made *long-lived*. It avoids timeouts by
+// reading seldom, and only just after its node has acknowledged a write, which shows that the node
+// is responsive.
 
 import { getOrCreate } from '../base/multimap.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
@@ -26,7 +27,7 @@ export class LongLivedReaders {
     this.#clock = clock;
   }
 
-  /** Whether this read-only client is long-lived. */
+  /** Registers a read-only client, and returns whether it is its node's long-lived one. */
   includes({ number, node }: IdleClient): boolean {
     const [, second] = getOrCreate(this.#readers, node, () => new Set()).add(number);
     return number === second;

@@ -33,7 +33,10 @@ export function perKey(
 ): WorkloadRun {
   const runs = new Map<string, KeyRun>();
   const finishedKeys = new Set<string>();
+  // The keys that were active during the last final reads, and that `probe` must retire.
   let finalKeys: readonly string[] = [];
+  // The callback says when to *retire* a key, which means to replace it with a new one. A key whose
+  // operations fail in the closing phase is kept, or a new key would hide that it stays broken.
   const keys = new Keys(
     context,
     activeKeys,
@@ -58,6 +61,8 @@ export function perKey(
 
   const run: WorkloadRun = {
     next: (client) => generate(client, 'next'),
+    // Returns the operation, usually a write, with which the harness tests whether a node has
+    // recovered. It is also called after the final restart, before the final reads are repeated.
     probe: (node) => {
       // Retire the keys that the final reads have covered. Otherwise a write after the final
       // restart could overwrite the evidence of a lost write.

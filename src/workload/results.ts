@@ -1,3 +1,5 @@
+// Checks that the values which a system's client returns have the types that the workload expects.
+
 import { ChaosError } from '../base/errors.ts';
 import { foundText, isBoolean, isNumber, isNumbers, isRecord, isText, isTexts } from '../base/value-checks.ts';
 
@@ -35,8 +37,9 @@ export function expectResult<T>(method: string, value: T, [expected, isValid]: R
   if (value !== undefined) {
     throw new ChaosError(wrongResultCode, message);
   }
-  // No system can send `undefined`. If false or null would be valid, the client probably forgot to
-  // return it, as in `if (ok) return true`.
+  // No system can send `undefined`, so the client probably lacks a `return`. If false or null would
+  // be valid, the client may have meant such a negative answer, as in `if (ok) return true`. The
+  // flag `mayMeanNegative` tells client-bugs.ts so.
   const mayMeanNegative = isValid(false) || isValid(null);
   throw Object.assign(new ChaosError(wrongResultCode, `${message}; is a \`return\` missing?`), { mayMeanNegative });
 }

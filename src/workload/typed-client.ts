@@ -32,8 +32,8 @@ export interface TypedClientDeps {
    */
   readonly requests?: LoggedRequest[];
   /**
-   * Tracks which operations have succeeded, to tell client bugs from bad responses. All clients of
-   * a run share it.
+   * Tracks which operations have ever succeeded in this run. Its `attribute` method uses that to
+   * blame an error either on a bug in the client's code or on a bad response from the system.
    */
   readonly working?: WorkingOperations;
 }
@@ -163,7 +163,10 @@ class LazyConnection {
   }
 }
 
-/** Calls `onTimeout` when an operation's time is up. Earlier attempts have used `spentMs` of it. */
+/**
+ * Calls `onTimeout` when an operation's time is up. `spentMs` is the time that the operation has
+ * already spent on other nodes, which turned out not to be the leader.
+ */
 function startTimeout(
   { clock, timeoutMs, lostMs = () => 0 }: TypedClientDeps,
   spentMs: number,
@@ -194,6 +197,7 @@ async function toCompletion(
   try {
     return { completion: toSuccess(await call()) };
   } catch (thrown) {
+    // An operation of several steps has failed midway, and supplies its own outcome and results.
     if (thrown instanceof PartialFailure) {
       const { type, value, cause } = thrown;
       return {
@@ -241,10 +245,11 @@ function toSuccess(result: unknown): Completion {
 }
 
 /**
- * Whether an operation may have taken effect although its last HTTP request was refused. This is so
- * if an earlier request has an unknown outcome, as in a client that retries, or if an earlier one
- * succeeded and the last one could not be sent. Leadership can change between two requests, so the
- * same goes for `NotLeader` after a successful write.
+ * Whether an operation may have taken effect although its last HTTP request was refused. There are
+ * three such cases:
+ * - An earlier request has an unknown outcome, as in a client that retries after a timeout.
+ * - An earlier request succeeded, and the last one could not be sent.
+ * - An earlier write succeeded, and the node then answered that it is not the leader.
  */
 function mayHaveTakenEffect(requests: readonly LoggedRequest[], { isNotLeader }: { isNotLeader: boolean }): boolean {
   const earlier = requests.slice(0, -1);
@@ -269,6 +274,7 @@ function toOperationError(thrown: unknown): OperationError {
     return bug;
   }
   const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
+  // `idleConnection` marks a failure on an idle keep-alive connection, which servers may close.
   const { code, idleConnection } = recordOf(thrown);
   const error = { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };
   return idleConnection === true ? { ...error, idleConnection } : error;

@@ -4,7 +4,10 @@ import type { Operation } from '../history/operation.ts';
 import type { Versioned } from '../system/typed-clients.ts';
 import { expectResult } from './results.ts';
 
-/** An operation returns this wrapper to record a version in the history beside its value. */
+/**
+ * An operation returns this wrapper to record in the history, beside its value, the version number
+ * that the system reported, such as an etcd revision.
+ */
 export class VersionedResult {
   readonly value: unknown;
   readonly version: Versioned['version'];
@@ -30,14 +33,15 @@ export function isVersioned(result: unknown): result is Versioned {
 }
 
 /**
- * Interprets the result of a conditional operation: true, false or `{ version }`. Returns what to
- * record for a success, and otherwise throws the error from `refusal`.
+ * Interprets the result of a conditional operation, such as compare-and-set: true, false or `{
+ * version }`. Returns what to record for a success, and otherwise throws the error from `refusal`.
  */
 export function expectSuccess(method: string, result: unknown, refusal: () => Error): VersionedResult | undefined {
   if (isVersioned(result) && !('value' in result)) {
     return new VersionedResult(method, result);
   }
   if (!expectResult(method, result, ['true or false, or { version }', isBoolean])) {
+    // The flag tells the detection of client bugs (client-bugs.ts) that the client returned false.
     throw Object.assign(refusal(), { isNegativeResult: true });
   }
   return undefined;

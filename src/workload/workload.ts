@@ -45,8 +45,8 @@ export interface Workload<Client extends object = object> {
   /** The functions that perform operations with a client, keyed by operation name (`f`). */
   readonly operations: Readonly<Record<string, OperationHandler<Client>>>;
   /**
-   * The operations' traits, keyed by name. One that is not listed is a write that must not block,
-   * whatever its name.
+   * Tells the harness how to treat each operation, by name: for example, whether it only reads, or
+   * may block. An unlisted operation counts as a non-blocking write, even if it is named `read`.
    */
   readonly traits?: Readonly<Record<string, OperationTraits>>;
   /**
@@ -114,8 +114,8 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
   /** The values of the workload's options, including defaults. */
   readonly options: WorkloadOptions;
   /**
-   * Whether an operation on a key has just failed in the closing phase. A workload that replaces
-   * its keys should keep such a key, or it would hide that the key stays broken.
+   * Whether an operation on a key has just failed in the closing phase. A workload that regularly
+   * moves on to fresh keys should keep using such a key, to reveal whether it stays broken.
    */
   readonly isKeyFailing?: (key: string) => boolean;
 }
@@ -167,10 +167,12 @@ export interface WorkloadRun {
    */
   lag?(nodes: readonly string[]): Lag;
   /**
-   * Returns the clients' open subscriptions. After the final reads, each must deliver a last write
-   * or report an error. A run with this method has a spare client that takes no part in the load,
-   * so that `settle` can read without closing a subscription. To use it, pass -1 as the `client` of
-   * `Perform`.
+   * Returns the clients' open subscriptions. After the final reads, the harness writes a *marker*
+   * to each subscribed key. Each subscription must deliver its markers or report an error.
+   *
+   * An operation with an unknown outcome closes its client, and with it the subscription. So a
+   * workload with this method gets a spare client, on which `settle` can read without that risk. To
+   * use it, pass -1 as the `client` of `Perform`.
    */
   subscriptions?(): readonly Subscription[];
 }
@@ -182,11 +184,11 @@ export interface Subscription {
   /** The operation that returns its next entries. */
   readonly read: Invocation;
   /**
-   * For each key, a function that creates the last write, which the subscription must deliver. Each
-   * key is written once.
+   * For each key, a function that creates the marker: a final write that the subscription must
+   * deliver. A key gets one marker, even if it has several subscriptions.
    */
   readonly markers: Readonly<Record<string, () => Invocation>>;
-  /** How many positions it is behind the last entry that it must deliver, or 0. */
+  /** How far the subscription is behind the last entry that it must deliver, or 0 if it is not. */
   readonly remaining: number;
   /** Its keys and its position, as in `a watch of all keys at revision 7 of 9`. */
   readonly description: string;

@@ -26,10 +26,14 @@ import {
 } from './options.ts';
 
 export interface CheckResult extends Results {
+  /** The exit status that `raft-chaos check` has for this result. */
   readonly status: number;
   /** Warnings about the history file. */
   readonly fileWarnings: readonly string[];
-  /** Why the report could not be written or, if `checkers` is empty, why the check did not end. */
+  /**
+   * Why the report could not be written. If the check itself could not be finished, this gives that
+   * reason instead, and `checkers` (the results of the individual checkers) is empty.
+   */
   readonly error?: ErrorJson;
 }
 
@@ -73,8 +77,8 @@ export async function checkRunOrFile(path: string, options: CheckOptions, contex
 }
 
 /**
- * Imports folder.ts lazily, because it needs the workloads and the rest of the harness, which are
- * slow to load.
+ * Checks a stored run. folder.ts is imported lazily, because it needs the workloads and the rest of
+ * the harness, which are slow to load.
  */
 async function checkRunFolder(
   path: string,

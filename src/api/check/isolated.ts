@@ -1,5 +1,5 @@
-// Runs a check in a subprocess. V8 ends a process whose heap is full, so only another process can
-// turn that into a verdict, whether it happened in a parser, a checker or the report.
+// Checks a history in a subprocess. The parser, a checker or the report may run out of memory, and
+// V8 then ends the whole process. Only a parent process can turn that into an unknown verdict.
 
 import { statSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
@@ -14,7 +14,9 @@ import type { CheckOptions } from './options.ts';
 
 type Controls = CallControls & { readonly callerStack?: string };
 
-/** Like `checkRunOrFile`, but the verdict is unknown if the check runs out of memory. */
+/**
+ * Checks a stored run or a history file. The verdict is unknown if the check runs out of memory.
+ */
 export async function checkIsolated(path: string, options: CheckOptions, controls: Controls): Promise<CheckResult> {
   try {
     return await callCheck(path, options, controls);
@@ -25,12 +27,14 @@ export async function checkIsolated(path: string, options: CheckOptions, control
     const error = describeShortage(thrown.code);
     const { report, ...others } = options;
     const input = statSync(path);
+    // The input may be a pipe, which the first attempt has consumed.
     const canReadAgain = input.isFile() || input.isDirectory();
     if (report === undefined || !canReadAgain) {
       return unknownResult(error);
     }
 
-    // A report needs the whole history in memory. The verdict alone may still fit.
+    // Try again without the report. A report needs the whole history in memory, whereas the check
+    // alone may need less.
     const result = await checkIsolated(path, others, controls);
     if (result.error !== undefined) {
       return result;
@@ -52,7 +56,7 @@ async function callCheck(path: string, options: CheckOptions, controls: Controls
     importWorker: () => import('../worker.ts'),
     usesEnvironment: true,
     stopsGracefully: false,
-    // Collect garbage sooner. By default, V8 lets it grow to three times the size of the live data.
+    // Collect garbage sooner. By default, V8 lets garbage grow to three times the live data.
     subprocess: { execArgv: ['--heap-growing-percent=40'], detectsFullHeap: true, stdinFd: Number(fd ?? 0) },
   });
   return result as CheckResult;

@@ -1,5 +1,5 @@
-// The options of `check`, most of which `shrink` shares. These tables give the flags, the types of
-// the API and docs/reference/options.md.
+// The options of `check`, most of which `shrink` shares. The command-line flags, the API's types
+// and docs/reference/options.md are all derived from these tables.
 
 import { statSync } from 'node:fs';
 import * as v from 'valibot';
@@ -155,7 +155,7 @@ export const historyOptions = {
 };
 export type HistoryValues = ValuesOf<typeof historyOptions>;
 
-/** Duplicates the option type of `run`, because importing that would load the whole harness. */
+/** A copy of the type of `run --workload`. Importing the original would load the whole harness. */
 const workloadType: OptionType<string | Workload, string | Workload> = {
   ...stringType('file'),
   input: v.custom(() => true),
@@ -183,7 +183,7 @@ export type CheckValues = ValuesOf<typeof checkOptions>;
  */
 export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'format'> {
   const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
-  // A flag that is off counts as not given, but `false` is a possible initial value.
+  // Drop boolean flags that are off. `initial` is not such a flag: `false` is a valid value for it.
   const given = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
   const request = Object.fromEntries(given);
   return logPatterns === undefined ? request : { ...request, logPatterns: readLogPatterns(logPatterns) };

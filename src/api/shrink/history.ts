@@ -23,7 +23,7 @@ interface HistoryShrinkRequest {
    * to the file.
    */
   readonly path: string;
-  /** The run's test record, or null for a history file. */
+  /** The contents of the run's `test.json`, or null for a history file. */
   readonly test: TestRecord | null;
   readonly operations: readonly Operation[];
   readonly check: (history: readonly Operation[]) => Results;
@@ -35,8 +35,9 @@ interface HistoryShrinkRequest {
 }
 
 /**
- * The result of shrinking a history. `from` and `to` count operations, and `history` and `report`
- * are paths.
+ * The result of shrinking a history. `from` and `to` count the operations before and after, and
+ * `to` is null if none could be removed. `history` and `report` are paths, and `status` is the exit
+ * status.
  */
 export type HistoryShrinkResult = { readonly status: number; readonly from: number; readonly isMinimal: boolean } & (
   | { readonly to: null; readonly reason: string }
@@ -56,7 +57,8 @@ export async function shrinkHistory(
   const from = clientPairs(operations).length;
   emit({ type: 'log', message: `shrinking a history of ${plural(from, 'operation')}` });
 
-  // The result is minimal only if the search is never told to stop.
+  // The callback stops the search after an interrupt, or when the time is up. The result may then
+  // not be minimal.
   let isMinimal = true;
   const shrunk = await minimizeHistory(operations, check, () => {
     isMinimal &&= !interrupt.requested && performance.now() <= endMs;

@@ -29,7 +29,10 @@ interface RunShrinkRequest {
   readonly pool: SimulationPool;
   readonly results: Results;
   readonly operations: readonly Operation[];
-  /** The id of the failure signature to preserve. The default is the run's most severe one. */
+  /**
+   * The failure to preserve, given by its signature: the id that identifies it across runs. The
+   * default is the run's most severe failure.
+   */
   readonly signature?: string | undefined;
   /** The path of the run's report, to which the smaller run's report links. */
   readonly report: string;
@@ -41,6 +44,7 @@ interface RunShrinkRequest {
 
 /** The result of shrinking a simulated run. `to` and `run` are null if no smaller run was found. */
 export type RunShrinkResult = {
+  /** The command's exit status. */
   readonly status: number;
   /** The number of runs that the search executed. */
   readonly attempts: number;
@@ -53,8 +57,9 @@ export type RunShrinkResult = {
 );
 
 /**
- * Searches for a smaller run with the same failure, and stores it with its report. An interrupt
- * keeps the smallest run so far, unless it is forced.
+ * Searches for a smaller run with the same failure, and stores it with its report. A first
+ * interrupt, such as Ctrl-C, ends the search, and the smallest run so far is stored. A forced stop
+ * rejects at once.
  */
 export async function shrinkRun(request: RunShrinkRequest, context: Context): Promise<RunShrinkResult> {
   const { spec, pool, budgetMs, runsDirectory, results, operations, signature } = request;
@@ -72,8 +77,8 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     message: `shrinking a run with ${describeSize(from)}, keeping this failure: ${original.sentence}`,
   });
 
-  // The budget begins after the recording, which could otherwise use all of a short one on a busy
-  // machine.
+  // Start the time budget only now. On a busy machine, recording the script could use up a short
+  // budget before the search has begun.
   const deadlineMs = performance.now() + budgetMs;
 
   const { smallest, attempts, isMinimal } = await raceForcedStop(

@@ -1,6 +1,6 @@
-// `raft-chaos shrink`: decides by its input how to shrink. A simulated run can be repeated with
-// changes, so it becomes a smaller run (run.ts). A Docker run or a history file cannot, so only
-// operations are removed from its history (history.ts).
+// `raft-chaos shrink`: chooses how to shrink, depending on the input. A simulated run can be
+// repeated with changes, so it is shrunk to a smaller run (run.ts). A Docker run or a history file
+// cannot be repeated, so it is shrunk by removing operations from its history (history.ts).
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -78,6 +78,7 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
 
   const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const inherited = { ...defaultsUnlikeJsonl(format), ...checkSettings };
+  // Returns the `raft-chaos check` command that reproduces the failure from the shrunk file.
   const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
     // Only linearizability has options that depend on the format. Other checkers refuse them.
     if (shrunk.results.checkers['linearizability'] === undefined) {
@@ -86,8 +87,9 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
 
     const semantics = semanticsOf({ ...request, format });
     const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
-    // Pass on the original format's options only if the summary stays the same with them, because
-    // they also override the model's own defaults.
+    // As flags, the original format's defaults would override the model's own defaults, which
+    // normally take precedence. That could change the result, so add these flags only if checking
+    // with them gives the same summary.
     return checkCommandOf(output, summary === shrunk.results.summary ? inherited : checkSettings);
   };
 
@@ -95,8 +97,9 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
 }
 
 /**
- * The defaults of a format that differ from those of JSON lines. The shrunk history is written as
- * JSON lines, so the command that checks it must state them.
+ * Each history format has defaults for what a read of nil and a failed cas mean. Returns the
+ * defaults of `format` that differ from those of JSON lines. The shrunk history is written as JSON
+ * lines, so the command that checks it must state them.
  */
 function defaultsUnlikeJsonl(format: keyof typeof formatSemantics) {
   const { nilRead, failedCas } = formatSemantics[format];

@@ -2,10 +2,14 @@
 // clusters.
 
 /**
- * The faults that reset connections. Any message to the host that opened a connection counts as a
- * response, so the server has already processed the request. The server always gets RST. The
- * clients on a link get RST and FIN alternately, because proxies and exiting processes send FIN,
- * which raises no error on the socket. The faults differ in when they reset a connection:
+ * The faults that reset connections. The *client* is the host that opened a connection, and any
+ * message to it counts as a *response*. If a response is lost, the server has already processed the
+ * request, but the client cannot know that.
+ *
+ * The server always gets RST. The client gets RST at one reset of a link, and FIN at the next. FIN
+ * is worth testing because proxies and exiting processes send it, and it raises no socket error.
+ *
+ * The faults differ in when they reset a connection:
  *
  * - `drop-responses`: instead of delivering a response.
  * - `cut-responses`: after delivering a part of a response, or right after all of it.
@@ -222,7 +226,10 @@ export type PowerCutFiles = 'data' | 'all';
 /** A simulated power cut loses a random subset of the unsynced changes, or all of them. */
 export type UnsyncedLoss = 'random' | 'all';
 
-/** Agent::DiskCall in `node-image/` has the same limit. */
+/**
+ * How many bytes of a lost write are kept in `LostWrite.data`. The Perl module Agent::DiskCall in
+ * `node-image/` has the same limit.
+ */
 export const maxLostDataBytes = 4096;
 
 /** A write to a file that a power cut has lost or torn. Times are in nanoseconds. */
@@ -237,19 +244,25 @@ export interface LostWrite {
   readonly bytes: number;
   /** Up to 4,096 of the last bytes, as Latin-1. They may contain secrets. */
   readonly data: string;
-  /** Set if the write was lost with the file's name, because this directory was not synced. */
+  /**
+   * Set if the write was lost because the power cut undid the creation or renaming of its file.
+   * That can happen until the file's `directory` is synced.
+   */
   readonly entry?: { readonly directory: string; readonly change: 'creation' | 'rename' } | undefined;
   /** Whether the sync that would have saved the write had begun. */
   readonly isSyncing: boolean;
   /** The time at which that sync failed, if it did. */
   readonly failedSyncNs?: number | undefined;
-  /** The time of the node's last sync before the write, if that was of another file. */
+  /**
+   * The time of the node's last sync before the write, if it synced a different file. That file may
+   * hold a durable copy of the data, as a write-ahead log does.
+   */
   readonly otherSyncNs?: number | undefined;
-  /** The time of the node's first sync after the write, if that may have saved a copy of it. */
+  /** The time of the node's first sync after the write, if it may have saved a copy of the data. */
   readonly nextSyncNs?: number | undefined;
   /**
-   * Whether the node read the file after a power cut, which tells its data from a debug log. Null
-   * if that cannot be known.
+   * Whether the node read the file after a power cut, or null if that cannot be known. A file that
+   * is never read back, such as a debug log, can lose writes without harm.
    */
   readonly isReadBack: boolean | null;
 }

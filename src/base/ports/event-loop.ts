@@ -1,7 +1,6 @@
 /**
- * A wrapper around each event, such as a timer, of a simulated process that is unaware of virtual
- * time (an ordinary Node.js program, for example). It must call `event` and return a cleanup
- * function.
+ * Wraps each event of a simulated process, such as the firing of a timer. It must call `event` and
+ * return a cleanup function.
  *
  * Each event gets its own turn of Node's event loop, so the `process.nextTick` callbacks and
  * promise continuations that it triggers run before the next event. The cleanup function is called
@@ -28,8 +27,8 @@ export interface EventLoop {
 
 /**
  * Unwinds the stack of a process that has ended in the middle of an event, by `process.exit` or by
- * a power cut during a synchronous disk call. Code that catches it runs on, but no longer reaches
- * the disk, the network or the log.
+ * a power cut during a synchronous disk call. A program that catches this error keeps running, but
+ * can no longer use the disk, the network or the log.
  */
 export class ProcessExitError extends Error {
   override readonly name = 'ProcessExitError';

@@ -47,8 +47,8 @@ export interface OpenFlags {
   /** Whether each write is durable when it returns. */
   readonly sync: boolean;
   /**
-   * Whether a power loss keeps the file's unsynced writes only up to some point, without gaps. ext4
-   * and XFS do so for appends; POSIX does not.
+   * Whether the unsynced writes that survive a power loss are always a prefix of the file's writes.
+   * ext4 and XFS behave like that for appends, but POSIX does not guarantee it.
    */
   readonly orderedWrites?: boolean;
   /** The permissions of a new file. */

@@ -142,7 +142,7 @@ export interface ApiResponse {
    * are joined by newlines.
    */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Set if the body is not JSON. It is then text, or bytes unless it is UTF-8. */
+  /** Set if the body is not JSON. It is then a string if it is valid UTF-8, and bytes otherwise. */
   readonly isRaw?: true;
 }
 

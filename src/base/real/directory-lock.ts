@@ -22,9 +22,10 @@ import { type DirectoryLock, directoryInUse } from '../ports/disk.ts';
  *    process that has recreated an old, deleted generation.
  * 4. Deletes the older files. Only the holder may do this.
  *
- * The highest file is kept after release. Otherwise step 3 would not stop a process that acts on a
- * stale listing. Many programs cannot copy sockets, so `release` replaces the socket with an empty
- * file. A holder that is killed leaves its socket behind.
+ * The highest file is kept after release. Otherwise the numbering would restart: a new process
+ * could take `lock-1` while a slow one, which saw `lock-5` in step 1, goes on to take `lock-6`.
+ * `release` does replace the socket with an empty file, because many backup tools cannot copy
+ * sockets. A holder that is killed leaves its socket behind.
  */
 export function lockDirectory(directory: string, done: Callback<DirectoryLock>): void {
   acquire(directory).then(
@@ -141,8 +142,9 @@ function listen(directory: string, name: string): Promise<Server> {
 }
 
 /**
- * Whether a process is listening on this socket, even if the process is paused. If the socket's
- * backlog is full, only Linux can distinguish it from the socket of a dead process.
+ * Whether a process is listening on this socket, even if the process is paused. A paused process's
+ * queue of unaccepted connections may fill up. Linux then reports EAGAIN, but other systems refuse
+ * the connection, so the process wrongly appears dead there.
  */
 function isAlive(directory: string, name: string): Promise<boolean> {
   return withSocketPath(directory, name, async (path) => {
@@ -172,7 +174,8 @@ const fitsSocketAddress = (path: string): boolean => Buffer.byteLength(path) <= 
 
 /**
  * Calls `use` with the socket's path, or with a shorter path to the same file if that is too long
- * for a socket address. `/proc` is preferred, because a container may have no writable `/tmp`.
+ * for a socket address. The shorter path goes through `/proc/self/fd` if possible. A temporary
+ * symlink is only the fallback, because a container may have no writable `/tmp`.
  */
 async function withSocketPath<T>(directory: string, name: string, use: (path: string) => Promise<T>): Promise<T> {
   const path = join(directory, name);

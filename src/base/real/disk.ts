@@ -105,7 +105,7 @@ function syncDirectory(directory: string, done: Callback<void>): void {
  * file.
  *
  * Writes through `durable`, a second descriptor for the same file, are durable when the call
- * returns. A read-only file has only one.
+ * returns. A read-only file has no second descriptor.
  */
 function createDiskFile(file: string, descriptor: number, durable = descriptor): DiskFile {
   let pendingCalls = 0;

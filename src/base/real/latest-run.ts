@@ -12,8 +12,8 @@ const maxPointerBytes = 1024;
 
 /** Points `latest` at this run. Throws `latest-taken` if it exists and is not a symlink. */
 export function updateLatest(folder: string): void {
-  // `folder` is absolute. A relative path must not be resolved here, because a simulated program
-  // may have changed the working directory.
+  // `folder` is an absolute path, two levels below the runs directory. Derive all paths from it,
+  // and not from the working directory, which a simulated program may have changed.
   const runsDirectory = dirname(dirname(folder));
   const target = `${basename(dirname(folder))}/${basename(folder)}`;
   const latest = join(runsDirectory, 'latest');

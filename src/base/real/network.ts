@@ -8,6 +8,8 @@ export function tcpNetwork(): Network {
   return socketNetwork({
     connect: (options) => tcpConnect(options),
     readyEvent: 'connect',
+    // `opened` takes the accepted socket and the socket that carries the data. They differ only
+    // with TLS. Without TLS, there is also no certificate that names the peer.
     acceptor: (opened) => (socket) => opened(socket, socket),
     peerNames: () => null,
     toError: asChaosError,

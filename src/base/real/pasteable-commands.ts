@@ -6,7 +6,7 @@ import { delimiter, join, relative, sep } from 'node:path';
 import { shellQuote, shellSplit } from '../escape.ts';
 import { builtFolder } from './package-folder.ts';
 
-/** Matches a command after a label or in backticks, and captures its arguments. */
+/** Matches a command after a colon or in backticks, and captures its arguments. */
 const commandPattern =
   /(?<=`|: +)raft-chaos ((?:run|nightly|check|replay|shrink|report|serve|model|list|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*)/g;
 
@@ -25,7 +25,8 @@ export function withPasteableCommands(message: string): string {
 function launcher(): string {
   const program = join(builtFolder, 'cli/main.js');
 
-  // Package managers add `node_modules/.bin` to PATH, but the user's shell does not have it.
+  // Use the bare name if PATH leads to this installation. Skip `node_modules/.bin`, which a package
+  // manager adds to the PATH of this process, but not to that of the user's shell.
   const folders = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('.bin'));
   if (folders.map((folder) => tryRealpath(join(folder, 'raft-chaos'))).find(Boolean) === program) {
     return 'raft-chaos';

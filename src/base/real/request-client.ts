@@ -16,9 +16,11 @@ type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
 /**
  * Creates an HTTP client that reuses connections. A `connection-refused` error means that no
  * connection was established, so the request was not sent. Later connection failures are reported
- * as `connection-lost`. `module` is `node:http` or its simulated replacement. It is typed as
- * `object` so that users of this package do not need the Node.js type definitions.
- * `staysConnected` decides whether a call that has timed out leaves its connection open.
+ * as `connection-lost`.
+ *
+ * `module` is `node:http` or its simulated replacement. It is typed as `object` so that users of
+ * this package do not need the Node.js type definitions. `staysConnected` decides whether a call
+ * that has timed out leaves its connection open.
  */
 export function httpRequestClient(clock: Clock, module: object = http, staysConnected = () => false): RequestClient {
   const { Agent, request: send } = module as HttpClient;
@@ -142,8 +144,10 @@ function startCall(
 }
 
 /**
- * A connection counts as idle after this long. Servers' keep-alive timeouts are at least a second,
- * and the remaining 100 ms allow for network latency.
+ * A connection counts as idle after this long. A server may close an idle connection just as the
+ * client reuses it, so such failures are marked with `idleConnection`, and the checkers excuse
+ * them. Servers' keep-alive timeouts are at least a second, and the remaining 100 ms allow for
+ * network latency.
  */
 const minIdleNs = 0.9e9;
 const lastResponseNs = new WeakMap<Socket, number>();

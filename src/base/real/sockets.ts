@@ -49,6 +49,7 @@ export function socketNetwork(adapter: SocketAdapter): Network {
       const connection = new SocketConnection(adapter, socket, `connection to ${formatAddress(address)}`);
       connection.observe(events);
       if (isIP(address.host) === 0) {
+        // Report the start (true) and the end (false) of the DNS lookup.
         process.nextTick(() => events.onLookup?.(true));
         socket.once('lookup', () => events.onLookup?.(false));
       }
@@ -128,6 +129,7 @@ class SocketConnection implements Connection {
   peerNames: readonly string[] | null = null;
   readonly remoteHost: string | undefined;
   readonly #adapter: SocketAdapter;
+  /** Describes the connection in error messages. */
   readonly #context: string;
   #socket: Socket;
   #events: ConnectionEvents | null = null;

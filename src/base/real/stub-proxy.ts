@@ -16,8 +16,8 @@ interface StubProxyOptions {
 }
 
 /**
- * Session tickets vary in length, and sessions expire in real time. Either would make simulations
- * nondeterministic.
+ * Turns off TLS session tickets, which vary in length, and gives TLS sessions a long lifetime,
+ * because they expire in real time. Either would otherwise make simulations nondeterministic.
  */
 const sessionOptions = { secureOptions: constants.SSL_OP_NO_TICKET, sessionTimeout: 7 * 24 * 3600 };
 

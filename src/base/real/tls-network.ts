@@ -45,7 +45,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
       const server = createServer({ ...serverOptions(current), requestCert: true, rejectUnauthorized: true });
       servers.push(server);
       return createAcceptor(server, (accepted) => {
-        // The certificates may be renewed during the handshake.
+        // Remember the certificates with which the handshake begins, because `renew` may replace
+        // them before it ends.
         const credentials = current;
         return (socket) => {
           const connection = { credentials, end: () => socket.end() };
@@ -103,7 +104,8 @@ export function tlsNetwork(initial: TlsOptions): TlsNetwork {
 
 /**
  * Creates a `Network` that uses TLS 1.3 with a pre-shared key (RFC 8446, section 2.2). Both sides
- * of a connection must have the same `secret`. It names no node, so `peerNames` is null.
+ * of a connection must have the same `secret`. A shared secret does not identify the peer, so
+ * `peerNames` returns null.
  */
 export function preSharedKeyNetwork(secret: string): Network {
   // The secret is hashed because OpenSSL limits the length of a pre-shared key. OpenSSL also

@@ -13,11 +13,15 @@ const secretName = new RegExp(
 );
 
 /**
- * Matches names that look like those of credentials, but whose values are often the clue to a bug.
+ * Matches names that look like those of credentials, but whose values are often the clue to a bug,
+ * such as `fencingToken` or `sessionTimeoutMs`.
  */
 const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
 
-/** Matches names that only say where a credential is, or how it is used. */
+/**
+ * Matches names that only say where a credential is, or how it is used, such as `tokenFile` or
+ * `authMode`. Also matches the shell's `OLDPWD`, which is a directory.
+ */
 const descriptiveName = /(file|path|dir|sock|host|name|mode|method|type)$|^oldpwd$/i;
 
 /**
@@ -36,7 +40,8 @@ export function isSecret(name: string, value: string): boolean {
 }
 
 /**
- * Like `isSecret`, but lets switches and small counts through, such as `auth=off` and `"tokens":3`.
+ * Like `isSecret`, but returns false for switches and small counts, such as `auth=off` and
+ * `"tokens":3`.
  */
 export function isSecretSetting(name: string, value: string): boolean {
   const isCount = /^\d{1,4}$/.test(value) && !/pass|pw|secret/i.test(name);

@@ -21,7 +21,9 @@ export class SecretValues {
    */
   readonly names = new Set<string>();
   readonly #values = new Set<string>();
+  /** The *spellings* of all secrets, which are their plain, escaped and encoded forms. */
   readonly #spellingsByHead = new Map<string, Set<string>>();
+  /** Matches any head. Null if it must be rebuilt. */
   #heads: RegExp | null = null;
 
   get size(): number {
@@ -30,7 +32,8 @@ export class SecretValues {
 
   /**
    * Adds a secret, unless it is short or common. Each line of the value is added separately,
-   * because logs put a prefix before every line.
+   * because logs put a prefix before every line. `isDeclared` says that the user has explicitly
+   * declared the value secret.
    */
   add(value: string, isDeclared: boolean): void {
     for (const line of value.split('\n').map((untrimmed) => untrimmed.trim())) {
@@ -107,7 +110,9 @@ function spellingsOf(value: string): readonly string[] {
   const texts = [value, inspected, value.replaceAll("'", "''"), bytes.toString('latin1')];
   const inUrls = [encodeURIComponent(bytes.toString()), String(new URLSearchParams({ '': value })).slice(1)];
 
-  // Base64 encodes three bytes at a time, and the value may begin anywhere in such a group.
+  // Base64 encodes three bytes at a time, and the value may begin anywhere in such a group. For
+  // each of the three offsets, keep only the characters that do not depend on the surrounding
+  // bytes.
   const inBase64 = [0, 1, 2].map((offset) => {
     const encoded = Buffer.concat([Buffer.alloc(offset), bytes]).toString('base64');
     return encoded.slice(Math.ceil((offset * 4) / 3), Math.floor(((offset + bytes.length) * 4) / 3));

@@ -1,7 +1,7 @@
 // Keeps secrets out of a run's output. The `note...` functions remember each secret when it is
 // handed to the system under test. The `redact...` functions remove the secrets when data enters
-// the run's folder or an error leaves the process. Reports and issues are built from that redacted
-// data, so they need no redaction of their own.
+// the run's folder or an error leaves the process. Reports and GitHub issues are built from that
+// redacted data, so they need no redaction of their own.
 //
 // The state is global, like `process.env`. Each run begins with no known secrets, so that its
 // stored history does not depend on earlier runs in the same process.
@@ -80,7 +80,10 @@ export function noteSettings(settings: Readonly<Record<string, string | undefine
   }
 }
 
-/** The parts of a header that a server may log alone: each cookie, or what follows the scheme. */
+/**
+ * The parts of a header that a server may log alone: each cookie, or the token after a scheme such
+ * as `Bearer`, and the password of Basic authentication.
+ */
 function headerParts(name: string, value: string): readonly string[] {
   if (/^cookie$/i.test(name)) {
     return value.split(';').map((cookie) => cookie.slice(cookie.indexOf('=') + 1));
@@ -93,7 +96,10 @@ function headerParts(name: string, value: string): readonly string[] {
   return [credential, userAndPassword.slice(userAndPassword.indexOf(':') + 1)];
 }
 
-/** Notes the secrets of a container that the user has configured. Docker omits empty lists. */
+/**
+ * Notes the secrets of a container that the user has configured. Docker may report an empty `Env`
+ * or `Cmd` as null, or omit it.
+ */
 export function noteContainer({ Env, Cmd }: Record<'Env' | 'Cmd', readonly string[] | null | undefined>): void {
   noteSettings(Object.fromEntries((Env ?? []).map((assignment) => assignment.split(/=(.*)/s))));
   noteCredentials((Cmd ?? []).join(' '));
@@ -126,9 +132,9 @@ export function overwriteSecrets(text: string): string {
 const structuralFields = ['kind', 'code', 'nemesis', 'model', 'event', 'what'];
 
 /**
- * Redacts `text`, which is the value of `field`, or a field's name if `field` is null. Names and
- * the values of `structuralFields` are kept if they are plain identifiers, because the harness
- * relies on them.
+ * Redacts one string of an object. `field` names the field whose value is `text`, and is null if
+ * `text` is itself a field name. Field names and the values of `structuralFields` are kept if they
+ * are plain identifiers, because the harness relies on them.
  */
 export function redactField(text: string, field: string | null): string {
   if (field === null || structuralFields.includes(field)) {

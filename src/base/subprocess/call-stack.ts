@@ -4,7 +4,7 @@ import { builtFolder } from '../real/package-folder.ts';
 
 /**
  * The locations on the call stack below `callee`, innermost first, such as
- * `/srv/shop/server.js:12:3`. Built-in functions have none.
+ * `/srv/shop/server.js:12:3`. Built-in functions have no location, and are left out.
  */
 export function callStack(callee: (...args: never[]) => unknown, maxFrames: number): readonly string[] {
   return parseStack(lazyStack(callee, maxFrames)());
@@ -74,7 +74,7 @@ const examplesPrefix = join(builtFolder, 'examples', sep);
 
 /**
  * Whether a stack frame's location is in user code, rather than in Node.js, the harness or the
- * TypeScript compiler.
+ * TypeScript loader (jiti). The examples that come with the harness count as user code.
  */
 export function isUserCode(location = 'node:'): boolean {
   if (location.startsWith(harnessPrefix)) {

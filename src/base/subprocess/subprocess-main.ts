@@ -28,7 +28,7 @@ process.on('uncaughtExceptionMonitor', (error) => {
   }
 });
 
-// The parent has ended this process, or has died.
+// The IPC channel closes when the parent no longer needs this process, or has died.
 process.on('disconnect', () => process.exit());
 
 process.on('message', async (request: SubprocessRequest) => {

@@ -33,7 +33,7 @@ const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError
 export interface SubprocessOptions extends Pick<ForkOptions, 'detached' | 'execArgv' | 'silent'> {
   /**
    * Replaces V8's crash report about a full heap with the error `heap-full`. The child's standard
-   * error is then a pipe, and no terminal.
+   * error is then a pipe instead of a terminal.
    */
   readonly detectsFullHeap?: boolean;
   /** The descriptor of this process that becomes the child's standard input. */
@@ -114,14 +114,18 @@ export class Subprocess {
   }
 
   /**
-   * Aborts the child process if user code blocks its event loop, now or later. After a second call,
-   * aborts it no matter what code blocks it.
+   * Tells the child's watchdog thread to abort the child if user code blocks its event loop, now or
+   * later. If this method is called twice, the watchdog also aborts a child that any other code
+   * blocks.
    */
   abortIfBlocked(): void {
     this.#watchdog.write('.');
   }
 
-  /** Terminates the child process, allowing two seconds for its `exit` listeners to run. */
+  /**
+   * Terminates the child process. Once its socket is closed, the watchdog allows two seconds for
+   * the child's `exit` listeners to run.
+   */
   async end(): Promise<void> {
     if (this.child.connected) {
       this.child.disconnect();
@@ -144,6 +148,10 @@ async function forwardUntilFullHeap(stderr: Readable): Promise<boolean> {
   return isHeapFull;
 }
 
+/**
+ * Explains why the child ended. `report` is what arrived on the watchdog's socket: errors as lines
+ * of JSON, or nothing. `cause` is the signal or the exit status.
+ */
 function toAbortedError(report: string, cause: string): AbortedError {
   const [first = ''] = report.split('\n');
   if (first !== '') {

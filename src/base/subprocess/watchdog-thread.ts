@@ -22,8 +22,8 @@ const maxSlowdown = 3;
 /** How long the watched thread may stay blocked after the user has asked to stop. */
 const graceMs = 2000;
 /**
- * The maximum memory growth, in bytes, while the watched thread is blocked. Soon after that, V8
- * would abort without a stack trace.
+ * The maximum memory growth, in bytes, while the watched thread is blocked. If memory kept
+ * growing, V8 would soon abort the process without a stack trace.
  */
 const maxBurstBytes = 2 ** 30;
 /** The maximum memory growth during a run, in bytes. V8 limits only its heap, not buffers. */
@@ -73,8 +73,9 @@ async function abort(code: string, problem: string, remedy: string): Promise<voi
 let previousHeartbeats: number | null = null;
 /**
  * The time since the watched thread's last heartbeat. Counted in timer ticks, so a suspended or
- * starved process is not mistaken for an infinite loop. `scaledMs` discounts the machine's load,
- * and `rss` is the memory that was in use at that heartbeat.
+ * starved process is not mistaken for an infinite loop. `scaledMs` is that time divided by the
+ * factor by which the machine is overloaded, and `rss` is the memory that was in use at that
+ * heartbeat.
  */
 let sinceHeartbeat = { ticks: 0, scaledMs: 0, rss: 0 };
 /** The memory in use before the watched code began. */
@@ -85,8 +86,8 @@ for (;;) {
   const rss = process.memoryUsage.rss();
   const currentHeartbeats = Atomics.load(counters, slots.heartbeats);
 
-  // Do not watch while the inspector is open, because a debugger's breakpoint also blocks the
-  // thread.
+  // `watchedCalls` counts the pending calls of `withWatchdog`, in which user code runs. Do not
+  // watch while the inspector is open, because a debugger's breakpoint also blocks the thread.
   const isWatching =
     Atomics.load(counters, slots.watchedCalls) > 0 && Atomics.load(counters, slots.openInspectors) === 0;
   const isInspectionDue = isWatching && (sinceHeartbeat.ticks + 1) % ticksPerInspection === 0;

@@ -13,7 +13,10 @@ import { AbortedError } from '../errors.ts';
 import { builtModule } from '../real/built-module.ts';
 import { callStack, isUserCode } from './call-stack.ts';
 
-/** The index of each shared counter. `watchedCalls` counts the pending calls of `withWatchdog`. */
+/**
+ * The index of each counter that the two threads share. `watchedCalls` counts the pending calls of
+ * `withWatchdog`. `openInspectors` is 1 while the watched thread's inspector is open to debuggers.
+ */
 export const slots = { heartbeats: 0, watchedCalls: 1, openInspectors: 2 } as const;
 
 const heartbeatIntervalMs = 50;
@@ -38,6 +41,7 @@ export interface Activity {
    * unknown.
    */
   readonly location: string;
+  /** Whether the thread is inside jiti, the loader that compiles the user's TypeScript. */
   readonly isCompiling: boolean;
 }
 

@@ -1,3 +1,7 @@
+// Draws the list of next actions in the explorer, the page on which a user steps through a model's
+// states. Here an *action* is a transition of the model, such as delivering a message. Its
+// `lifeline` is the index of the node at which it happens.
+
 import { plural } from '../../base/format.ts';
 import type { ActionSummary, StateResponse } from '../../model/explorer/api.ts';
 import type { DiagramStep } from '../../model/model.ts';
@@ -69,6 +73,8 @@ export function drawActions(
 
 function actionButton(action: ActionSummary, number: number, click: () => void): HTMLButtonElement {
   const { shortDescription, kind, withinBoundary, cycleIndex, equivalents } = action;
+  // Note if the action leads to a state beyond the model checker's search limits, to a state that
+  // the user has already passed through, or to the same state as other actions.
   const notes = [
     withinBoundary ? [] : 'out of bounds',
     cycleIndex === null ? [] : `back to step ${cycleIndex}`,

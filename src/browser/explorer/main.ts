@@ -1,7 +1,8 @@
 // The script of `raft-chaos model explore`, in which the user walks through a model step by step.
 //
-// The URL's fragment holds the path to the current state. Every control only changes that fragment;
-// the page then fetches the state from the server, and draws it. So links and the back button work.
+// The URL's fragment holds the path to the current state, as a list of state hashes
+// (*fingerprints*). Every control only changes that fragment; the page then fetches the state from
+// the server, and draws it. So links and the back button work.
 
 import type { ModelResponse, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
 import { byId, focusedIndex } from '../dom.ts';
@@ -11,9 +12,11 @@ import { type Fingerprints, fingerprintsIn, linkToPath, pathIn } from './paths.t
 import { drawProperties, drawSearch } from './properties.ts';
 import { drawState } from './state.ts';
 
+/** The names of the model's actors, such as its nodes, as shown in a sequence diagram. */
 let lifelines: readonly string[] = [];
 /** The currently displayed state and the path to it. Null while the first state is loading. */
 let current: StateResponse | null = null;
+/** The latest progress of the model checker, which runs on the server in the background. */
 let search: SearchResponse | null = null;
 /**
  * The sequence number of the latest request for a state. A response to an earlier request is
@@ -128,7 +131,7 @@ function onKey(event: KeyboardEvent): void {
   if (event.ctrlKey || event.metaKey || event.altKey || byId('help', HTMLDialogElement).open) {
     return;
   }
-  const action = actionFor(key);
+  const action = keyHandlerFor(key);
   if (action === undefined) {
     return;
   }
@@ -140,7 +143,7 @@ function onKey(event: KeyboardEvent): void {
  * Returns the handler for a key press, or undefined if there is none. The up and down arrows move
  * through the list of actions. All other keys work only if the user has shortcuts enabled.
  */
-function actionFor(key: string): (() => unknown) | undefined {
+function keyHandlerFor(key: string): (() => unknown) | undefined {
   const buttons = actionButtons();
   const index = focusedIndex(buttons);
   if (index !== -1 && key === 'ArrowDown') {

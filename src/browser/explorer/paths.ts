@@ -1,6 +1,9 @@
 import type { StepSummary } from '../../model/explorer/api.ts';
 
-/** A path through the model as encoded in the page URL: a list of state fingerprints. */
+/**
+ * A path through a model's states, as the model explorer's page keeps it in its URL. Each state is
+ * identified by its fingerprint, a hash.
+ */
 export type Fingerprints = readonly string[];
 
 export function fingerprintsIn(steps: readonly StepSummary[]): Fingerprints {

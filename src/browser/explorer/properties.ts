@@ -1,3 +1,6 @@
+// Draws two panels of the model checker's explorer page: the progress of the search through all
+// states, and the model's properties. The *current state* is the one that the user is viewing.
+
 import { formatCount } from '../../base/format.ts';
 import type { PropertyDiscovery, PropertyStatus, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
 import { byId, focusedIndex } from '../dom.ts';

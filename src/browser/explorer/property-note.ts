@@ -1,9 +1,11 @@
 import type { PropertyStatus } from '../../model/explorer/api.ts';
 
 /**
- * Returns a note such as `violated at step 3` or `holds here` for a property on the displayed path.
- * `step` is the current step number. Returns null if the path has not decided the property yet, for
- * example if an invariant has held so far.
+ * Returns the note that the model explorer shows for a property, such as `violated at step 3` or
+ * `holds here`. The user has followed a path through the model's states, and is now at `step`.
+ *
+ * `decidedAt` is the first step at which an `always` property failed, or any other property held.
+ * If the path has no such step, there is no note, and the result is null.
  */
 export function propertyNote(
   { expectation, holds, decidedAt }: PropertyStatus,

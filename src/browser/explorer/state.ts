@@ -6,10 +6,13 @@ import { byId } from '../dom.ts';
 import { h, listItems, srOnly } from './element.ts';
 
 /**
- * Draws the current state: the latest changes, a card for each node, the pending messages and the
- * sequence diagram.
+ * Draws the state that is selected in the model explorer: the latest changes, a card for each node,
+ * the pending messages and the sequence diagram. `lifelines` has the names of the diagram's
+ * participants, to which a message's `from` and `to` refer by index.
  */
 export function drawState(current: StateResponse, lifelines: readonly string[]): void {
+  // A model describes a state either as a structured `view` of nodes and messages, or as plain
+  // text.
   const view = current.state?.kind === 'view' ? current.state : null;
   const before = current.before?.kind === 'view' ? current.before : null;
   drawCurrentStep(current);

@@ -18,6 +18,7 @@ function drawTrend(id: string, { series, y, label, x = {} }: Trend): void {
   drawChart(id, {
     type: 'line',
     series,
+    // Drop the year from YYYY-MM-DD.
     labels: nightlies.map(({ date }) => date.slice(5)),
     x: { offset: true, ticks: { maxRotation: 0, autoSkipPadding: 16 }, ...x },
     y,
@@ -40,6 +41,7 @@ function drawRecovery(): void {
   const median = nightlies.map((nightly) => nightly.median);
   const longest = nightlies.map((nightly) => nightly.max);
   drawTrend('recovery', {
+    // `p99` and `p50` only name colours in the stylesheet.
     series: [line('p99', median, { label: 'median' }), line('p50', longest, { label: 'longest', borderDash: [6, 3] })],
     y: logarithmicAxis([...median, ...longest]),
     label: ({ dataset, parsed }) => `${dataset.label}: ${formatDuration((parsed.y ?? 0) * 1e6)}`,

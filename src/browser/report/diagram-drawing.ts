@@ -1,6 +1,7 @@
-// Draws a sequence diagram in two layers. The steps are an HTML list, whose text wraps and can be
-// selected. Beside it lies an SVG with the lifelines and arrows, laid out by the model checker's
-// code. Lifeline 0 stands for all clients, and each node has one after it.
+// Draws a sequence diagram in two layers. The steps (the events that explain an anomaly) are an
+// HTML list, whose text wraps and can be selected. Beside it lies an SVG with the lifelines and
+// arrows, which reuses the layout code of the model checker's diagrams. Lifeline 0 stands for all
+// clients, and each node has one after it.
 
 import { layoutDiagram } from '../../model/diagram-layout.ts';
 import type { DiagramStep } from '../../model/model.ts';
@@ -22,7 +23,7 @@ export interface Drawing {
 const rowMiddle = 13;
 
 const clientLifeline = 0;
-/** The lifeline of a name that is not a node's. It lies outside the visible area. */
+/** Stands in for the lifeline of an unknown node. Anything drawn on it is out of view. */
 const noLifeline = -1;
 
 /**
@@ -99,7 +100,10 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   lines.innerHTML = svg.text;
 }
 
-/** These kinds of steps have a special symbol on the lifeline. All others share one symbol. */
+/**
+ * These kinds of steps have a special symbol on the lifeline. All others get the generic symbol,
+ * which the layout code calls `choice`.
+ */
 const markKinds: Partial<Record<ExplanationStep['kind'], DiagramStep['kind']>> = { crash: 'crash', start: 'recover' };
 
 /** Converts the step at `index` to an arrow, or else to a mark on its nodes' lifelines. */
@@ -117,6 +121,7 @@ function diagramStep(
 
   // Row 0 stands for the past.
   const row = index + 1;
+  // The arrow starts in the row `sentIn`, and ends in this step's row.
   const arrow = (sender: number, receiver: number, sentIn: number): DiagramStep => ({
     ...markStep(kind === 'lost' ? 'drop' : 'deliver', [receiver], text),
     message: { id: -1, from: sender, sentIn },
@@ -130,6 +135,7 @@ function diagramStep(
   if (node === undefined || sender === noLifeline) {
     return markStep(markKinds[kind] ?? 'choice', lifelines, text);
   }
+  // A `late` message arrived only after the anomaly, so it is drawn as sent but not delivered.
   if (kind === 'late') {
     return { ...markStep('choice', [sender], text), sent: [{ id: index, to: node, label: text }] };
   }

@@ -1,5 +1,7 @@
 // The sequence diagram of a run's report: decides which steps to show for the selected moment, and
-// lets the user move the time cursor through them. diagram-drawing.ts draws them.
+// lets the user move the time cursor through them. A *step* is one row, such as a message or a
+// crash. diagram-drawing.ts draws the rows. The whole page shares one *selection*: the cursor's
+// time (`at`), a time `range`, and the id of an anomaly or operation (`item`).
 //
 // A *view* is a list of steps: either the explanation of one anomaly, or the steps of the whole
 // run, optionally with routine ones such as heartbeats. At most `pageSize` steps are drawn at a
@@ -50,7 +52,7 @@ class Diagram {
   constructor(data: DiagramData, steps: readonly ExplanationStep[]) {
     this.#data = data;
     this.#allSteps = steps;
-    // The start of the cluster, at negative times, is routine too.
+    // The cluster starts up before time 0. Those steps count as routine too.
     const important = steps.filter((step) => !isRoutine(step) && step.timeNs >= 0);
     this.#importantSteps = collapseRepeats(important, null);
 
@@ -90,12 +92,14 @@ class Diagram {
    */
   #onViewChosen(): void {
     const chosen = this.#data.explanations.find(({ item }) => item === this.#viewMenu.value);
+    // An unknown cause is -1, for which `at` returns the last step.
     const step = chosen === undefined ? this.#steps[this.#currentIndex] : chosen.steps.at(chosen.cause);
     select({ at: (step?.timeNs ?? 0) / 1e9, item: chosen?.item ?? null });
   }
 
   show(selection: Selection): void {
-    // Routine steps are hidden by default only if the traces show elections, which explain the run.
+    // If the traces report elections (`tracesRoles`), the important steps are enough to follow the
+    // run, so routine steps are hidden by default.
     const routine = urlParameters().get('routine');
     this.#routineCheckbox.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
     const explanation = this.#explanationFor(selection);
@@ -222,7 +226,10 @@ class Diagram {
     select({ at: step.timeNs / 1e9, item });
   }
 
-  /** Warns if the steps at the cursor are incomplete, so that a gap is not mistaken for silence. */
+  /**
+   * Warns if the steps at the cursor are incomplete, so that the user does not conclude that
+   * nothing happened.
+   */
   #gapNote(seconds: number | null): Html {
     if (this.#steps.length === 0) {
       return html`<p class="note">There are no steps to show.</p>`;

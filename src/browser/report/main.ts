@@ -1,4 +1,5 @@
-// The script of a run's report. Its views are linked by the selected moment (selection.ts).
+// The browser script of a run's report. All views of the page share one selected point in time
+// (selection.ts).
 
 import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
@@ -11,7 +12,7 @@ import { drawRunCharts } from './run-charts.ts';
 import { enableTimeline } from './view.ts';
 
 enableCopying();
-// An imported history has no diagram.
+// The report of a history file, as opposed to a run, has no diagram.
 if (document.getElementById('diagram') !== null) {
   void enableDiagram();
 }

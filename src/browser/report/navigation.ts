@@ -3,9 +3,9 @@ import { byId } from '../dom.ts';
 import { onSelect, parseSelection, select } from './selection.ts';
 
 /**
- * Adds a link to each section to the timeline's toolbar, and handles all links within the page. The
- * browser's default handling would overwrite the URL fragment, which holds the selection and the
- * filters.
+ * Fills the timeline's toolbar with links to the report's sections, and handles all links within
+ * the page. The browser's default handling would overwrite the URL fragment, which holds the
+ * filters and the selection (a moment of the run, and perhaps an item such as a fault).
  */
 export function enableNavigation(): void {
   const headings = [...document.querySelectorAll('#timeline ~ section > h2, #panels > section h2')];
@@ -43,6 +43,8 @@ function followLink(event: MouseEvent): void {
     return;
   }
   selectLink(fragment);
+  // Scroll to the section that shows the selected item. The ID of an operation starts with `op`,
+  // and that of a fault with `F`. `#panels` holds the diagram, the operations and the logs.
   if (fragment.includes('item=op')) {
     reveal('operations');
   } else if (fragment.includes('item=F') && document.getElementById('nodes') !== null) {

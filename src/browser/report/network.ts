@@ -1,5 +1,5 @@
-// Draws who can reach whom at the time cursor: the nodes on a circle, with a line for each link
-// that works, and an arrow for one that works in one direction only.
+// Draws who can reach whom at the time selected on the report's timeline: the nodes on a circle,
+// with a line for each link that works, and an arrow for one that works in one direction only.
 
 import { formatSeconds } from '../../base/format.ts';
 import { type Content, html } from '../../report/html.ts';
@@ -41,6 +41,7 @@ function draw(data: NetworkData, at: number): void {
     return `${node} reaches ${peers.filter((peer) => peer !== node && reaches(node, peer)).join(', ') || 'nobody'}`;
   });
 
+  // An episode describes a fault and how the cluster reacted to it.
   const episodes = data.episodes.filter(isCurrent).slice(-maxCaptions);
   const captions = episodes.map(({ title, outcome }) => html`<p><b>${title}</b><br>${outcome}</p>`);
   const state = faults.length === 0 && ' (no fault is active)';

@@ -41,8 +41,8 @@ export const overlay: Plugin<ChartKind> = {
     context.restore();
   },
   /**
-   * Draws the anomalies as ticks above the data, which thousands of full lines would hide, and the
-   * time cursor as a line across it.
+   * Draws the time cursor as a line across the chart, and the anomalies as short ticks above it.
+   * There may be thousands of anomalies, so full lines would hide the data.
    */
   afterDatasetsDraw({ ctx: context, scales: { x: time }, chartArea: { left, right, top, height } }) {
     const line = (seconds: number, lengthPx: number): void => {

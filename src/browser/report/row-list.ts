@@ -11,6 +11,7 @@ const windowRows = 90;
 const edgePx = 150;
 /** A row at the bottom of the box is in view if more than this much of it shows. */
 const minVisiblePx = 20;
+/** A cell lists at most this many faults or anomalies, followed by a count such as `+2`. */
 const maxLabels = 3;
 
 /**
@@ -18,6 +19,7 @@ const maxLabels = 3;
  * long lines wrap.
  */
 export class RowList {
+  /** The scrollable element that contains the table. */
   readonly #box: HTMLElement;
   readonly #body: HTMLTableSectionElement;
   readonly #columns: readonly string[];
@@ -25,6 +27,7 @@ export class RowList {
   #rows: readonly Row[] = [];
   /** The position in `#rows` of the first rendered row. */
   #first = 0;
+  /** The position in `#rows` of the highlighted row, if any. */
   #cursor: number | null = null;
 
   constructor(section: HTMLElement, faults: PanelData['faults'], onChoose: (row: Row) => void) {
@@ -47,7 +50,8 @@ export class RowList {
     box.addEventListener('scroll', () => this.#slide());
     body.addEventListener('click', ({ target }) => {
       const clicked = target instanceof Element ? target.closest('tr') : null;
-      // Rendering again would drop text that the reader has just selected for copying.
+      // Ignore a click that selects text. Choosing a row renders the table again, which would clear
+      // the selection before the user can copy it.
       if (clicked !== null && getSelection()?.isCollapsed) {
         choose(this.#first + clicked.sectionRowIndex);
       }
@@ -120,6 +124,10 @@ export class RowList {
     this.#box.scrollTop += currentTop - wantedTop;
   }
 
+  /**
+   * Renders a row. A row with a `note`, such as the start of a fault, is one cell across all
+   * columns. A row that an anomaly refers to gets the class `is-cited`.
+   */
   #row(row: Row, position: number): Html {
     const isCursor = position === this.#cursor;
     const { time, note, cells } = row;

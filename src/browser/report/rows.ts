@@ -1,5 +1,8 @@
 // Filters the rows of the Operations and Logs panels. The filters are kept in the URL's fragment,
 // as in `operations.node=n2`: a control writes its value there, and the panel is drawn from there.
+//
+// All panels of the report share one *selection*: a time range (`range`), a time cursor (`at`), and
+// an `item`, such as the operation `op417` or the anomaly `A1`.
 
 import { formatCount, plural } from '../../base/format.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';
@@ -8,7 +11,7 @@ import { formatRowTime } from '../time-format.ts';
 import { RowList } from './row-list.ts';
 import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
 
-/** Enables the Operations and Logs panels. */
+/** Makes the Operations and Logs panels interactive. Each has its data in a `<script>` element. */
 export function enableRows(): void {
   for (const script of document.querySelectorAll('.rows > script')) {
     const section = script.parentElement;
@@ -24,7 +27,8 @@ function enablePanel(section: HTMLElement, data: PanelData): void {
   const showAll = find(section, 'button');
   const controls = [...form.querySelectorAll<HTMLInputElement | HTMLSelectElement>('input, select')];
 
-  // The operations or log lines, without the notes about faults and gaps.
+  // The operations or log lines. The other rows are notes, which mark the start or end of a fault,
+  // or a `gap` where the page leaves rows out.
   const entries = data.rows.filter(({ note }) => note === undefined);
   removeUnusedColumns(section, data, entries);
   for (const choice of form.querySelectorAll('select')) {
@@ -130,7 +134,7 @@ function testFor(name: string, value: string): (row: Row) => boolean {
   };
 }
 
-/** An operation is in every range that it overlaps. A row without a time cannot be ruled out. */
+/** An operation is in every range that it overlaps. A row without a time is in every range. */
 function isInRange({ time, end }: Row, range: Selection['range']): boolean {
   return range === null || time === null || (time <= range[1] && (end ?? time) >= range[0]);
 }
@@ -139,8 +143,8 @@ function isInRange({ time, end }: Row, range: Selection['range']): boolean {
 const toleranceS = 0.001;
 
 /**
- * Returns the row that is selected, or else the last one that began by the time of the cursor. Null
- * if there is no cursor.
+ * Returns the index of the selected row, or else of the last row that began by the time of the
+ * cursor. Null if there is no cursor.
  */
 function cursorPosition(rows: readonly Row[], { at, item }: Selection): number | null {
   const around = at === null ? null : ([at - toleranceS, at + toleranceS] as const);

@@ -35,7 +35,7 @@ export function drawRunCharts(): void {
   });
 }
 
-/** A click on an operation's dot selects it. Any other click only moves the cursor. */
+/** A click on an operation's dot selects the operation. Other clicks only move the time cursor. */
 function enableSelecting(chart: PageChart): void {
   const timeAt = (clientX: number): number => {
     const { left, right } = chart.chartArea;

@@ -23,7 +23,10 @@ export function onSelect(listener: (selection: Selection) => void): void {
   listener(currentSelection());
 }
 
-/** Until the URL selects something, the page shows the moment of its first finding or fault. */
+/**
+ * The selection to show if the URL has none, written as a URL fragment. It points to the report's
+ * first anomaly or fault.
+ */
 const initialMoment = document.querySelector('[data-moment]')?.getAttribute('data-moment') ?? '';
 
 export function currentSelection(): Selection {

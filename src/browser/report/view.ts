@@ -1,5 +1,10 @@
-// The time cursor and the zoom. The timeline, the nodes' lanes and the charts all show the selected
-// range, at the same scale. Times are in seconds since the start of the run.
+// The time cursor and the zoom of a run's report. The charts and the *lanes*, the horizontal rows
+// of the timeline, all show the selected range at the same scale. Times are in seconds since the
+// start of the run.
+//
+// The page's selection consists of that `range`, the cursor's time `at`, and an `item`: an anomaly
+// such as `A1`, a fault such as `F2`, or an operation such as `op417`. `data.ticks` are the marks
+// that show anomalies on the timeline, and have nothing to do with the ticks of the time axis.
 
 import { html } from '../../report/html.ts';
 import { charts } from '../charts.ts';
@@ -158,8 +163,10 @@ function describeCursor(at: number | null, item: string | null): string {
   const tick = data.ticks.find((candidate) => candidate.item === item && candidate.time === at);
   const isOperation = item !== null && /^op\d+$/.test(item);
   const operation = isOperation ? ` #${item.slice('op'.length)}` : '';
-  // Name the anomaly's kind only if it has no id such as `A1`. Otherwise the menu shows the kind.
+  // An anomaly that the report lists has an id such as `A1`, and the menu shows its kind. Any other
+  // anomaly is selected through its operation, so its kind must be shown here.
   const kind = tick !== undefined && isOperation ? ` ${tick.kind}` : '';
+  // One mark stands for several anomalies if they are too close together to tell apart.
   const count = tick === undefined || tick.count === 1 ? '' : `, first of ${tick.count}`;
   return `${formatMoment(at)}${operation}${kind}${count}`;
 }

@@ -6,6 +6,11 @@
 // 3. Check that no acknowledged write is lost.
 // 4. Give the verdict: false if an anomaly is forbidden, unknown if anything was left unchecked,
 //    and true otherwise.
+//
+// As in Elle, a *model* is a consistency model, and G0, G-single and so on are Adya's anomalies.
+// The *request* is what the user asked to check. An anomaly that it forbids is a *violation*. Its
+// `targets` are the anomalies to search for: the forbidden ones, and those needed to confirm a
+// model through a stronger one.
 
 import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -86,10 +91,12 @@ interface SearchResults {
 function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerResult {
   const found = scanForAnomalies(analysis, request);
   const searches = runSearches(analysis, request, found);
-  // If a list lacks an acknowledged append but has later appends, report the append as lost. It
-  // also causes a real-time cycle, but a lost write is easier to understand.
-  const maySkip = found.violations.total > 0 && request.forbidden.has('G0-realtime');
-  const skipped = maySkip ? analysis.skippedWrites?.() : undefined;
+  // An acknowledged append is *skipped* if a read lacks it, but has an append that began later.
+  // That proves a loss only if the model respects real time, and so forbids G0-realtime. A skipped
+  // append has then already caused a cycle, but is also reported as lost, which is easier to
+  // understand.
+  const mayHaveSkipped = found.violations.total > 0 && request.forbidden.has('G0-realtime');
+  const skipped = mayHaveSkipped ? analysis.skippedWrites?.() : undefined;
   const durability = request.hasModel ? checkDurability(analysis, skipped) : null;
 
   const stats = collectStats({ analysis, request, found, cycles: searches.cycles, durability });
@@ -181,7 +188,9 @@ interface FinishedCheck {
  * because reports list every field.
  */
 function collectStats({ analysis, request, found, cycles, durability }: FinishedCheck) {
+  // `not` lists the weakest models that the anomalies rule out, and `alsoNot` the stronger ones.
   const boundary = boundaryOf(found.kinds);
+  // Leave out `marks`, the anomalies' places on the report's timeline.
   const { marks: _, ...unrequested } = found.unrequested.result();
   return {
     requested: request.description,
@@ -233,6 +242,8 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
     return `${request.description} cannot be checked, because the history has more severe anomalies`;
   }
 
+  // Some models are confirmed only by showing that a stronger one holds, such as PRAM by causal
+  // consistency. If the stronger model is violated, the requested one stays undecided.
   const unconfirmed = request.indirectChecks.find(({ impliedBy }) => ruledOutModels.has(impliedBy));
   if (orderVerdict === null && unconfirmed !== undefined) {
     const { name, impliedBy } = unconfirmed;

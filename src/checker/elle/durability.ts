@@ -1,3 +1,8 @@
+// Finds lost writes in a history of transactions. The single reads and writes within transactions
+// are called micro-operations (`mop`), and are numbered. Parallel arrays give each one's
+// transaction (`owners`), its key (`keys`), whether it is a write (`writes`), and the ID of the
+// value that it wrote or read (`operands`).
+
 import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { AnomalyCollector } from '../verdict.ts';
@@ -26,13 +31,16 @@ export interface Durability {
 
 /**
  * Checks that no acknowledged write is missing at the end, regardless of the isolation model. A
- * write is lost if it is absent from every final read of its key. For a key without a final read,
- * only the writes in `skipped` are reported: these are missing from a read that shows later writes.
+ * write is lost if it is absent from every final read of its key.
+ *
+ * A key without a final read needs other evidence, which the caller passes in `skipped`. It holds
+ * the writes that no read shows, although some read shows a write that began after they had ended.
  */
 export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number, SkippedWrite>): Durability {
   const { transactions } = analysis;
   const { writes, operands, keys, owners } = transactions;
   const finalReads = finalReadsByKey(transactions);
+  // For each key, a function that says whether a written version has survived to the final reads.
   const survivesByKey = new Map([...finalReads].map(([key, reads]) => [key, analysis.survivalPredicate(key, reads)]));
 
   const findings = new AnomalyCollector();
@@ -97,10 +105,7 @@ function describeSkippedWrite(analysis: Analysis, write: number, { read, laterWr
   };
 }
 
-/**
- * Groups the final reads by key. Each read is given as a micro-operation (mop): the number of a
- * single read or write within the history's transactions.
- */
+/** Groups the final reads by key. Each read is given by its micro-operation number. */
 function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
   const { starts, keys } = transactions;
   const readsOf = new Map<number, number[]>();
@@ -113,9 +118,9 @@ function finalReadsByKey(transactions: Transactions): Map<number, number[]> {
 }
 
 /**
- * How long to wait after the last write before all replicas can be assumed to have caught up. The
- * wait is this factor times the longer of two durations: the slowest committed transaction, and the
- * longest gap between operations before that write.
+ * Determines how long after the last write all replicas are assumed to have caught up. That time is
+ * this factor times the longer of two durations: the slowest committed transaction, and the longest
+ * gap between operations before that write.
  */
 const settleTimeFactor = 10;
 
@@ -124,8 +129,9 @@ const settleTimeFactor = 10;
  * finished.
  *
  * A read right after the last write may hit a lagging replica and make a write look lost. So if the
- * history marks the point of recovery or its first final read, only reads from that point on count.
- * Otherwise only reads after a long pause count.
+ * history records where the cluster recovered or the final reads began (`finalReadsFrom`), only
+ * reads from that point on count. Otherwise a read counts only if it began long after the last
+ * write (see `settleTimeFactor`).
  */
 function findFinalReads(transactions: Transactions): number[] {
   const { count, invocations, completions, finalReadsFrom } = transactions;
@@ -174,7 +180,7 @@ function longestDelay(transactions: Transactions, lastWrite: number): number {
   }
 
   // Also consider the longest gap between operations. In a test with a low transaction rate, such a
-  // gap is normal and does not count as a pause.
+  // gap is normal and does not mean that the test was waiting for replicas to catch up.
   for (let position = 1; position <= lastWrite; position++) {
     const gap = timeAt(transactions, position) - timeAt(transactions, position - 1);
     if (gap > maxDelay) {

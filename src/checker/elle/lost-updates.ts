@@ -29,8 +29,8 @@ export class LostUpdateDetector {
   readonly #conflicts = new Map<number, Update[]>();
 
   /**
-   * `slotOf` returns the number of the version that a read observed, or `none` if it is unknown.
-   * Version numbers are less than `slots`.
+   * A *slot* is a number below `slots` that identifies one version of one key. `slotOf` returns the
+   * slot of the version that a read observed, or `none` if it is unknown.
    */
   constructor(transactions: Transactions, slots: number, slotOf: (read: number) => number) {
     this.#transactions = transactions;

@@ -10,9 +10,10 @@ interface Model {
   /** Anomalies that this model forbids, beyond those forbidden by the weaker models. */
   readonly forbids: readonly string[];
   /**
-   * Set for a model that the checker cannot confirm directly from a history. Names a stronger model
-   * that is checked instead: if that one holds, so does this one. If it does not hold, this model's
-   * verdict is false if a forbidden anomaly was found, and unknown otherwise.
+   * Set for a model that the checker cannot confirm directly from a history. Names a stronger
+   * model that is checked instead: if the stronger model holds, so does this model. If the
+   * stronger model does not hold, this model's verdict is false if a forbidden anomaly was found,
+   * and unknown otherwise.
    */
   readonly impliedBy?: string;
 }
@@ -158,7 +159,10 @@ export function resolveConsistencyModel(name: string): string {
 /** Maps each model to itself and all weaker models. */
 const weakerThan = transitiveClosure(Object.keys(models), (name) => models[name]?.implies ?? []);
 
-/** Maps each model to the anomalies that rule it out. */
+/**
+ * Maps each model to the anomalies that rule it out: those that it or a weaker model forbids, and
+ * their special cases, such as G1a for G1.
+ */
 const ruledOutBy: ReadonlyMap<string, ReadonlySet<string>> = new Map(
   [...weakerThan].map(([name, weaker]) => [
     name,

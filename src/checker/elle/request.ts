@@ -6,7 +6,10 @@ import { resolveAnomaly, sessionAnomalies, snapshotAnomalies, withImplying } fro
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
 import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from './models.ts';
 
-/** The models or anomalies to check. Strict serializability is the default. */
+/**
+ * The models or anomalies to check. The default is strict serializability, which is named
+ * `strong-serializable` here.
+ */
 export interface TransactionOptions {
   /** Names from `consistencyModelNames`. */
   readonly consistencyModels?: readonly string[];
@@ -54,7 +57,7 @@ export interface ResolvedOptions {
    * also requires that no acknowledged write is lost.
    */
   readonly hasModel: boolean;
-  /** Whether to check for session anomalies. */
+  /** Whether to check the guarantees within one process (session), such as read-your-writes. */
   readonly checksSessions: boolean;
   readonly indirectChecks: readonly IndirectCheck[];
   readonly budget: Budget;
@@ -79,6 +82,7 @@ export function resolveOptions({
   ];
   const confirmingModels = indirectChecks.map((check) => check.impliedBy);
 
+  // Forbidding an anomaly also forbids every anomaly that implies it.
   const forbidden = new Set([...anomaliesRuledOutBy(models), ...withImplying(names)]);
   const neededScopes = new Set<Scope>([
     'data',

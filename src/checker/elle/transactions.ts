@@ -1,9 +1,9 @@
 // Reads a history of transactions into the integer columns on which the whole checker works. A
 // million transactions fit in memory this way, because no operation is kept as an object.
 //
-// Everything is a number from 0: transactions, their reads and writes (micro-operations, or
-// *mops*), keys, and written values (*versions*). For example, the register transactions
-// `[w x 5, w y 6]` and `[r y 6]` have `starts` [0, 2, 3], and these columns:
+// These things are each numbered from 0: transactions, their reads and writes (micro-operations, or
+// *mops*), keys, and written values (*versions*). For example, the register transactions `[w x 5, w
+// y 6]` and `[r y 6]` have these columns:
 //
 //   mop        0   1   2
 //   owners     0   0   1    the transaction
@@ -42,7 +42,10 @@ export interface Transactions {
   /** For each transaction, its process as an index into `processNames`. */
   readonly processes: Int32Array;
   readonly processNames: readonly Operation['process'][];
-  /** For each position in the history, the operation's index. */
+  /**
+   * For each position in the history (0 for the first operation read, and so on), the operation's
+   * own `index` field, which may differ.
+   */
   readonly indices: Int32Array;
   /** For each position in the history, the transaction invoked or completed there, or `none`. */
   readonly txnAt: Int32Array;
@@ -72,14 +75,17 @@ export interface Transactions {
   readonly keys: Int32Array;
   /**
    * For a write, the ID of the version it wrote. For a read, an ID for its result: the version read
-   * from a register, or the number under which a list was stored.
+   * from a register, or the number that `OperandParser.operandOf` gave to the list that was read.
    */
   readonly operands: Int32Array;
   readonly versions: Versions;
   readonly revisions: Revisions;
 }
 
-/** The versions that the database reported for writes and reads. */
+/**
+ * A *revision* is a version number that the database itself reported for a write or a read. The
+ * history calls it `version`, but it is unrelated to the IDs that this checker gives to values.
+ */
 export interface Revisions {
   readonly byMop: ReadonlyMap<number, Revision>;
   readonly byTransaction: ReadonlyMap<number, Revision>;
@@ -100,7 +106,8 @@ export class InvalidValueError extends Error {}
 
 /**
  * Reads a history one operation at a time, without retaining it. Throws a UsageError with code
- * `bad-history` for any operation that is not a transaction in the given grammar.
+ * `bad-history` for any operation that is not a transaction in the format that the `OperandParser`
+ * describes.
  */
 export function readTransactions(
   history: Iterable<Operation>,
@@ -293,7 +300,7 @@ class TransactionReader {
     const isWrite = mop[0] === write;
     const revision: unknown = mop[3] ?? null;
     const hasEffect = isWrite ? outcome !== outcomes.fail : outcome === outcomes.ok;
-    // Only registers need revisions: the reads of a list show its order.
+    // Only registers need revisions: reading a list already shows the order of its appends.
     if (write === 'w' && revision !== null && hasEffect) {
       this.#revisions.byMop.set(this.#nextMop, this.#parseRevision(operation, revision));
     }

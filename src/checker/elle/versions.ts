@@ -7,8 +7,8 @@ export const none = -1;
 
 /**
  * Assigns numbers to keys and their versions (list elements or register values). Numbers are
- * zero-based and assigned in order of appearance. Each value is written to a key only once, so a
- * value identifies its version.
+ * zero-based and assigned in order of appearance. A workload should write each value to a key only
+ * once, so that a value identifies its version. `duplicateWrites` records the exceptions.
  */
 export class Versions {
   readonly #keyIds = new Map<Value, number>();
@@ -38,7 +38,10 @@ export class Versions {
    */
   readonly ambiguous = new Map<number, number>();
 
-  /** Returns the number of a key as the history names it, creating one if needed. */
+  /**
+   * Returns the number of the key that appears as `raw` in the history. A new key gets the next
+   * number.
+   */
   keyOf(raw: unknown): number {
     const value = toValue(raw);
     let key = this.#keyIds.get(value);
@@ -157,7 +160,7 @@ export function toValue(raw: unknown): Value {
   }
 }
 
-/** Formats a value for use in a sentence: strings without quotes, anything else as JSON. */
+/** Formats a value for use in a sentence: a plain word without quotes, anything else as JSON. */
 export function formatValue(value: Value): string {
   if (typeof value !== 'string') {
     return stringify(value);

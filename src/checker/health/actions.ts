@@ -40,7 +40,8 @@ export function countFaultsAndActions(
   hardCases: readonly Pick<HardCaseRecord, 'faults'>[] = [],
 ): string {
   const actions = records.filter(isPlainAction).length;
-  // The verdict's line counts hard cases and other faults, so say how the two counts relate.
+  // The run's summary line counts each hard case once, whereas this total counts every fault in it.
+  // Saying how many faults belong to hard cases explains the difference.
   const indices = new Set(hardCases.flatMap((hardCase) => hardCase.faults));
   const within = records.filter((record, index) => indices.has(index) && !isPlainAction(record)).length;
   const faults =
@@ -48,7 +49,10 @@ export function countFaultsAndActions(
   return actions === 0 ? faults : `${faults} and ${plural(actions, 'operator action')}`;
 }
 
-/** Returns one sentence for all the times that each action ran without a fault inside it. */
+/**
+ * Returns a sentence for each action name, which says how often and where the action ran. Runs with
+ * a fault inside them are not counted.
+ */
 export function describePlainActions(records: readonly FaultRecord[]): string[] {
   const all = records.filter(isPlainAction).flatMap(({ action }) => action ?? []);
   return [...new Set(all.map(({ name }) => name))].map((name) => {
@@ -60,6 +64,10 @@ export function describePlainActions(records: readonly FaultRecord[]): string[] 
   });
 }
 
+/**
+ * Warns of actions that never succeeded, or never reached the breakpoint for a planned fault. An
+ * action's `error` is null if it succeeded, and undefined if it was interrupted.
+ */
 export function actionWarnings(faults: readonly FaultRecord[]): readonly string[] {
   const all = faults.flatMap(({ action }) => action ?? []);
   return [...new Set(all.map(({ name }) => name))].flatMap((name) => {

@@ -23,7 +23,8 @@ import { noticedFaults } from './timeline.ts';
 
 /**
  * Reports operations that kept failing during the final reads or the closing phase. Returns null if
- * all final reads succeeded and the closing phase, if there was one, had a window.
+ * all final reads succeeded and the closing phase, if there was one, had a window. `machine` tells
+ * when the test's host *stalled*: it was so overloaded that failures may not be the system's fault.
  */
 export function checkClosing(history: readonly Operation[], machine?: MachineLoad): CheckerResult | null {
   const unread = lastEvent(history, 'unread');
@@ -67,7 +68,8 @@ export function checkClosingActions(history: readonly Operation[], machine?: Mac
 
 /**
  * How many operations must fail after the recovery timeout to show that the system has not
- * recovered. A single failure may come from the last broken connection in a pool.
+ * recovered. A single failure may come from a connection that a fault broke, and that was still in
+ * a client's pool.
  */
 export const minLateFailures = 3;
 
@@ -90,6 +92,7 @@ function reportFailures(
   const reason = `${kinds} still failed on ${formatList(nodes)} after ${formatElapsed(value.durationNs)} of ${during}`;
 
   const failures = lastFailures(worst, history.slice(0, index));
+  // The verdict rests on the last few failures, so it is unknown if a stall may have caused any.
   const decisive = requestsOf(history.slice(0, index))
     .filter(({ outcome }) => outcome === 'failed')
     .slice(-minLateFailures);
@@ -125,8 +128,9 @@ function describeShare({ f, node, key, failed, attempted }: FailingOperation): s
 
 /**
  * Returns the last streak of failures with this operation name, node, key and error code, oldest
- * first. Successes may be mixed in. Going backwards, the streak ends where ten times as many calls
- * succeeded in a row as there are calls per failure on average.
+ * first. Successes may be mixed in. The search goes backwards, and stops at a run of successes that
+ * is over ten times the average distance between failures. For example, if one call in 4 fails, it
+ * stops after more than 40 successes in a row.
  */
 function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: readonly Operation[]) {
   const traits = traitsOf(history);
@@ -150,9 +154,10 @@ function lastFailures({ node, f, key, code, failed, attempted }: FailingOperatio
   return failures.reverse();
 }
 
+/** Says when the failures began, and which fault was the last to start before that. */
 function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
-  // Name no fault if the failures follow the final restart of all nodes, because the anomaly then
-  // names the restart.
+  // Say nothing if the run has reached its final restart of all nodes. The failures are then
+  // attributed to that restart, not to a fault.
   if (first === undefined || finalRestartIndex(history) >= 0) {
     return [];
   }
@@ -189,6 +194,7 @@ export function closingWarnings(history: readonly Operation[]): string[] {
 const reducedLoadWarning =
   "operations kept failing after the faults, so recovery was shown only under a reduced load of one operation at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
 
+/** An operation has stayed slow if its latency has grown by this factor and exceeds `slowNs`. */
 const slowdown = 10;
 const slowNs = 250e6;
 

@@ -6,8 +6,8 @@ import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Resu
 import { noticedFaults } from './timeline.ts';
 
 /**
- * The place where a program crashed. It is not part of the history, which must stay the same if the
- * user adds a line of code.
+ * The place in the source code where a program crashed. It is kept out of the history, because
+ * replays compare histories, and a shifted line number must not count as a difference.
  */
 export interface CrashOrigin {
   /** The innermost stack frame in the user's code or, if there is none, in a package. */
@@ -15,8 +15,8 @@ export interface CrashOrigin {
   /** The name of the user's function at that line, unless it is anonymous. */
   readonly function?: string | undefined;
   /**
-   * The error's text, if the origin was parsed from a container's output. It matches the origin
-   * with the crashes that printed this error.
+   * The error's text, if the origin was parsed from a container's output. The origin then belongs
+   * to any crash whose last line of output contains this text.
    */
   readonly error?: string | undefined;
   /**
@@ -127,9 +127,10 @@ function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]
 }
 
 /**
- * Turns a failed liveness check into `unknown` if a node was killed from outside the harness. This
- * applies to the whole run, because the history does not show when the node became unavailable: a
- * Kubernetes eviction, for example, begins a grace period before the exit.
+ * Takes the result of a check that the cluster recovers or makes progress, and turns a failure into
+ * `unknown` if a node was killed from outside the harness. The time of the kill is ignored, because
+ * the node may have been unavailable well before its recorded exit, for example during the grace
+ * period of a Kubernetes eviction.
  */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
   if (result.valid !== false) {

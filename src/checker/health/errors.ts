@@ -18,9 +18,11 @@ export interface ServiceRun {
   readonly successes: readonly Request[];
   /** The failed requests, except those that match the system's `expectedErrors`. */
   readonly failures: readonly FailedRequest[];
+  /** The faults and crashes. Those of the kind `delay` only make writes late, and break nothing. */
   readonly disruptions: readonly Disruption[];
   readonly machine: MachineLoad;
   readonly opTimeoutNs: number;
+  /** How long the service may take to start, or to recover from a fault. */
   readonly recoveryNs: number;
 }
 
@@ -39,6 +41,7 @@ const slowRatio = 0.25;
 
 /** A request that failed after at least this long may have hit a timeout inside the service. */
 const minInnerTimeoutNs = 100e6;
+/** The interval at which the host's load is measured. */
 const loadSampleNs = 1e9;
 
 /**
@@ -56,6 +59,7 @@ const overloadExcuse = 'overload';
 
 export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; readonly warnings: string[] } {
   const underLoad = failuresUnderLoad(run);
+  // The kind `other` is anything but a 5xx or malformed response, a lost connection or a timeout.
   const failures = underLoad.filter(({ kind }) => kind !== 'other');
   const excuseFor = createExcuser(run);
   const anomalies = new AnomalyCollector();
@@ -100,8 +104,9 @@ function verdictOf(
 }
 
 /**
- * Returns the requests that failed during the workload, before the recovery phase. Omits refusals,
- * and timeouts of operations that may wait for another client, because both are normal.
+ * Returns the requests that failed during the workload, before the recovery phase. Omits requests
+ * that the service refused, as with a 4xx status, and timeouts of operations that may wait for
+ * another client, because both are normal.
  */
 function failuresUnderLoad({ history, failures }: ServiceRun): FailedRequest[] {
   const firstIndex = lastEvent(history, 'first-operations')?.index ?? -1;
@@ -132,13 +137,17 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
     if (disruption !== undefined) {
       return disruption.name;
     }
+    // The node never served a request again. The recovery check reports that.
     if (beginNs >= (lastServedNs.get(node) ?? 0)) {
       return `the lasting outage of ${node}`;
     }
+    // If this kind of operation never succeeded on the node, assume that the node was starting
+    // until `maxStartNs`. That does not excuse a logic error, which a slow start cannot cause.
     const startedNs = firstServedNs.get(routeOf(failure)) ?? (isLogicError(failure) ? 0 : Infinity);
     if (beginNs < Math.min(startedNs, maxStartNs)) {
       return `the start of ${node}`;
     }
+    // A correct server may close an idle keep-alive connection just as a request is on its way.
     if (completion.error?.idleConnection) {
       return 'idle connections';
     }
@@ -171,6 +180,10 @@ function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boo
   return failure.status === 503 || soFar.some(mayBeTimeout);
 }
 
+/**
+ * Whether a successful request was slow (see `slowRatio`) outside all faults. Each fault's period
+ * is extended by the time for which retries may still be backing off.
+ */
 function isOverloaded({ successes, disruptions, opTimeoutNs }: ServiceRun): boolean {
   const faulty = disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault));
   return successes
@@ -198,6 +211,8 @@ function describeCircumstance(failure: FailedRequest, disruptions: readonly Disr
   if (last === undefined) {
     return earlier.length === 0 ? 'without any fault' : 'although the only faults so far were delayed writes';
   }
+  // The failure has no excuse, so a fault at the same time can only be the outage of an optional
+  // dependency, which the service must tolerate.
   return overlap(last, failure)
     ? `although only an optional dependency was away (${last.description})`
     : `${formatElapsed(failure.beginNs - last.endNs)} after the last fault (${last.description})`;

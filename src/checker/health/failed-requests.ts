@@ -14,8 +14,9 @@ export interface DatabaseError {
 }
 
 /**
- * A 5xx response, as a simulated program sent it. It is not part of the history, which must stay
- * the same if the user adds a line of logging.
+ * A 5xx response, as a simulated program sent it. It is stored apart from the history, because it
+ * contains log output and line numbers, and a seed's history must stay the same if the user only
+ * adds a line of logging.
  */
 export interface ServerError {
   /** In nanoseconds since the start of the history. */
@@ -23,7 +24,7 @@ export interface ServerError {
   /** Such as `POST /orders`. */
   readonly request: string;
   readonly status: number;
-  /** The error that the program received just before it responded. */
+  /** The database error that the program received just before it responded. */
   readonly database?: DatabaseError | undefined;
   /** The summary of a stack trace that the program logged with the response. */
   readonly logged?: string | undefined;
@@ -42,6 +43,7 @@ export interface Request {
   readonly invocation: Operation;
   readonly completion: Operation;
   readonly outcome: CallOutcome;
+  /** Whether the operation may wait for another client, so that a timeout is no error. */
   readonly mayBlock: boolean;
   readonly node: string;
   readonly beginNs: number;
@@ -49,7 +51,10 @@ export interface Request {
 }
 
 export interface FailedRequest extends Request {
-  /** `status` is a 5xx or a malformed response. `other` is a 4xx, a refusal or an unknown error. */
+  /**
+   * The kind `status` stands for a 5xx or a malformed response, and `other` for a 4xx, a refusal or
+   * an unknown error.
+   */
   readonly kind: 'status' | 'connection' | 'timeout' | 'other';
   /**
    * The client's error, followed by the server's. It is shown to users, and matched against the
@@ -118,7 +123,10 @@ function withDetail(message: string, label: string, error = ''): string {
   return message.includes(error.replace(/^.*?: /, '')) ? message : `${message}; ${label} ${error}`;
 }
 
-/** Removes and returns the first response that can be the one which the client got. */
+/**
+ * Finds the server's record of the 5xx response that a request got, by its status, time and request
+ * line. Removes the record from `errors`, so that it matches no second request.
+ */
 function takeResponse(errors: ServerError[], { beginNs, endNs, completion }: Request, status: number | undefined) {
   const requestLine = completion.error?.request;
   const index = errors.findIndex(
@@ -204,7 +212,9 @@ export function groupErrors(failures: readonly FailedRequest[], restartIndex: nu
   );
 }
 
-/** Adds up the counts of equal errors. Other fields are those of the first. */
+/**
+ * Adds up the counts of equal errors. The other fields come from the first of the merged groups.
+ */
 export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
   const merged = new Map<string, Group>();
   for (const group of groups) {
@@ -218,7 +228,8 @@ export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]):
 
 /**
  * Merges errors that differ only in the details after a semicolon, such as which peers were
- * unreachable. It does not suit a service, whose logged causes are among those details.
+ * unreachable. This is only for replicated systems. For a service, those details include the cause
+ * that it logged, and different causes must stay apart.
  */
 function mergeVariants<Group extends ErrorGroup>(groups: readonly Group[]): Group[] {
   const variants = new Map<string, Group[]>();

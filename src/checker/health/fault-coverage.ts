@@ -31,10 +31,14 @@ export function describeRole({ role, term, commitIndex }: NodeRole): string {
   return `${role}${inTerm}${committed}`;
 }
 
+/** Returns the network connections that the nodes were seen to open. */
 export function recordedConnections(history: readonly Operation[]): readonly NodeConnection[] {
   return lastEvent(history, 'connections')?.value ?? [];
 }
 
+/**
+ * Returns warnings about what the run skipped because the cluster lacked a feature or was stuck.
+ */
 export function skippedFeatures(history: readonly Operation[]): readonly string[] {
   return eventsOf(history, 'not-tried').flatMap(({ value }) => value);
 }
@@ -50,6 +54,7 @@ export function coverageWarnings(
   faults: readonly FaultRecord[],
   history: readonly Operation[],
 ): readonly string[] {
+  // A fault's `leader` is undefined if the nemesis did not look for one, and null if it found none.
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
   const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
     const isEffective = faults.some((fault) => fault.nemesis === nemesis && fault.effective);
@@ -80,8 +85,8 @@ export function missedTargets(
   return kinds.flatMap((nemesis) => {
     const effective = faults
       .filter((fault) => fault.nemesis === nemesis && fault.effective)
-      // A bridge or ring partition has no side that is cut off, so every node that lost a link
-      // counts.
+      // `hub` is set for a partial partition, such as a bridge or a ring. It cuts off no group
+      // completely, so every node that lost a link counts as hit.
       .map((fault) => ({ ...fault, hit: fault.hub === undefined ? (fault.hit ?? []) : nodesWith(fault, 'cut') }));
     const hit = new Set(effective.flatMap((fault) => fault.hit));
     // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
@@ -134,13 +139,16 @@ function uncuttableLinks(history: readonly Operation[]): readonly string[] {
 
 /**
  * Lists the situations that a run did not reach, such as a leader change, each with advice on how
- * to reach it. Most apply only if the harness polled the nodes' roles.
+ * to reach it. Most apply only if the harness polled the nodes' roles. `finalRestart` is the value
+ * of `--final-restart`, where `all` asks to restart all nodes at the end of the run.
  */
 export function notTried(history: readonly Operation[], finalRestart = 'none'): { subject: string; line: string }[] {
   const polledNodes = new Set(eventsOf(history, 'node-role').map(({ value }) => value.node));
   const isPolled = polledNodes.size > 0;
   const isReplicated = polledNodes.size > 1;
 
+  // `reached` events record milestones: a node's status has the field `snapshotIndex`, a node has a
+  // snapshot (`snapshot`), or a node has caught up by installing one (`catch-up`).
   const reached = new Set(eventsOf(history, 'reached').map(({ value }) => value));
   const reportsSnapshots = reached.has('snapshotIndex');
 
@@ -171,6 +179,7 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
       advice: ': keep fewer log entries, and pad messages',
     },
     {
+      // A dequeue that returns null found the queue empty, so the restart had nothing to lose.
       applies: restartIndex >= 0 && lastDequeue?.value === null,
       subject: 'loss of elements in the final restart',
       advice: ' (queue drained first): --nemesis kill:target=all',

@@ -6,13 +6,16 @@ import { readAction } from './actions.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
 /**
- * Extracts the faults from a history. `history/fault-events.ts` says how they are recorded.
+ * Extracts the faults from a history. A nemesis `X` records each fault as two operations: `start-X`
+ * injects it, and `stop-X` heals it (see `history/fault-events.ts`).
  *
- * Faults may overlap. A fault took effect if either completion has `"effective":true`, because some
- * evidence is only available during the fault and some only afterwards. A fault whose `start-X`
- * never completed counts as ineffective. A fault that was never healed has no end time.
+ * Faults may overlap. A fault took effect if the completion of either operation has
+ * `"effective":true`, because some evidence is only available during the fault and some only
+ * afterwards. A fault whose `start-X` never completed counts as ineffective. A fault that was never
+ * healed has no end time.
  *
- * A nemesis that records no invocations is Jepsen's, which has other conventions.
+ * If no nemesis operation has the type `invoke`, the history is assumed to come from Jepsen, and is
+ * read by Jepsen's conventions.
  */
 export function extractFaults(history: readonly Operation[]): FaultRecord[] {
   const operations = history.filter(({ process }) => process === 'nemesis');
@@ -65,12 +68,14 @@ export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
   return effective || endTime === undefined;
 }
 
+/** Merges a fault's `start-` and `stop-` operations. `FaultRecord` documents the fields. */
 function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
   const { description, title, verb, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
   const nemesis = faultEventOf(start.invocation)!.nemesis;
   const { unnoticed, lostWrites, warnings } = recordOf(lastStop?.completion?.value);
   const injected = readEvidence(start.completion);
   const healed = readEvidence(lastStop?.completion ?? null);
+  // `stillActive` means that healing failed, so the fault has no end.
   const stop = recordOf(lastStop?.completion?.value)['stillActive'] === true ? null : lastStop;
   const endTime = stop?.completion?.time;
   const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];

@@ -10,6 +10,7 @@ import { finalRestartIndex } from './final-restart.ts';
  * if a check did not run.
  */
 export function checkFinalChecks(history: readonly Operation[]): CheckerResult {
+  // If all nodes were restarted at the end of the run, only the checks after that restart count.
   const operation = lastEvent(history.slice(finalRestartIndex(history) + 1), 'final-checks');
   if (operation === undefined) {
     return { valid: 'unknown', reason: 'the final checks did not run', anomalies: [] };

@@ -1,5 +1,6 @@
 // A run reads its final state several times: after the faults, after the closing phase, and
-// after a restart of all nodes. The system's guarantees must hold each time.
+// after a restart of all nodes. The system's guarantees must hold in each such *round* of final
+// reads.
 
 import { isEvent, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -13,7 +14,7 @@ const powerAdvice =
   "If the system need not survive that, give it a `survives` without 'power'.";
 
 /** The harness events that directly follow a round of final reads, and so mark its end. */
-const laterSteps = ['closing', 'closing-actions', 'final-restart'] as const;
+const roundEndEvents = ['closing', 'closing-actions', 'final-restart'] as const;
 
 export function hasFinalPowerCut(history: readonly Operation[]): boolean {
   return history.some((operation) => isEvent(operation, 'final-power-cut'));
@@ -25,10 +26,12 @@ export function finalRestartIndex(history: readonly Operation[]): number {
 }
 
 /**
- * Makes a checker check the history up to each round of final reads, because new writes or a
- * restart may repair what an earlier round found. Anomalies that appear only after the final
- * restart get a note that says so. `isPrefixClosed` means that every prefix of a valid history is
- * valid, so the prefixes are checked only if the whole history is invalid.
+ * Wraps a checker so that it also checks the history up to the end of each round of final reads.
+ * Checking only the whole history could miss an anomaly, because later writes or a restart may
+ * repair it. The first invalid result is reported, or else the first unknown one.
+ *
+ * `isPrefixClosed` says that this checker accepts every prefix of a history that it accepts. The
+ * prefixes are then checked only if the whole history is invalid.
  */
 export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Checker {
   return (history) => {
@@ -38,12 +41,14 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
     }
 
     const ends = history.flatMap((operation, index) =>
-      laterSteps.some((name) => isEventStart(operation, name)) ? [index] : [],
+      roundEndEvents.some((name) => isEventStart(operation, name)) ? [index] : [],
     );
     const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
     const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
     const result = withOtherRounds(decisive, [...earlier, whole]);
+    // Blame the final restart only if the round just before it was valid, and the reported result
+    // comes from after it. Without a final restart, `untilRestart` is empty.
     const untilRestart = earlier.slice(0, ends.indexOf(finalRestartIndex(history)) + 1);
     if (untilRestart.includes(decisive) || untilRestart.at(-1)?.valid !== true) {
       return result;
@@ -63,7 +68,10 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
   };
 }
 
-/** Records what the other rounds found, so that no summary passes a guarantee that they refute. */
+/**
+ * Adds to an invalid result what the other rounds found. Otherwise a summary could list a guarantee
+ * as upheld, although another round showed it to be violated.
+ */
 function withOtherRounds(decisive: CheckerResult, rounds: readonly CheckerResult[]): CheckerResult {
   const otherRounds = rounds
     .filter((round) => round !== decisive && round.valid !== true)

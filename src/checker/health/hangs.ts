@@ -5,9 +5,11 @@ import { traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 
 /**
- * Reports a `hang` for each request or cron job that a simulated service never finished. A hang is
- * excused if a half-open connection may have caused it, or if the client's operation may block or
- * is expected to time out. Returns null if there is nothing to report.
+ * Reports a `hang` for each request or cron job that a simulated service never finished. The
+ * harness lists them in a `hangs` event at the end of the run. A hang is excused if it may be due
+ * to a half-open connection, whose peer vanished without closing it. It is also excused if the
+ * client's operation may block by design, or its timeout matches `expectedErrors`. Returns null if
+ * there is nothing to report.
  */
 export function checkHangs(history: readonly Operation[], expectedErrors: readonly RegExp[]): CheckerResult | null {
   const event = lastEvent(history, 'hangs');
@@ -28,6 +30,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
     if (excused.some((pair) => mayHaveSent(pair, node, startNs))) {
       continue;
     }
+    // Cite the latest timed-out operation that may have sent the request.
     const call = timedOut.findLast(({ invocation }) => invocation.node === node && (invocation.time ?? 0) <= startNs);
     const { index } = call?.invocation ?? event;
     const start = formatElapsed(startNs);

@@ -9,6 +9,8 @@ import type { FaultRecord, HardCaseRecord } from '../verdict.ts';
  * faults by their indices in `faults`, which must come from the same history.
  */
 export function extractHardCases(history: readonly Operation[], faults: readonly FaultRecord[]): HardCaseRecord[] {
+  // A `hard-case` event lists its faults by name, but a `FaultRecord` lists history indices. So
+  // find each record's name through its first operation.
   const names = new Map(history.map((operation) => [operation.index, faultEventOf(operation)?.fault]));
   const indices = new Map(faults.map(({ operations }, index) => [names.get(operations[0]!), index]));
   const indicesOf = (value: HardCaseValue) => value.faults.flatMap((name) => indices.get(name) ?? []);

@@ -1,7 +1,7 @@
 // Extracts the faults from a history that Jepsen recorded.
 //
 // Jepsen's nemesis writes two `info` lines for each call: one before it, and one with its result.
-// Nothing links a fault to the call that heals it but their names, which follow conventions:
+// Only their names link a fault to the call that heals it. The names follow these conventions:
 //
 //   start, start-partition      until stop, stop-partition
 //   kill, kill-db               until restart, restart-db; in a test without those, start, start-db
@@ -30,6 +30,7 @@ export function extractJepsenFaults(operations: readonly Operation[]): FaultReco
   for (const call of calls) {
     const { f } = call.invocation;
     const healer = healers.get(f);
+    // A name such as `start-db` looks like a fault, but is none if it heals this test's `kill-db`.
     const isFault = healer === undefined ? !harmlessName.test(f) : !healingNames.has(f);
     if (isFault) {
       const fault = { start: call, stop: healer === undefined ? call : undefined };

@@ -74,8 +74,9 @@ const maxLineLength = 300;
 const maxListedPerKind = 10;
 
 /**
- * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid.
- * A match of one of the `suspiciousPatterns` is no failure.
+ * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. In
+ * the result, `failing` lists the first few failures of each kind, and `unlisted` counts the rest.
+ * Matches of `suspiciousPatterns` are not failures; `suspicious` has the first of each kind.
  */
 export function searchLogs(
   logs: Iterable<NodeLog>,

@@ -4,16 +4,17 @@ import { type Operation, pairOperations } from '../../history/operation.ts';
 import { formatList } from '../verdict.ts';
 
 /**
- * The longest delays from an overloaded machine that the nodes and the controller can tolerate, in
- * milliseconds.
+ * The longest delays, in milliseconds, that the nodes and the controller can tolerate when the
+ * machine that runs the test is overloaded. Time with longer delays counts as *lost*: the system is
+ * not expected to make progress in it.
  */
 export interface DelayTolerance {
   readonly nodesMs: number;
   readonly controllerMs: number;
   /**
    * The delay in milliseconds above which an overloaded machine is assumed to slow the run
-   * proportionally. For example, at twice this delay, half of the time counts as lost. Without it,
-   * the nodes tolerate any delay up to `nodesMs`.
+   * proportionally. For example, at twice this delay, half of the time counts as lost. If this is
+   * not set, delays within the two limits above lose no time.
    */
   readonly slowThresholdMs?: number;
   /** Advice shown to users whose machine exceeded these limits, written as full sentences. */

@@ -1,5 +1,8 @@
 // A history in which almost nothing succeeded satisfies every consistency model. These checks keep
 // such a history from being called valid.
+//
+// An operation also counts as a success if a working system *declined* it, as with a
+// compare-and-set that found another value. `answered` is the number of successes of both kinds.
 
 import type { Overview } from '../overview.ts';
 import type { CheckerResult } from '../verdict.ts';
@@ -31,7 +34,12 @@ const minSuccesses = 50;
 const minSuccessesPerSecond = 2;
 const minSuccessRatio = 0.05;
 
-/** The minimum that `requireMinSuccesses` enforces. */
+/**
+ * Returns how many of the `attempted` operations must succeed. That is normally 50, but fewer for a
+ * short run, and at most half of the requested operations. Half of the actual attempts is enough
+ * too, unless the machine was too busy to generate the requested load. In every case, at least 5%
+ * of the attempts must succeed.
+ */
 export function neededSuccesses(attempted: number, { seconds, rate, isMachineTooBusy }: RequestedLoad): number {
   const target = Math.min(minSuccesses, minSuccessesPerSecond * seconds, (rate * seconds) / 2);
   const minimum = isMachineTooBusy ? target : Math.min(target, attempted / 2);
@@ -39,10 +47,8 @@ export function neededSuccesses(attempted: number, { seconds, rate, isMachineToo
 }
 
 /**
- * Downgrades a valid result of `checkProgress` to `unknown` if too few operations succeeded to
- * trust it. A run normally needs 50 successes, and always at least 5% of its attempts. A short or
- * low-rate run needs fewer than 50. It is also enough if half of the attempts succeeded, unless the
- * machine was too busy to generate the requested load.
+ * Downgrades a valid result to `unknown` if too few operations succeeded to trust it. `progress` is
+ * normally the result of the checker that looks for outages, whose `stats` have the counts.
  */
 export function requireMinSuccesses(progress: CheckerResult, load: RequestedLoad): CheckerResult {
   const { attempted, answered } = progress.stats as { readonly attempted: number; readonly answered: number };
@@ -57,8 +63,10 @@ export function requireMinSuccesses(progress: CheckerResult, load: RequestedLoad
 }
 
 /**
- * Downgrades a valid verdict to `unknown` if too few operations succeeded, or if a frequently
- * attempted kind of operation never succeeded.
+ * The counterpart of `requireMinSuccesses` for a history whose requested load is unknown, such as
+ * an imported file. `sanityResult` is the result of the basic checks that every history gets. If
+ * valid, it becomes `unknown` if too few operations succeeded, or if a frequently attempted kind of
+ * operation never succeeded.
  */
 export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overview: Overview): CheckerResult {
   const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;

@@ -13,7 +13,7 @@ const minExpectedOperations = 50;
  * If the machine was overloaded for more than this fraction of the time, the warning does not
  * suggest more clients, which would only add to the load.
  */
-const maxLostShare = 0.1;
+const maxOverloadedShare = 0.1;
 
 /** Returns a warning if clients started less than half of `rate` operations per second. */
 export function missedRateWarnings(
@@ -42,7 +42,7 @@ export function missedRateWarnings(
   if (betweenFaults !== null && betweenFaults >= rate / 2) {
     return [];
   }
-  const wasBusy = machine.stalledNs(load.beginNs, load.endNs) > maxLostShare * (load.endNs - load.beginNs);
+  const wasBusy = machine.stalledNs(load.beginNs, load.endNs) > maxOverloadedShare * (load.endNs - load.beginNs);
   const remedy = wasBusy ? ' on a busy machine: reduce its load' : ': raise --concurrency';
   const advice = betweenFaults === null ? ', with little time between faults' : `${remedy}, or lower --rate`;
   const made = actual < 10 ? actual.toFixed(1) : formatCount(Math.round(actual));

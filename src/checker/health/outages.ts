@@ -3,8 +3,9 @@
 //
 // A request is *served* if it gets a result that a working system would give. A *gap* is a time in
 // which clients were busy but nothing was served. Long gaps that are close together form a *slow
-// period*, which is an *outage* if it lasts a second and a request was sent in vain during it.
-// Faults are referred to by their index in the run's list of faults.
+// period*, which is an *outage* if it lasts at least a second and a request was sent *in vain*
+// during it: the request was not served, or only after a long wait. Faults are referred to by their
+// index in the run's list of faults.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
@@ -39,8 +40,9 @@ const maxReliefNs = 0.5e9;
 const aftermathNs = 2e9;
 
 /**
- * Returns the indices of the effective faults that were active at any of `timesNs`. For a time at
- * which no fault was active, the faults that had just ended count instead.
+ * Returns the indices of the faults that were active at any of `timesNs`, except those known to
+ * have had no effect. For a time at which no fault was active, the faults that had just ended count
+ * instead.
  */
 export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
   const faultFreeTimesNs = timesNs.filter((timeNs) => !faults.some((fault) => isActiveAt(fault, timeNs)));
@@ -52,7 +54,10 @@ export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly numbe
   });
 }
 
-/** Whether an effective fault was active at a time, or ended at most `graceNs` before it. */
+/**
+ * Whether a fault may have had an effect, and was active at a time, or ended at most `graceNs`
+ * before it.
+ */
 function isActiveAt(fault: FaultRecord, timeNs: number, graceNs = 0): boolean {
   return mayHaveEffect(fault) && fault.startTime <= timeNs && timeNs <= endOf(fault) + graceNs;
 }
@@ -120,8 +125,9 @@ type Period = Omit<Outage, 'faults'>;
 
 /**
  * Finds the long gaps between the sorted times `servedNs`, and joins those with little service
- * between them. At a usual 100 results per second, a gap of 0.1 s is long. Results at 5.0, 7.0,
- * 7.01 and 9.0 s then give one period from 5 to 9 s, in which two requests were served.
+ * between them. A gap is long if ten results would usually arrive in it, which is 0.1 s at 100
+ * results per second. Results at 5.0, 7.0, 7.01 and 9.0 s then give one period from 5 to 9 s, in
+ * which two requests were served.
  */
 function slowPeriods(requests: RequestTimes, servedNs: Float64Array): Period[] {
   const longGapNs = 1e9 / (maxServedShare * usualThroughput(servedNs));
@@ -130,7 +136,8 @@ function slowPeriods(requests: RequestTimes, servedNs: Float64Array): Period[] {
   for (const { fromNs, toNs, hasEnded, servedBefore } of longGaps(requests, servedNs, longGapNs)) {
     const last = periods.at(-1);
     if (last?.hasEnded && fromNs - last.toNs <= maxReliefNs) {
-      // Join the two if the whole still averages at most one result per long gap.
+      // Extend the last period over this gap if its throughput then stays at or below a tenth of
+      // the usual, which is one result per `longGapNs`.
       const served = last.served + servedBefore;
       if (served * longGapNs <= toNs - last.fromNs) {
         periods[periods.length - 1] = { fromNs: last.fromNs, toNs, served, hasEnded };
@@ -226,8 +233,9 @@ interface BusyPeriod {
  * clients is no outage.
  */
 function busyPeriods({ began, ended }: RequestTimes, idleNs: number): BusyPeriod[] {
-  // The nth beginning and the nth end may be of different requests. Still, nothing is pending
-  // exactly when the nth end precedes the next beginning.
+  // Start and end times are sorted separately, so the nth of each may belong to different requests.
+  // That does not matter: if the nth end precedes start n + 1, then n requests have started and n
+  // have ended, so none is pending.
   const ends = ended.sort();
   const periods: BusyPeriod[] = [];
   for (const [index, beginNs] of began.sort().entries()) {
@@ -317,7 +325,7 @@ interface QuorumThreat {
 /** Returns the first certain loss of the majority during a fault, or else the last possible one. */
 function findQuorumThreat(faults: readonly FaultRecord[], fault: FaultRecord): QuorumThreat | null {
   let threat: QuorumThreat | null = null;
-  // The set of active faults grows only when a fault starts.
+  // The set of active faults grows only when a fault starts, so only those times need checking.
   for (const { startTime } of faults) {
     const active = faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime);
     if (!active.includes(fault) || preserveQuorum(active)) {

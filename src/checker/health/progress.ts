@@ -37,11 +37,17 @@ interface Attempt {
   readonly beginNs: number;
   /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
+  /**
+   * `declined` is a normal refusal, such as a failed compare-and-set. An operation is *served* if
+   * it `succeeded` or was `declined`. `failed` covers other errors and timeouts, and `unsent` means
+   * that the harness could not send the operation.
+   */
   readonly outcome: CallOutcome;
   readonly error: Operation['error'];
   /**
-   * The last node that the client contacted, if the outcome is unknown. An operation is no evidence
-   * of an outage if it hung after a `NotLeader` response redirected it to a faulted node.
+   * The last node that the client contacted, if the operation completed with `info`. A healthy node
+   * may have redirected the client to a faulted one, and a timeout there is no evidence of an
+   * outage.
    */
   readonly hungAt: string | undefined;
 }
@@ -127,8 +133,8 @@ function describeExcusedOutage(
   for (const window of windows) {
     const outage = longestOutage(window, attempts, maxOutageNs);
     if (outage !== null) {
-      const withoutPeriod = describeOutage(outage, window).sentence.slice(0, -1);
-      return `${withoutPeriod}, but ${excuse}`;
+      const withoutFullStop = describeOutage(outage, window).sentence.slice(0, -1);
+      return `${withoutFullStop}, but ${excuse}`;
     }
   }
   return null;
@@ -206,6 +212,7 @@ function isFaulted({ hit }: HealthyWindow, node: string | undefined): boolean {
   return node !== undefined && hit.has(node);
 }
 
+/** Returns the attempts that clients made before the run's recovery phase began. */
 function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): Attempt[] {
   const recovery = history.find((operation) => isEvent(operation, 'recovery'));
   const traits = traitsOf(history);
@@ -221,7 +228,9 @@ function attemptsUnderLoad(history: readonly Operation[], maxOutageNs: number): 
  * - failed attempts to acquire a lock that was held;
  * - timeouts of other blocking operations, if that kind of operation was served at least once.
  *
- * After a failed acquire or release, a lock is assumed to be held for another `maxOutageNs`.
+ * A failed acquire or release leaves it unknown whether the lock is held, so it is assumed to be
+ * held for another `maxOutageNs`. `traits` describes the workload's operations: one that acquires a
+ * lock has `releasedBy`, the name of the operation that releases the lock.
  */
 function withoutWaits(attempts: readonly Attempt[], traits: TraitTable, maxOutageNs: number): Attempt[] {
   const served = new Set(attempts.filter(({ outcome }) => isServed(outcome)).map(({ invocation }) => invocation.f));
@@ -266,6 +275,7 @@ interface Outage {
   readonly f: string;
   readonly beginNs: number;
   readonly endNs: number;
+  /** The attempts that healthy nodes did not serve during the outage. */
   readonly denied: readonly Attempt[];
 }
 

@@ -1,5 +1,10 @@
 // The liveness check after the faults. The controller probes every node and records a `recovery`
 // event. This file turns that into a verdict and, if it is invalid, into the likeliest reason.
+//
+// In that event, `answeredAfterMs` says how long each node took to complete an operation, and a
+// node that never did is *silent*. `membersAfterMs` says how long it took until all nodes were
+// voters again. `unreplaced` names a node that the run began to replace with a new one, without
+// being able to finish. `machine` tells when the host of the test was overloaded.
 
 import { formatMember, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -35,7 +40,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
   }
   // A time of null means "not within the timeout".
   const hasFailed = silentNodes(value).length > 0 || value.membersAfterMs === null;
-  if (hasFailed && !isUnreplacedDown(value)) {
+  if (hasFailed && !isDownAfterFailedReplacement(value)) {
     return failedRecovery(history, recovery, machine);
   }
 
@@ -46,6 +51,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
     return { ...actions, stats: statsOf(value) };
   }
 
+  // A `commit-lag` event records that the run gave up waiting for followers to catch up.
   const lags = eventsOf(history, 'commit-lag');
   const lag = lags.find((event) => event.value.outcome === 'timeout') ?? lags.at(-1);
   if (lag !== undefined) {
@@ -77,6 +83,7 @@ export function checkRecovery(history: readonly Operation[], machine?: MachineLo
 function failedCatchUp({ index, value }: HarnessEvent<'commit-lag'>): CheckerResult {
   const { outcome, timeoutMs, goal, behind } = value;
   const summary = describeStuck(Object.keys(behind));
+  // Some ways in which the wait can end prove nothing about the nodes. Each has an explanation.
   const excuse = inconclusiveWaits[outcome];
   if (excuse !== undefined) {
     return { valid: 'unknown', reason: `${summary}: ${excuse}`, anomalies: [] };
@@ -116,7 +123,7 @@ function silentNodes({ answeredAfterMs, damaged = [] }: RecoveryValue): string[]
  * Whether a node is down because its replacement could not be finished. The other nodes may need it
  * for a majority, so their silence is then not an anomaly.
  */
-function isUnreplacedDown({ unreplaced, silent }: RecoveryValue): boolean {
+function isDownAfterFailedReplacement({ unreplaced, silent }: RecoveryValue): boolean {
   return unreplaced !== undefined && silent?.[unreplaced.node]?.exited === true;
 }
 
@@ -150,6 +157,7 @@ function successfulRecovery(
   if (restartIndex < 0) {
     const caveat = redirecting.length === 0 ? '' : `, but ${formatList(redirecting)} only with NotLeader`;
     const subject = damageWarnings(history).length === 0 ? 'node' : 'undamaged node';
+    // The period without failed operations that ended the closing phase.
     const window = eventsOf(history, 'closing')[0]?.value.window;
     const failures = window?.earlierFailures ? `after ${plural(window.earlierFailures, 'more failure')}` : 'then';
     const served = window ? `, and ${failures} ${plural(window.served, 'operation')} in a row were served` : '';
@@ -203,6 +211,8 @@ function failedRecovery(
     return { valid: 'unknown', reason, anomalies: [], stats };
   }
 
+  // An error ends with its code. `refused` means that the client threw `Refused` without a more
+  // specific code, so it may be a normal response, such as "sold out", and not an outage.
   const advice = Object.values(details).some(({ error }) => error.endsWith('(refused)')) ? [declinedAdvice] : [];
   const sentence = [`${summary}.`, ...describeStates(states), ...describeLastErrors(details), ...advice].join(' ');
   const anomaly = { kind: 'no-recovery', sentence, operations: [recovery.index], nodes };
@@ -357,7 +367,7 @@ function describeLastErrors(unresponsive: Readonly<Record<string, UnresponsiveNo
 }
 
 /**
- * Describes the final states: `At the end n1 led term 3, with 20 entries, 18 committed, in a
+ * Describes the final states: `At the end n1 led in term 3, with 20 entries, 18 committed, in a
  * cluster of n1, n2 and n3; n2 did not respond.`
  */
 function describeStates(states: States): readonly string[] {

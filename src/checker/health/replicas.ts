@@ -11,7 +11,9 @@ type Indexes = Readonly<Record<string, number>>;
 
 /**
  * Reports a `diverged` anomaly if two digests differ at the same index, or if the nodes stay at
- * different indexes after the load. Returns null if the history has no digests.
+ * different indexes after the load. Returns null if the history has no digests. `comparesBytes`
+ * means that the digests are hashes of raw snapshots, because the system defines no digest
+ * function.
  */
 export function checkReplicas(history: readonly Operation[], comparesBytes = false): CheckerResult | null {
   const divergence = lastEvent(history, 'divergence');
@@ -38,6 +40,10 @@ function reportDivergence(
   return diverged(reason + ending + hint, index, [...new Set([second.node, first.node])]);
 }
 
+/**
+ * Judges one comparison of the replicas after the load had stopped. `outcome` says how the wait for
+ * them to reach the same index ended.
+ */
 function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult {
   const { outcome, timeoutMs, indexes, uncompared, errors } = value;
   const nodes = Object.keys(indexes).sort();
@@ -46,6 +52,7 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
   if (errors.length > 0) {
     return { valid: 'unknown', reason: errors.join('; '), anomalies: [] };
   }
+  // Some outcomes mean that the wait ended too early to prove a divergence.
   const excuse = inconclusiveWaits[outcome];
   if (excuse !== undefined) {
     return {

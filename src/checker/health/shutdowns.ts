@@ -3,7 +3,7 @@
 //
 // A shutdown during the workload is checked only if no other kind of fault came before it, because
 // that fault's effects may not be over. The shutdown at the end of the run is checked unless a
-// fault has left one of the node's connections stalled.
+// fault has left one of the node's connections *stalled*, that is, half-open or retransmitting.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, type HarnessEvent, isEvent, lastEvent } from '../../history/events.ts';
@@ -18,6 +18,9 @@ function toShutdown({ index, time: endNs = 0, value }: HarnessEvent<'shutdown'>)
   return { ...value, index, beginNs: endNs - value.durationNs, endNs };
 }
 
+/**
+ * Returns the shutdowns during the workload that no crash or fault preceded, other than SIGTERMs.
+ */
 function undisturbedShutdowns({ history, disruptions }: ServiceRun): Shutdown[] {
   return eventsOf(history, 'shutdown')
     .map(toShutdown)
@@ -89,6 +92,8 @@ function droppedBy(shutdown: Shutdown, { failures }: ServiceRun): FailedRequest[
   const lost = failures.filter(
     (failure) => failure.node === shutdown.node && isLost(failure) && overlap(failure, shutdown),
   );
+  // `unansweredNs` says when the server accepted each request that it never answered, relative to
+  // the SIGTERM. Match each of these times with a different lost request that was then in flight.
   return shutdown.unansweredNs.flatMap((offsetNs) => {
     const acceptedNs = shutdown.beginNs + offsetNs;
     const index = lost.findIndex(({ beginNs, endNs }) => beginNs <= acceptedNs && acceptedNs <= endNs);
@@ -131,7 +136,7 @@ export const abruptExitWarning =
 const stalledExitWarning =
   'a node did not exit after the final SIGTERM, while a fault had left one of its connections half-open or retransmitting: give the shutdown a timeout';
 
-/** Warns of dropped requests and late exits that are no anomaly. */
+/** Warns of dropped requests and late exits that `checkShutdowns` does not count as anomalies. */
 export function shutdownWarnings(run: ServiceRun, { isSimulated }: { readonly isSimulated: boolean }): string[] {
   if (isSimulated) {
     const abrupt = undisturbedShutdowns(run).filter(({ closedServer }) => !closedServer);

@@ -48,7 +48,10 @@ export function loadPauses(history: readonly Operation[]): Period[] {
   }));
 }
 
-/** Returns all faults except those that provably affected nothing. `number` is the 2 in `F2`. */
+/**
+ * Returns all faults except those that provably affected nothing. `number` counts all faults from
+ * 1, as reports do when they name them F1, F2 and so on.
+ */
 export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
   return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
 }
@@ -66,12 +69,13 @@ export interface HealthyWindow extends Period {
 /**
  * Returns all healthy windows that last at least `minDurationNs`, from the first client operation
  * until all faults are healed. Periods in which a fault is being injected or healed are excluded,
- * because the fault's effect is uncertain during them. A restarted node is down until it responds,
- * for up to `startNs`.
+ * because the fault's effect is uncertain during them. A restarted node counts as down until it
+ * responds, but for at most `maxStartNs`.
  */
-export function healthyWindows(history: readonly Operation[], minDurationNs: number, startNs = 0): HealthyWindow[] {
-  const faults = excusingFaults(history).flatMap((fault) => withStartup(fault, history, startNs));
+export function healthyWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
+  const faults = excusingFaults(history).flatMap((fault) => withStartup(fault, history, maxStartNs));
   const { beginNs, endNs } = timeUnderLoad(history);
+  // Injection lasts from `startTime` to `injectedTime`, and healing from `stopTime` to `endTime`.
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
     [startTime, injectedTime, stopTime, endTime].filter((time) => time !== undefined),
   );
@@ -103,9 +107,10 @@ function excusingFaults(history: readonly Operation[]) {
 const slowActionNs = 1e9;
 
 /**
- * Whether a record can excuse unavailability. A real fault always can. An operator's action without
- * a fault can only if it was slow, so that it may have rightly blocked its node, and if no fault on
- * that node explains the delay. Otherwise frequent actions would cut every window short.
+ * Whether a fault record can excuse unavailability. A real fault always can. But an operator's
+ * action, such as a snapshot, has a record too, even if no fault was injected during it. If all
+ * those counted, frequent actions would cut every healthy window short. So an action counts only if
+ * it took long, which suggests that it blocked its node, and no fault on that node explains why.
  */
 function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord, all: readonly FaultRecord[]): boolean {
   if (action === undefined || action.fault !== undefined) {
@@ -117,18 +122,18 @@ function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord,
 }
 
 /**
- * A fault is healed once its processes run again, but they need time to start. Returns the fault,
- * followed by a synthetic fault for each node that is still starting. Each synthetic fault lasts
- * until the node responds, but at most `startNs`.
+ * A fault is recorded as healed once the nodes' processes run again, but the nodes then need time
+ * to start. Returns the fault, followed by a synthetic fault for each node that is still starting.
+ * Each synthetic fault lasts until the node responds, but at most `maxStartNs`.
  */
-function withStartup(fault: FaultRecord, history: readonly Operation[], startNs: number): FaultRecord[] {
+function withStartup(fault: FaultRecord, history: readonly Operation[], maxStartNs: number): FaultRecord[] {
   const { leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
-  if (startNs === 0 || endTime === undefined) {
+  if (maxStartNs === 0 || endTime === undefined) {
     return [fault];
   }
   const firstTime = (afterNs: number, matches: (operation: Operation) => boolean): number => {
     const first = history.find((operation) => (operation.time ?? 0) > afterNs && matches(operation));
-    return Math.min(endTime + startNs, first?.time ?? Number.POSITIVE_INFINITY);
+    return Math.min(endTime + maxStartNs, first?.time ?? Number.POSITIVE_INFINITY);
   };
   const servedNs = firstTime(endTime, isSuccess);
 
@@ -160,12 +165,16 @@ function isResponseOf(node: string, operation: Operation): boolean {
   return isSuccess(operation) && operation.node === node;
 }
 
+/** Whether the node was not answering status requests at this time. */
 function isSilentAt(history: readonly Operation[], node: string, timeNs: number): boolean {
   const last = eventsOf(history, 'node-role').findLast(({ time = 0, value }) => value.node === node && time <= timeNs);
   return last?.value.role === 'silent';
 }
 
-/** The part of a run in which the history shows which nodes are healthy, and progress is due. */
+/**
+ * Returns the period in which the system must make progress. It begins after startup, and ends when
+ * all faults have been healed or a node crashes unexpectedly.
+ */
 export function timeUnderLoad(history: readonly Operation[]): Period {
   // A system may take arbitrarily long to start, so the time before its first responses is exempt.
   const first = history.some((operation) => isEvent(operation, 'first-operations'))
@@ -221,9 +230,9 @@ export function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
 /** A fault or a crash. Its end is infinite if it was never healed. */
 export interface Disruption extends Period {
   /**
-   * - `delay`: late writes, which break nothing.
+   * - `delay`: a database only delays writes, which breaks nothing.
    * - `optional-outage`: only optional dependencies are down, paused or cut off.
-   * - `sigterm`: only nodes that serve clients are asked to stop, and they keep their addresses.
+   * - `sigterm`: nodes get SIGTERM and keep their addresses. No dependency is affected.
    * - `fault`: anything else.
    */
   readonly kind: 'delay' | 'optional-outage' | 'sigterm' | 'fault';
@@ -232,7 +241,7 @@ export interface Disruption extends Period {
   readonly description: string;
   /** Absent if the disruption is a crash. */
   readonly fault?: FaultRecord;
-  /** Whether a request to a node may fail because of it. */
+  /** Whether a request to a node may fail because of this disruption. */
   excuses(request: Period & { readonly node: string }): boolean;
 }
 
@@ -240,7 +249,9 @@ export interface Service {
   /** The nodes that serve clients. */
   readonly nodes: readonly string[];
   readonly dependencies: readonly string[];
+  /** The dependencies without which the service must keep working, such as a cache. */
   readonly optionalDependencies: readonly string[];
+  /** How long the service may take to recover from a disruption, apart from any backoff. */
   readonly recoveryNs: number;
   /** How long the service may take to notice that an optional dependency has left or returned. */
   readonly fallbackNs: number;
@@ -254,16 +265,21 @@ const crashNoticeNs = 10e9;
 
 export function disruptionsOf(history: readonly Operation[], service: Service): Disruption[] {
   const { dependencies, recoveryNs, fallbackNs } = service;
+  // Nodes can share data through a dependency or a connection. Assume that they do, unless the
+  // history shows that they have neither.
   const mayShareState = dependencies.length > 0 || lastEvent(history, 'connections')?.value.length !== 0;
 
   const faults = excusingFaults(history).map((fault): Disruption => {
     const { nemesis, number, startTime: beginNs, injectedTime = Infinity, endTime: endNs = Infinity } = fault;
     const kind = kindOf(fault, service);
+    // An optional dependency's outage excuses failures only just after it begins and ends.
     const transitions = [
       { beginNs, endNs: injectedTime + fallbackNs },
       { beginNs: endNs, endNs: endNs + fallbackNs },
     ];
     const periods = kind === 'optional-outage' ? transitions : [withBackoff({ beginNs, endNs }, recoveryNs)];
+    // Corrupt data, and expiry times from a wrong clock, remain after healing. So they excuse all
+    // later failures on the affected node, or on every node if the nodes may share data.
     const damaged = nodesWith(fault, 'damaged', 'skewed');
     const excuses: Disruption['excuses'] = (request) =>
       periods.some((period) => overlap(period, request)) ||

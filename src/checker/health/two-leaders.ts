@@ -18,9 +18,12 @@ interface Claim {
 const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
 
 /**
- * Warns if two nodes said at the same time that they were the leader. Different terms are not
- * reported, because a deposed leader learns of its successor only later. This is no anomaly, since
- * what a leader may do is up to the system.
+ * Warns if two nodes claimed at the same time to be the leader of the same term, or both claimed to
+ * lead without reporting a term. Leaders of different terms are normal, because a deposed leader
+ * learns of its successor only later.
+ *
+ * An overlap is only a warning, and does not fail the run. Raft forbids two leaders in one term,
+ * but the system under test may use another protocol, in which they do no harm.
  */
 export function twoLeaderWarnings(history: readonly Operation[]): string[] {
   const claims = findClaims(history);

@@ -74,6 +74,7 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
   // The final reads, or all reads of a linearizable bank, must also reflect the transfers since the
   // first read.
   const { linearizable = false } = options;
+  // `Convergence` selects the final reads, and compares the last of them on each node.
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, { linearizable });
   const freshReads = linearizable ? filterCalls(calls, 'read').filter(isOk) : convergence.reads;
   const checked = freshReads.filter(({ invocation }) => invocation.index > first.read.completion.index);
@@ -261,8 +262,9 @@ function formatBalances(read: Success): string {
 }
 
 /**
- * Returns an anomaly for each read whose balances the transfers cannot explain. Reads in `finals`
- * are checked exactly, others only against bounds.
+ * Returns an anomaly for each read whose balances the transfers cannot explain. A read in `finals`
+ * must match some subset of the uncertain transfers. In any other read, each balance only has to
+ * lie within its possible range.
  */
 function compareReadsWithTransfers(
   reads: readonly Success[],
@@ -272,12 +274,14 @@ function compareReadsWithTransfers(
 ) {
   const anomalies = new Map<Success, Anomaly>();
   const balances = new Map([...first.balances].map(([account, balance]) => [account, balance ?? 0]));
-  // The first read may already reflect a transfer that began before it ended, so such a transfer
-  // counts as unacknowledged.
+  // The first read may already reflect a transfer that began before that read ended, so such a
+  // transfer is treated as if its outcome were unknown.
   const updates = calls
     .filter((call) => operationOutcome(call) !== 'fail')
     .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
 
+  // `acknowledged` has only the transfers acknowledged since the previous read began, so `balances`
+  // accumulates them. `possible` has those that this read may or may not reflect.
   for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
     for (const transfer of acknowledged) {
       apply(changesOf(transfer), balances);

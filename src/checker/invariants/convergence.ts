@@ -36,9 +36,10 @@ export interface ConvergenceOptions {
 }
 
 /**
- * The final reads of one object: those marked as final, and those that began after a run's
- * recovery. A node has converged if its last final read lacks no data, so the order in which the
- * nodes were read does not matter. Reads that name no node are grouped by process.
+ * Judges the final reads of one object, such as a set. These are the reads that began after the run
+ * had recovered from its faults or, in a history that records no recovery, those marked `final`. A
+ * node has converged if its last final read lacks no data, so the order in which the nodes were
+ * read does not matter. Reads that name no node are grouped by process.
  */
 export class Convergence {
   /** The successful final reads in invocation order, and the last one of each node. */
@@ -73,6 +74,8 @@ export class Convergence {
     findings: AnomalyCollector,
     options: ConvergenceOptions,
   ) {
+    // A run has several rounds of final reads, with more writes in between. Only the last round
+    // counts, so even a read marked `final` must follow the event that precedes that round.
     const wait = lastWait(history);
     const fromIndex = Math.min(recoveryIndex(history), wait?.start.index ?? Number.POSITIVE_INFINITY);
     const markedFromIndex = history.findLast(precedesFinalReads)?.index ?? -1;
@@ -102,11 +105,13 @@ export class Convergence {
 
   /**
    * Reports missing data as an anomaly. If the replicas had too little time to converge, the
-   * verdict becomes `unknown` instead.
+   * verdict becomes `unknown` instead. `mark` is the history index of the operation that went
+   * wrong, such as the acknowledgement of a lost write.
    */
   report(kind: string, mark: number | undefined, describe: () => Omit<Anomaly, 'kind'>, missing = 1): void {
     this.missing += missing;
-    // A linearizable system must never be late, so the length of the wait does not excuse it.
+    // A linearizable system must never be late, so a short wait does not excuse missing data. Only
+    // a `not-converged` anomaly always requires that the nodes had their full time.
     const isProven = this.#inconclusiveReason === undefined || (this.#isLinearizable && kind !== 'not-converged');
     if (isProven) {
       this.#findings.add(kind, mark, describe);
@@ -160,7 +165,8 @@ export class Convergence {
 
   /**
    * Builds the checker's result. Its statistics include how long the replicas took to converge or,
-   * if they did not, how much data is missing.
+   * if they did not, how much data is missing. `isComplete` tells whether a read lacks no data.
+   * `defaultVerdict` applies if there is no anomaly, and the final reads were conclusive.
    */
   verdict(
     stats: object,

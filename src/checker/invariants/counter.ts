@@ -1,8 +1,9 @@
 // The counter checker. It needs no search for an order, because additions commute.
 //
 // For example, `add 5` was acknowledged before a read began, and `add 2` and `add -1` timed out.
-// The 5 is *certain* and the others are *possible*, so the read's *bounds* are 4 and 7. Without the
-// `add -1` they are 5 and 7, and a read of 6 lies within them, but is an impossible sum.
+// The 5 is *certain* and the others are *possible*, so the read's *bounds* are 4 and 7. Lying
+// within the bounds is not enough: if only `add 2` had timed out, they would be 5 and 7, but no
+// choice of additions would give 6.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { plural } from '../../base/format.ts';
@@ -59,10 +60,12 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
   const reads = readAttempts.filter(isOk);
   const isEventual = options.eventual ?? readAttempts.some(isMarkedFinal);
 
-  const findings = new AnomalyCollector();
-  const convergence = new Convergence(history, readAttempts, findings, { linearizable: !isEventual });
+  const collector = new AnomalyCollector();
+  // `convergence.reads` are the successful final reads, and `last` has the last one of each node.
+  const convergence = new Convergence(history, readAttempts, collector, { linearizable: !isEventual });
   const lastReads = convergence.last;
   const impossible = impossibleSums(isEventual ? convergence.reads : reads, additions, lastReads);
+  // A read is *complete* if it is correct even when no staleness is allowed.
   const checkFreshRead = (read: Success) => checkBounds(read, additions, 'fresh') ?? impossible.get(read);
   const isComplete = (read: Success): boolean => checkFreshRead(read) === undefined;
   const requiredBounds = (read: Success): Bounds =>
@@ -82,11 +85,11 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
     }
     const note =
       isTooLow && endsComplete ? ' The final reads include all additions, so this read may only be stale.' : '';
-    findings.add(anomaly.kind, read.completion.index, () => ({ ...anomaly, sentence: anomaly.sentence + note }));
+    collector.add(anomaly.kind, read.completion.index, () => ({ ...anomaly, sentence: anomaly.sentence + note }));
   }
 
   // Then check that every node has caught up in the end.
-  if (findings.total === 0) {
+  if (collector.total === 0) {
     convergence.checkStates(checkFreshRead, (read) => `${countOf(read)}`);
   }
 
@@ -94,8 +97,9 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
     additions: additions.calls.length,
     acknowledged: additions.acknowledgedCount,
     reads: reads.length,
+    // The largest distance between any read's bounds.
     widest: maxOf(reads.map(requiredBounds).map(({ lower, upper }) => addExact(upper, -lower))),
-    ...findings.counts(),
+    ...collector.counts(),
   };
   return convergence.verdict(stats, isComplete, () =>
     isEventual ? eventualVerdict(reads, lastReads) : strictVerdict(reads, additions),
@@ -145,10 +149,12 @@ function impossibleSums(reads: readonly Success[], { calls, initial }: Additions
   const anomalies = new Map<Success, Anomaly>();
   let certain = initial;
   for (const { read, acknowledged, possible } of updatesByRead(reads, calls)) {
+    // `acknowledged` has only the additions that became certain since the previous read.
     certain = acknowledged.map(amountOf).reduce(addExact, certain);
     const max = lastReads.includes(read) ? maxSums.finalRead : maxSums.otherRead;
 
-    // `addExact` turns a small bigint into a number, which is how `sums` stores it.
+    // Adding 0 turns a small bigint into a number. The sums are normalized in the same way, which
+    // matters because a Set treats 5n and 5 as different.
     const found = addExact(countOf(read), 0);
     const sums = enumerateSums(addExact(certain, 0), possible, { target: found, max });
     // The order of floating-point additions changes their sum slightly, so only integers are

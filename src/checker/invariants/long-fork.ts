@@ -14,6 +14,10 @@ import {
   type Success,
 } from './values.ts';
 
+/**
+ * The operations that this checker accepts. It refuses reads that are marked `final`. Its *final
+ * reads* are instead those that begin after the run has recovered from its faults.
+ */
 export const longForkVocabulary: Vocabulary = {
   name: 'long-fork',
   functions: ['read', 'write', 'txn'],
@@ -34,7 +38,7 @@ export const longForkVocabulary: Vocabulary = {
  * A key that is written twice cannot be checked, because there is no way to tell which write a read
  * missed.
  *
- * `rw-register` finds long forks too, but not in a history that records only reads.
+ * The `rw-register` checker finds long forks too, but not in a history that records only reads.
  */
 export function checkLongFork(history: readonly Operation[]): CheckerResult {
   const transactions = validatedCalls(history, longForkVocabulary);
@@ -46,7 +50,7 @@ export function checkLongFork(history: readonly Operation[]): CheckerResult {
    * with this value instead of the written one.
    */
   const firstValues = new Map<Identity, Identity>();
-  /** The reasons why this history is not a long-fork test. */
+  /** Signs that a key was written twice, in which case the history cannot be checked. */
   const problems: string[] = [];
 
   let reads = 0;
@@ -92,6 +96,7 @@ interface Writes {
    * did not fail, or the last one if all failed.
    */
   readonly keys: ReadonlyMap<Identity, Write>;
+  /** A message for each repeated write of a key. */
   readonly duplicates: readonly string[];
 }
 

@@ -44,7 +44,7 @@ export const queueVocabulary: Vocabulary = {
  * (`duplicated`). Elements that were never dequeued are assumed to still be in the queue.
  */
 export function checkQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
-  const queue = observe(history, options);
+  const queue = collectElements(history, options);
   const findings = new AnomalyCollector();
   checkDequeues(queue, options, findings);
   const stats = { ...computeStats(queue), ...findings.counts() };
@@ -61,7 +61,7 @@ export function checkQueue(history: readonly Operation[], options: QueueOptions 
  * dequeues could account for all missing elements, the verdict is `unknown`.
  */
 export function checkTotalQueue(history: readonly Operation[], options: QueueOptions = {}): CheckerResult {
-  const queue = observe(history, options);
+  const queue = collectElements(history, options);
   const findings = new AnomalyCollector();
   checkDequeues(queue, options, findings);
 
@@ -69,14 +69,16 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
     (element) => element.dequeued.length < element.acknowledged.length,
   );
   const count = missing.reduce((sum, element) => sum + element.acknowledged.length - element.dequeued.length, 0);
+  // `Convergence` reports missing elements as anomalies only if the run waited long enough for
+  // them. Otherwise they may just be late, and the verdict is unknown.
   const convergence = new Convergence(history, queue.dequeues, findings, options);
   if (count > queue.uncertain) {
     for (const element of missing) {
       convergence.report('lost', element.acknowledged.at(-1), () => describeLost(element, count, queue.uncertain));
     }
   }
-  // Keep the run waiting for all missing elements, even those that a dequeue with an unknown
-  // outcome may have taken: they may be redelivered.
+  // A run repeats its final dequeues until `missing` is 0, or time runs out. Include the elements
+  // that a dequeue with an unknown outcome may have taken, because they may be redelivered.
   convergence.missing = count;
 
   // The index of the last dequeue that returned an element for the first time.
@@ -84,8 +86,8 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   for (const { dequeued } of queue.elements.values()) {
     lastArrival = Math.max(lastArrival, dequeued[0] ?? initialIndex);
   }
-  // A dequeue that found the queue empty shows convergence only if no new element was dequeued
-  // after it.
+  // This serves to measure how long the nodes took to converge. A node was still behind if it
+  // reported an empty queue, and a new element was dequeued afterwards.
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
 
   const stats = { ...computeStats(queue), ...findings.counts() };
@@ -109,6 +111,7 @@ interface Element {
    * excluded.
    */
   readonly enqueued: number[];
+  /** The completion indices of this element's successful enqueues. */
   readonly acknowledged: number[];
   /** The completion index of a failed enqueue, or null if none failed. */
   failed: number | null;
@@ -127,7 +130,7 @@ interface Queue {
 }
 
 /** Collects the enqueues and dequeues of each element. */
-function observe(history: readonly Operation[], { initial }: QueueOptions): Queue {
+function collectElements(history: readonly Operation[], { initial }: QueueOptions): Queue {
   const elements = new Map<Identity, Element>();
   const elementOf = (value: unknown): Element =>
     getOrCreate(elements, identityOf(value), () => ({

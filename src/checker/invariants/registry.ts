@@ -42,14 +42,15 @@ export interface Invariant {
   checker(options: InvariantOptions): Checker;
   /**
    * Whether this checker applies to a history's operations. Used to select a checker when the user
-   * has not specified one. If absent, it is never selected that way.
+   * has not specified one. A checker without this method must be selected by name. `functions`
+   * holds the operation names (`f`) that occur in the history.
    */
   recognizes?(history: readonly Operation[], functions: ReadonlySet<string>): boolean;
 }
 
 /**
- * The invariant checkers. An entry here is all that `--checker` and `list checkers` need. If
- * several recognize a history, the first is chosen.
+ * The invariant checkers. Adding one here makes it available to `--checker` and to the command
+ * `list checkers`. If several checkers recognize a history, the first is chosen.
  */
 export const invariants: readonly Invariant[] = [
   {
@@ -154,7 +155,8 @@ function isSubset(functions: ReadonlySet<string>, names: readonly string[]): boo
 
 /**
  * Whether the operation's value is a list of reads and writes, such as `[["r",0,null],["r",1,1]]`.
- * Register operations never have such values.
+ * Register operations never have such values. Also true for nemesis operations and missing values,
+ * which say nothing about the kind of history.
  */
 function hasMicroOps({ process, value }: Operation): boolean {
   if (process === 'nemesis' || isMissing(value)) {

@@ -43,6 +43,8 @@ export const sessionsVocabulary: Vocabulary = {
   name: 'sessions',
   functions: ['read', 'write'],
   needsInvocations: false,
+  // Reject imported histories that mark reads as `final`. This checker ignores that mark, and
+  // treats only the reads after the harness's recovery phase as final.
   refusesFinal: true,
 };
 
@@ -170,8 +172,8 @@ function recordWrite(register: Register, pair: Pair): void {
   if (known !== undefined && known.outcome !== 'fail' && outcome !== 'fail') {
     register.duplicateValue ??= value;
   }
-  // If several writes of a value failed, keep the first, because a read of the value can only be
-  // traced to a write that had already begun.
+  // If several writes of a value failed, keep the first, because `checkRead` cites a failed write
+  // only if it began before the read ended. A write that did not fail replaces a failed write.
   if (known === undefined || (known.outcome === 'fail' && outcome !== 'fail')) {
     register.writes.set(version, {
       outcome,
@@ -231,7 +233,11 @@ function checkRegister(register: Register, recoveredIndex: number, findings: Ano
   return steps;
 }
 
-/** Reports a write as lost if all of the run's final reads returned older versions. */
+/**
+ * Reports a write as lost if all of the run's final reads returned older versions. The final reads
+ * are those after `recoveredIndex`, the history index at which the cluster had recovered from its
+ * faults.
+ */
 function checkLostWrites(
   register: Register,
   edges: readonly VersionEdge[],
@@ -246,9 +252,9 @@ function checkLostWrites(
   }
 
   const finalVersions = new Set(finalReads.map(({ version }) => version));
-  const isReplaced = followsAll(finalVersions, initialState, edges);
+  const isNewerThanFinalReads = followsAll(finalVersions, initialState, edges);
   for (const [version, { outcome, index }] of register.writes) {
-    if (outcome !== 'ok' || !isReplaced(version)) {
+    if (outcome !== 'ok' || !isNewerThanFinalReads(version)) {
       continue;
     }
     const write = `The write of ${displayValue(version)} to ${registerName(register)}`;

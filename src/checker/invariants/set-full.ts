@@ -43,8 +43,9 @@ export interface SetFullOptions extends SetOptions, ConvergenceOptions {
  *   been acknowledged before the read, it is `vanished` instead.
  * - If no read began after the element became known, the element cannot be checked.
  *
- * An element is not lost if the last final read of some node contains it. Every node whose last
- * final read does not is then `not-converged`.
+ * *Final reads* are made on each node at the end of the test, and may be repeated while a node
+ * catches up. An element is not lost if some node's last final read contains it. Instead, the nodes
+ * whose last final read lacks it are reported as `not-converged`.
  *
  * An element that was never added is `unexpected`, and one that appears twice in a read is
  * `duplicated`. Stale reads are an anomaly (`stale`) only if the set must be linearizable.
@@ -58,6 +59,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
   const findings = new AnomalyCollector();
   const elements = trackElements(attempts, reads, findings, labels);
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, options);
+  // `convergence.last` holds each node's last final read.
   const finalElements = new Set(convergence.last.flatMap(({ completion }) => readElements(completion).map(identityOf)));
 
   const stable: TrackedElement[] = [];
@@ -83,7 +85,8 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     }
   }
 
-  // An element that stayed in the set must have reached every node.
+  // An element that stayed in the set must have reached every node. If the run did not wait for the
+  // nodes to converge (`mustAgree` is false), a read needs only the elements known before it began.
   const required = stable.filter(({ attempt }) => !dirtyReads || attempt.acknowledged !== null);
   for (const read of convergence.last) {
     const missing = missingFrom(read, convergence.mustAgree ? required : knownBefore(read, required));
@@ -122,6 +125,7 @@ function verdictWithoutAnomalies(
 
 /** A set element, with the reads that decide whether it stayed in the set or was lost. */
 interface TrackedElement {
+  /** The element's value, and the history indices at which its add began and was acknowledged. */
   readonly attempt: Attempt;
   /**
    * The index and time of the first operation that proves the element was in the set, or null if
@@ -205,10 +209,11 @@ function markPresent(element: TrackedElement, read: Success): void {
 }
 
 /**
- * Finds the latest read that misses each element. Reads are processed from latest to earliest, so
- * an element can be dropped from the list at its first miss. The list is ordered by when each
- * element was first added. An element is visited once for each read that contains it and at most
- * once for a miss, so the total cost is linear.
+ * Finds the latest read that misses each element. It keeps a list of the elements that no read has
+ * missed yet. Reads are processed from latest to earliest, so an element can be dropped from the
+ * list at its first miss. The list is ordered by when each element was first added. An element is
+ * visited once for each read that contains it and at most once for a miss, so the total cost is
+ * linear.
  */
 class UnresolvedElements {
   readonly #elements: readonly TrackedElement[];
@@ -232,6 +237,7 @@ class UnresolvedElements {
     this.#marks = new Int32Array(elements.length).fill(-1);
   }
 
+  /** Records that the read contains the element. Call this before `markAbsent` for that read. */
   mark(elementIndex: number, readNumber: number): void {
     this.#marks[elementIndex] = readNumber;
   }

@@ -60,8 +60,8 @@ export function unexpected(
 }
 
 /**
- * The wording used for set elements in anomaly messages. Other workloads have their own names for
- * elements.
+ * The wording used for set elements in anomaly messages. Workloads that reuse the set checker, such
+ * as broadcast, supply their own wording.
  */
 export interface SetLabels {
   readonly noun: string;
@@ -69,6 +69,7 @@ export interface SetLabels {
   readonly verb: string;
   /** Completes the sentence `The element was known to ...`, such as `be in the set`. */
   readonly present: string;
+  /** Says that a read contained an element more than once. */
   readonly repeated: (element: string) => string;
   /** The phrase for elements that were never lost, such as `stayed in the set`. */
   readonly stayed: string;

@@ -19,6 +19,7 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
   const calls = clientPairs(history)
     .filter(isOk)
     .filter(({ invocation }) => invocation.index > recovery.index);
+  // A read returns a list with the values of the requests that have taken effect.
   const effects = new Set(
     calls.flatMap(({ invocation, completion }) => (invocation.f === 'read' ? completion.value : [])),
   );
@@ -30,5 +31,6 @@ export function withStalledWork(result: CheckerResult, history: readonly Operati
   const sentence = `Work did not resume: ${plural(requests.length, 'request')} got an acknowledgement after all faults were healed, and none took effect.`;
   const operations = requests.map(({ completion }) => completion.index);
   const anomalies = [{ kind: 'not-resumed', sentence, operations }, ...result.anomalies];
+  // `marks` says at which operation the report's timeline shows the anomaly.
   return { ...result, anomalies, marks: { 'not-resumed': operations.slice(0, 1), ...result.marks } };
 }

@@ -19,7 +19,7 @@ import { filterCalls, isOk } from './values.ts';
 export function checkStock(history: readonly Operation[]): CheckerResult {
   const findings = new AnomalyCollector();
   const recovery = history.find((operation) => isEvent(operation, 'recovery'));
-  const isFinal = ({ invocation }: Pair): boolean => recovery !== undefined && invocation.index > recovery.index;
+  const isAfterHealing = ({ invocation }: Pair): boolean => recovery !== undefined && invocation.index > recovery.index;
 
   let soldOut = 0;
   let stuck = 0;
@@ -36,7 +36,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     if (sales.length === quantity && takes.length > quantity) {
       soldOut++;
     }
-    if (filterCalls(calls, 'take').some(isFinal) && !takes.some(isFinal)) {
+    if (filterCalls(calls, 'take').some(isAfterHealing) && !takes.some(isAfterHealing)) {
       stuck++;
     }
 

@@ -8,6 +8,7 @@ export const idsVocabulary: Vocabulary = {
   name: 'unique-ids',
   functions: ['generate'],
   needsInvocations: false,
+  // Reject operations that are marked as final reads, since this checker looks for no lost writes.
   refusesFinal: true,
 };
 

@@ -1,5 +1,6 @@
 // Helpers of the invariant checkers for selecting calls, comparing and printing values, and
-// arithmetic that stays exact for 64-bit integers and decimal amounts.
+// arithmetic that stays exact for 64-bit integers and decimal amounts. A *call* (`Pair`) is an
+// invocation together with its completion.
 
 import { UsageError } from '../../base/errors.ts';
 import { stringify } from '../../base/stringify.ts';

@@ -38,13 +38,14 @@ export interface Partitions {
   readonly required: number;
 }
 
-/** The number of operations between two checks of the budget. */
+/** The number of operations between two checks of the checker's time and memory limits. */
 const budgetCheckInterval = 4096;
 
 /**
  * Splits a history into one part per key. The parts can be checked independently because
  * linearizability is a local property (Herlihy and Wing 1990). Throws a `bad-history` UsageError if
- * the model rejects an operation. `checkBudget` runs every few thousand operations and may throw.
+ * the model rejects an operation. `semantics` gives the initial value, and the meaning of a nil
+ * read or a failed cas. `checkBudget` runs every few thousand operations and may throw.
  */
 export function partitionHistory(
   history: readonly Operation[],
@@ -123,6 +124,10 @@ function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group
   return [...byName.values()];
 }
 
+/**
+ * A call with a known result is `required`: every linearization must include it. Any other call may
+ * take effect at any time after its invocation, or never.
+ */
 function toCall({ invocation, completion }: Pair, action: unknown, model: SequentialModel): Call {
   const returned = completion?.type === 'ok' || completion?.type === 'fail';
   const hasResult = returned && model.hasKnownResult?.(invocation, completion) !== false;
@@ -130,6 +135,10 @@ function toCall({ invocation, completion }: Pair, action: unknown, model: Sequen
   return { action, invoked: invocation.index, completed, required: hasResult };
 }
 
+/**
+ * Validates an operation, and returns its *action*: the model's own representation of what the
+ * operation does. Returns null if the search can ignore the operation.
+ */
 function toAction(pair: Pair, model: SequentialModel, semantics: Semantics): unknown {
   const { invocation } = pair;
   const { name, functions } = model;

@@ -1,9 +1,10 @@
 // The entry point of the linearizability checker, and the list of built-in models.
 //
 // A check splits the history into independent *parts*, usually one per key (`calls.ts`), and
-// decides each (`decide.ts`). A part that is not linearizable is reduced to a few calls
-// (`witness.ts`), which are then put into words (`explain.ts`). Last, `versions.ts` checks the
-// versions and fencing tokens that calls returned.
+// decides whether each is linearizable (`decide.ts`). A part that is not linearizable is reduced to
+// a *witness*, a few calls that prove the violation (`witness.ts`). One of them is the *unplaced*
+// call, which fits nowhere in the order. The witness is then put into words (`explain.ts`). Last,
+// `versions.ts` checks the versions and fencing tokens that calls returned.
 
 import { unknownNameError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
@@ -52,7 +53,8 @@ export interface LinearizabilityOptions {
  * the budget runs out or no operation succeeded. Throws a UsageError if the history contains
  * operations that the model does not support.
  *
- * If operations return versions or fencing tokens, the same order must explain these too.
+ * If operations return versions or fencing tokens, these must be consistent with the order in which
+ * the operations take effect.
  */
 export function checkLinearizability(
   history: readonly Operation[],
@@ -78,11 +80,16 @@ function checkHistory(
     globalVersions = false,
   }: LinearizabilityOptions & { readonly budget: Budget },
 ): CheckerResult {
+  // A function that does nothing but throw once the time is up.
   const checkBudget = withDeadline(budget, () => {});
   const partitions = partitionHistory(history, model, semantics, checkBudget);
   return withVersionCheck(checkValues(partitions, model, budget), partitions.parts, globalVersions, budget);
 }
 
+/**
+ * Checks the values that calls returned, ignoring their versions. `required` is the number of
+ * operations that definitely took effect.
+ */
 function checkValues(
   { parts, operations, required }: Partitions,
   model: SequentialModel,
@@ -150,7 +157,7 @@ interface InvalidPart {
   readonly unlisted?: { readonly kind: string; readonly mark: number };
 }
 
-/** The verdict for the calls on one key. */
+/** The verdict for one part. */
 type PartVerdict =
   | { readonly kind: 'linearizable' }
   | InvalidPart
@@ -224,6 +231,10 @@ class PartChecker {
   }
 }
 
+/**
+ * Finds a few calls that prove a violation. It starts from calls that are known to contradict each
+ * other, if there are any, such as two acquires of a lock that was not released in between.
+ */
 function buildWitness(part: ObjectCalls, refutation: Refutation, budget: Budget): Witness {
   const contradiction = refutation.contradiction ?? findDoubleAcquire(part);
   return findWitness(part.problem, contradiction ? { ...refutation, contradiction } : refutation, budget);

@@ -1,3 +1,7 @@
+// Chooses and runs the algorithms that decide linearizability. A *problem* consists of a model, its
+// initial state, and the calls to put in order. A *part* is the share of a history that concerns
+// one object, such as one key. A model's *fast path* is an algorithm specialized for its data type.
+
 import { type Budget, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
 import type { ObjectCalls } from './calls.ts';
 import type { Problem } from './model.ts';
@@ -22,7 +26,8 @@ export function decidePart(part: ObjectCalls, budget: Budget, workLimit: number)
 
   // If the calls' intervals were widened to allow for clock skew, the order found may swap two
   // calls that the same process or node recorded in sequence. In that case, search again with a
-  // stricter problem that forbids such swaps. It is not used from the start because it is slower.
+  // stricter problem that forbids such swaps. That problem is not used from the start because it
+  // takes longer to decide. (`verifyLinearization` returns null if an order is legal.)
   if (result.kind === 'linearizable') {
     const recorded = withRecordedOrder(part);
     if (recorded !== null && verifyLinearization(recorded, result.order, budget) !== null) {

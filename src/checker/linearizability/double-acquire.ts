@@ -1,6 +1,8 @@
 // A clearer explanation for a lock that is not linearizable. The mutex model knows no owners, so
 // its counterexample may be any set of acquires and releases. Users want to read that two owners
 // held the lock at once. This file looks for such a pair; it has no part in the verdict.
+//
+// A call is `required` if it is known to have taken effect, unlike a call that timed out.
 
 import { stringify } from '../../base/stringify.ts';
 import { nodeOf, type Pair } from '../../history/operation.ts';
@@ -38,8 +40,8 @@ export function findDoubleAcquire(part: ObjectCalls): readonly CallRef[] | undef
 }
 
 /**
- * Returns the holds whose acquire succeeded, or undefined if some owner does not acquire and
- * release in turn.
+ * Returns the holds whose acquire succeeded, or undefined if an owner acquires the lock while
+ * holding it, or releases it without having acquired it.
  */
 function findHolds({ problem, pairs }: ObjectCalls): Hold[] | undefined {
   const holds: Hold[] = [];
@@ -71,8 +73,8 @@ function findHolds({ problem, pairs }: ObjectCalls): Hold[] | undefined {
 
 /**
  * Describes two simultaneous owners of a lock: `n3 granted k10 to owner-137 at 68.6 s, while
- * owner-135 had held it since 62.5 s.` Returns null unless the contradiction consists of two
- * acquires.
+ * owner-135 had held it since 62.5 s.` Returns null unless the counterexample (`Witness`) consists
+ * of two acquires.
  */
 export function describeDoubleAcquire(
   { key, pairs }: ObjectCalls,
@@ -83,7 +85,8 @@ export function describeDoubleAcquire(
     return null;
   }
 
-  // `unplaced` is the acquire that no order explains, so it is the second of the two.
+  // `unplaced` is the index of the call that the checker could not linearize. That is the acquire
+  // that succeeded while the lock was held.
   const acquires = ids.map((id) => pairs[id]!);
   const first = acquires[unplaced === 0 ? 1 : 0]!;
   const second = acquires[unplaced]!;
@@ -103,6 +106,7 @@ export function describeDoubleAcquire(
   }
 
   const digits = digitsToTellApart(acquiredAt - heldSince);
+  // If the history file has its own notation for times (`fileTime`), quote that.
   const when = ({ completion }: Pair, ns: number): string =>
     completion?.fileTime === undefined ? `${(ns / 1e9).toFixed(digits)} s` : `time ${completion.fileTime}`;
   return `${grant} at ${when(second, acquiredAt)}, while ${holder} had held it since ${when(first, heldSince)}.`;

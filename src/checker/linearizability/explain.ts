@@ -1,8 +1,9 @@
 // Describes the result of a linearizability check: why some calls are not linearizable, or how far
 // an unfinished search got.
 //
-// A *witness* is a minimized counterexample. Its *unplaced* call is the one that no order explains,
-// and its *required* calls are those that certainly took effect. A call has three numbers here:
+// A *part* holds all of a history's calls on one object, such as a register. A *witness* is a
+// minimized counterexample. Its *unplaced* call is the one that no order explains, and its
+// *required* calls are those that certainly took effect. A call has three numbers here:
 //
 // - Its *index* is its position in the witness.
 // - Its *id* is its position among all calls on the object (`witness.ids[index]`).
@@ -128,7 +129,10 @@ export function formatKeySuffix({ key }: { readonly key: ObjectCalls['key'] }): 
   return key === undefined ? '' : ` on ${stringify(key)}`;
 }
 
-/** Describes how far a search got: `the first 4312 operations on "x" are linearizable; ...`. */
+/**
+ * Describes how far an unfinished search got. `explained` is the number of calls, in order of
+ * completion, that are known to be linearizable.
+ */
 export function describeProgress(part: ObjectCalls, explained: number): string {
   const { calls } = part.problem;
   const ends = Float64Array.from(calls, ({ completed }) => completed)
@@ -211,7 +215,7 @@ function summarize(
 
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
-  const subject = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${clientOf(pair)}`;
+  const subject = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${actorOf(pair)}`;
   const observation = `${subject} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) {
     return `${observation}, but that value was never written.`;
@@ -237,7 +241,7 @@ function describeConflict(
   if (onlyOther !== undefined && isBefore(pairOf(onlyOther), unplaced)) {
     const earlier = pairOf(onlyOther);
     const { brief } = problem.model.describe(problem.calls[onlyOther]!.action);
-    const earlierCall = `${brief} by ${clientOf(earlier)} (operation #${operationIndex(earlier)})`;
+    const earlierCall = `${brief} by ${actorOf(earlier)} (operation #${operationIndex(earlier)})`;
     const [completedAt, beganAt] = formatInOrder(earlier.completion, unplaced.invocation);
     const comma = completedAt === '' ? '' : ',';
     return `but ${earlierCall} had completed${completedAt}${comma} before it began${beganAt}`;
@@ -253,7 +257,7 @@ function describeConflict(
       ? formatList(descriptions)
       : `the ${descriptions.length} related operations (from #${indices[0]} to #${indices.at(-1)})`;
 
-  // The reported call is legal at some point in the order, but placing it there makes another call
+  // The unplaced call is legal at some point in the order, but placing it there makes another call
   // impossible. The message therefore blames the calls together.
   if (witness.isLegalAlone) {
     const objection = origin === null ? 'which no order explains' : 'but no order explains that';
@@ -281,7 +285,7 @@ function describeSource(origin: Provenance | null, reader: Pair): string {
   const { completion } = pair;
   const isDone = completion?.type === 'ok' && completion.index < operationIndex(reader);
   const verb = isDone ? `had written${formatTime(completion)}` : `had begun to write${formatTime(pair.invocation)}`;
-  const writer = isUnique ? clientOf(pair) : `${clientOf(pair)}, among others,`;
+  const writer = isUnique ? actorOf(pair) : `${actorOf(pair)}, among others,`;
   return `, which ${writer} ${verb} (operation #${operationIndex(pair)})`;
 }
 
@@ -324,6 +328,7 @@ function isBefore({ completion }: Pair, { invocation }: Pair): boolean {
   return completion !== null && recordedPosition(completion) < recordedPosition(invocation);
 }
 
-function clientOf(pair: Pair): string {
+/** Names who performed an operation: its node if that is known, or else its client process. */
+function actorOf(pair: Pair): string {
   return nodeOf(pair) ?? `process ${sessionOf(pair.invocation)}`;
 }

@@ -74,9 +74,10 @@ export interface SequentialModel<State = unknown, Action = unknown> {
   actionKey(action: Action): string;
   effect(action: Action): ActionEffect;
   /**
-   * Returns how an action relates to the version number that the system reports for the object, or
-   * undefined if the version that it returned is to be ignored. A model without this method refuses
-   * operations that have a `version`.
+   * Some systems return a version number with each result, such as etcd's revision. This method
+   * says whether an action creates a version, reads one, and so on. It returns undefined if the
+   * action's version is not to be checked, as for a cas that failed. A model without this method
+   * refuses operations that have a `version`.
    */
   versionRole?(action: Action): VersionRole | undefined;
   /**
@@ -97,8 +98,9 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    */
   canReach?(state: State, action: Action): boolean;
   /**
-   * Whether an open call with this action can never take effect once the object is in `state`,
-   * whatever other calls do. Must return false when in doubt.
+   * Whether `action` is illegal in `state` and in every state that can follow. Unlike the result of
+   * `canReach`, this must hold even if the object is overwritten. The search avoids states that
+   * rule out a required call that is still in progress. Must return false when in doubt.
    */
   rulesOut?(state: State, action: Action): boolean;
   /**
@@ -208,26 +210,27 @@ export interface Problem<State = unknown, Action = unknown> {
 export interface Reduction<State = unknown, Action = unknown> {
   readonly initial: State;
   /**
-   * For each call, a simpler operation that gives the same linearizability verdict, or null if the
+   * For each call, a simpler action that gives the same linearizability verdict, or null if the
    * call cannot affect the verdict.
    */
   readonly actions: readonly (Action | null)[];
 }
 
 /**
- * A call that is part of a contradiction. It may be a weakened copy of the original call, one that
- * is easier to satisfy. If even the weakened calls have no legal order, neither do the originals.
+ * A call that is part of a *contradiction*, a set of calls that has no legal order. It may be a
+ * weakened copy of the original call, such as a read that lists only the values that matter. If
+ * even the weakened calls have no legal order, neither do the originals.
  */
 export interface CallRef<Action = unknown> {
-  /** The index of the original call among all calls being checked for linearizability. */
+  /** The index of the original call in `Problem.calls`. */
   readonly id: number;
   readonly call: Call<Action>;
 }
 
 /**
- * The result of a model's fast path. It is either a legal order of the calls, given as call
- * numbers, or a small set of calls that has no legal order. Such a set proves that the whole
- * problem is not linearizable.
+ * The result of a model's `decide`. It is either a legal order, given as indexes into
+ * `Problem.calls`, or a small set of calls that has no legal order. Such a set proves that the
+ * whole problem is not linearizable.
  */
 export type Decision<Action = unknown> =
   | { readonly kind: 'linearizable'; readonly order: ArrayLike<number> }
@@ -311,22 +314,21 @@ export type SetAction =
   | { readonly f: 'add' | 'remove'; readonly element: string; readonly changed: boolean | null }
   | { readonly f: 'contains'; readonly element: string; readonly found: boolean }
   /**
-   * `total` is the number of elements that the read returned. `elements` may be only a subset of
-   * them.
+   * `total` is the number of elements that the read returned. `elements` lists them all, except in
+   * a weakened copy of the read (see `CallRef`).
    */
   | { readonly f: 'read'; readonly elements: readonly string[]; readonly total: number };
 
 export type LogAction =
   | { readonly f: 'append'; readonly value: string }
   /**
-   * `values` holds some or all of the values that the read returned, and `total` is the number it
-   * returned. `text` is `values` as one string, with a comma before each value.
+   * `total` is the number of values that the read returned. `values` lists them all, except in a
+   * weakened copy of the read (see `CallRef`). `text` joins `values`, as in `,1,2,3`.
    */
   | { readonly f: 'read'; readonly values: readonly string[]; readonly text: string; readonly total: number };
 
 /**
- * Represents a read of an append-only log for the linearizability check. `values` may be a subset
- * of the `total` values that the read returned.
+ * Creates the action for a read of an append-only log. `LogAction` describes the parameters.
  */
 export function createLogRead(values: readonly string[], total: number): LogAction & { readonly f: 'read' } {
   // Joining the values with commas is unambiguous, because string values are quoted.

@@ -41,7 +41,7 @@ interface Configuration {
   readonly path: Path | null;
   /**
    * `length` is the number of calls linearized so far. `required` counts those among them that are
-   * known to have taken effect.
+   * required calls.
    */
   readonly length: number;
   readonly required: number;

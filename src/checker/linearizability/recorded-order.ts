@@ -1,14 +1,17 @@
-// Keeps an allowance for clock skew from hiding violations. The allowance widens every call, so a
-// client's write and its own later read may come to overlap, and a stale read would pass. Intervals
-// cannot say that these two calls are still ordered, so the model's state enforces it.
+// Keeps an allowance for clock skew from hiding violations. The checker allows for skew by widening
+// each call's interval, from its invocation to its completion. So a client's write and its own
+// later read may come to overlap, and a stale read would pass. Overlapping intervals cannot express
+// that the write came first, so this file wraps the sequential model in one that rejects the
+// opposite order.
 
 import type { ObjectCalls } from './calls.ts';
 import type { Problem, SequentialModel } from './model.ts';
 
 /**
- * An action, annotated with where its call appears in the history as originally recorded, before
- * any allowance for clock skew. `begin` is the invocation's position, and `end` is the
- * completion's. `clocks` names the process and the node that recorded the call. Positions are only
+ * An action (here, a call as the sequential model sees it, such as "write 3"), annotated with where
+ * its call appears in the history as originally recorded, before any allowance for clock skew.
+ * `begin` is the invocation's position, and `end` is the completion's. `clocks` names the process
+ * and the node that recorded the call, each of which has a clock of its own. Positions are only
  * compared between calls that share one of these clocks.
  */
 interface RecordedAction {
@@ -30,8 +33,9 @@ interface RecordedState {
 /**
  * Restores ordering constraints that were lost when call times were widened to allow for clock
  * skew. Skew does not affect calls recorded by the same process or node. If one such call completed
- * before another began, the returned problem requires them to take effect in that order. Returns
- * null if the history makes no allowance for skew, because no constraints were lost.
+ * before another began, the returned `Problem` (the input of the search for a linearization)
+ * requires them to take effect in that order. Returns null if the history makes no allowance for
+ * skew, because no constraints were lost.
  */
 export function withRecordedOrder({ pairs, problem: { model, initial, calls } }: ObjectCalls): Problem | null {
   if (pairs[0]?.invocation.recorded === undefined) {

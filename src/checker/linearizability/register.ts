@@ -5,7 +5,8 @@ import { checkLinearizability, getModel, type LinearizabilityOptions } from './c
 /**
  * Checks the `register` workload, which performs `read`, `write` and `cas` operations on a `key`.
  * Every register is initially null. A cas that failed with `cas-mismatch` is assumed to have found
- * a different value. The result is `unknown` if no read succeeded or no write succeeded.
+ * a different value. The result is `unknown` if no read succeeded or no write succeeded. A
+ * successful cas counts as both.
  */
 export function checkRegister(history: readonly Operation[], options: LinearizabilityOptions = {}): CheckerResult {
   const result = checkLinearizability(history, getModel('cas-register'), options);

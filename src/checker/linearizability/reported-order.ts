@@ -1,7 +1,11 @@
 // Builds the order of calls that a report shows for a linearizability violation. It is the longest
 // legal order of the calls in the *witness* (the minimized counterexample), followed by the *stuck*
 // calls, which must come next but are illegal there. For a stale read, the order may be "write of
-// 1, write of 2", and "read of 1" is stuck.
+// 1, write of 2", and "read of 1" is stuck. The witness lists stuck calls as `blocked`, and its
+// `unplaced` call is the one that no order explains.
+//
+// `part` holds all calls on one object, such as a register. A `call` number is an index into those
+// calls. The witness numbers its own calls separately, and `ids` maps its indices to call numbers.
 
 import type { Pair } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
@@ -24,6 +28,7 @@ export const none = -1;
 export interface ReportedOrder {
   /** Number of earlier steps that are not listed. */
   readonly earlier: number;
+  /** The operations in order, each with the object's state after it. */
   readonly steps: readonly { readonly operation: number; readonly description: string; readonly state: string }[];
   /** The operations that must come next but are illegal in the last state. */
   readonly stuck: readonly number[];

@@ -2,10 +2,11 @@ import { type Budget, unlimited, withDeadline } from '../budget.ts';
 import type { Problem } from './model.ts';
 
 /**
- * Verifies a linearization, given as a list of call numbers in `order`. Every required call must
- * take effect, no call may take effect twice, each must take effect between its invocation and its
- * completion, and the model must allow the order. Returns the first violation, or null if there is
- * none. Throws BudgetExceeded when time runs out.
+ * Verifies a linearization, given in `order` as a list of indexes into `calls`. It must contain
+ * every *required* call, which is one that is known to have taken effect. No call may take effect
+ * twice, each must take effect between its invocation and its completion, and the model must allow
+ * the order. Returns the first violation, or null if there is none. Throws BudgetExceeded when time
+ * runs out.
  */
 export function verifyLinearization(
   { model, initial, calls }: Problem,

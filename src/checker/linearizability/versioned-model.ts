@@ -12,12 +12,20 @@ import type { SequentialModel, VersionRole } from './model.ts';
 export const noRank = -1;
 
 export interface VersionedAction {
+  /** The wrapped model's action: what the call did, such as a write of 5. */
   readonly action: unknown;
+  /**
+   * How the call relates to the version. A `write`, or the `grant` of a lock, creates a higher
+   * version, and a `read` returns the current one. Undefined if the call's version is ignored.
+   */
   readonly role: VersionRole | 'restart' | undefined;
   /** The position of the call's version among all versions of its key, or `noRank`. */
   readonly rank: number;
   readonly isOptional: boolean;
-  /** Whether the call may overlap a restart, so that a low version may still become legal. */
+  /**
+   * Whether the call may be concurrent with a restart. If its version is too low now, the call may
+   * then still be legal after that restart.
+   */
   readonly overlapsRestart: boolean;
 }
 
@@ -30,9 +38,9 @@ interface VersionedState {
   /** Whether a delete returned the highest version, and nothing has been written since. */
   readonly isDeleted: boolean;
   /**
-   * Whether the last call was an optional write. `step` then rejects an overwrite, because the
-   * order without the optional write is just as good. The search would otherwise try every subset
-   * of such writes.
+   * Whether the last call was an optional write. `step` then rejects a call that overwrites the
+   * value: nothing would have seen the optional write, so leaving it out explains the history
+   * equally well. The search would otherwise try every subset of such writes.
    */
   readonly isUnobserved: boolean;
 }
@@ -54,8 +62,9 @@ export function versionedModel(model: SequentialModel): SequentialModel<Versione
     stateKey: ({ value, rank, hasChanged, isDeleted, isUnobserved }) =>
       `${rank} ${hasChanged} ${isDeleted} ${isUnobserved} ${model.stateKey(value)}`,
     actionKey: ({ action, role, rank, isOptional }) => `${role} ${rank} ${isOptional} ${model.actionKey(action)}`,
-    // A read counts as `observe` although it may raise the state's version. This is safe, because
-    // the search applies a read eagerly only if the state stays the same.
+    // `observe` tells the search that an action never changes the state, so that it can be applied
+    // without trying other orders. Here a read may raise the state's version. That is safe, because
+    // the search takes this shortcut only after checking that the state stays the same.
     effect: ({ action }) => (model.effect(action) === 'observe' ? 'observe' : 'update'),
     rulesOut: (state, versioned) => !versioned.overlapsRestart && isTooLow(state, versioned),
     withoutResult: (versioned) => {
@@ -63,8 +72,9 @@ export function versionedModel(model: SequentialModel): SequentialModel<Versione
       return action === null ? null : { ...versioned, action, rank: noRank, isOptional: true };
     },
     reduce: (calls, initial) => {
-      // Mark restarts as required, so that the model does not drop them. A restart allows lower
-      // versions even if no read observes the delete.
+      // The wrapped model's `reduce` simplifies the calls before the search, and may drop optional
+      // ones. Mark restarts as required to keep them, because a restart allows lower versions even
+      // if no read observes the delete.
       const plain = calls.map(({ action: { action, role }, invoked, completed, required }) => ({
         action,
         invoked,
@@ -107,6 +117,11 @@ export function createsVersion(role: VersionedAction['role']): boolean {
   return role === 'write' || role === 'grant';
 }
 
+/**
+ * Whether a call's version is too low to follow `state`. No version may be below the highest so
+ * far. It must be strictly higher if the call itself changes the object, or reads a value that has
+ * changed since the highest version was returned.
+ */
 function isTooLow(state: VersionedState, { role, rank }: VersionedAction): boolean {
   const mustIncrease =
     createsVersion(role) || (role === 'read' && state.hasChanged) || (role === 'delete' && !state.isDeleted);

@@ -7,6 +7,10 @@
 //    step that compares different keys.
 // 2. If the scan finds nothing, search for a linearization of each key, with a model whose state
 //    includes the version (`versioned-model.ts`).
+//
+// A *part* holds the calls on one key. A call's *role* says how it relates to the version: a
+// `write` or the `grant` of a lock creates one, a `read` returns the current one, a `miss` is a
+// read that found no value, and a `delete` removes the key. Times are indexes in the history.
 
 import { plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -22,9 +26,9 @@ import { createsVersion, noRank, type VersionedAction, versionedModel, withoutVe
 import { findWitness, findWitnessNear, type Witness } from './witness.ts';
 
 /**
- * The first search of a key is limited to `shortWorkLimit` units of work, plus one for every
- * `callsPerWorkUnit` calls. A unit is a few hundred search steps, so this allows little
- * backtracking.
+ * The first, short search of a key (see `searchPart`) is limited to `shortWorkLimit` units of work,
+ * plus one for every `callsPerWorkUnit` calls. A unit is a few hundred search steps, so this allows
+ * little backtracking.
  */
 const shortWorkLimit = 10;
 const callsPerWorkUnit = 100;
@@ -39,7 +43,7 @@ interface VersionedCall {
   readonly value: unknown;
   /**
    * When the first write of the returned value began. Set only for reads whose versions are
-   * compared across keys (see `dateReads`).
+   * compared across keys (see `addWriteTimes`).
    */
   readonly writtenAfter?: number;
 }
@@ -48,8 +52,9 @@ interface VersionedCall {
 type Regression = readonly [later: VersionedCall, earlier: VersionedCall];
 
 /**
- * Extends the verdict on the values of `parts` to their versions. `isGlobal` says that all keys
- * share one sequence of versions. Throws a UsageError for a version that is not a number.
+ * Checks the versions in `parts`, and merges the outcome into `result`, which is the verdict of the
+ * linearizability check on the values alone. `isGlobal` says that all keys share one sequence of
+ * versions. Throws a UsageError for a version that is not a number.
  */
 export function withVersionCheck(
   result: CheckerResult,
@@ -66,9 +71,10 @@ export function withVersionCheck(
     return result;
   }
 
+  // Step 1: the scan. Each sequence holds calls on one key among which versions must not decrease.
   const sequences = isGlobal ? callsByPart : parts.flatMap((part, index) => splitAtDeletes(callsByPart[index]!, part));
   const acrossKeys = isGlobal
-    ? findRegressions(parts.flatMap((part, index) => dateReads(withMisses[index]!, part)))
+    ? findRegressions(parts.flatMap((part, index) => addWriteTimes(withMisses[index]!, part)))
     : [];
   const writes = isGlobal ? [calls.filter(({ role }) => createsVersion(role))] : [];
   const shared = [...writes, ...sequences].flatMap(findSharedVersions);
@@ -80,21 +86,22 @@ export function withVersionCheck(
     found.add(kindOf(later), later.call.completed, () => describeRegression(later, earlier));
   }
 
-  let doubt: string | undefined;
+  // Step 2: the search.
+  let gaveUpReason: string | undefined;
   if (found.total === 0 && result.valid === true) {
-    const betweenRestarts = new Set(sequences.flat().map(({ call }) => call));
+    const sequencedCalls = new Set(sequences.flat().map(({ call }) => call));
     for (const [index, versioned] of callsByPart.entries()) {
       if (versioned.length > 0) {
-        const part = withVersionsInState(parts[index]!, versioned, betweenRestarts, isGlobal);
-        doubt = searchPart(part, versioned, budget, found) ?? doubt;
+        const part = withVersionsInState(parts[index]!, versioned, sequencedCalls, isGlobal);
+        gaveUpReason = searchPart(part, versioned, budget, found) ?? gaveUpReason;
       }
     }
   }
 
   const checked = calls.filter(({ role }) => isGlobal || role !== 'delete').length;
   return found.verdict({ ...result.stats, versions: checked }, () => {
-    if (doubt !== undefined) {
-      return ['unknown', doubt];
+    if (gaveUpReason !== undefined) {
+      return ['unknown', gaveUpReason];
     }
     if (result.valid === 'unknown') {
       return ['unknown', result.reason];
@@ -107,10 +114,15 @@ export function withVersionCheck(
   });
 }
 
+/**
+ * Converts a part for `versionedModel`. Each version becomes its *rank* among the key's sorted
+ * versions. Unless versions are global, a delete becomes a *restart*, after which they may begin
+ * again. `sequencedCalls` are the calls with a version that overlap no restart.
+ */
 function withVersionsInState(
   part: ObjectCalls,
   versioned: readonly VersionedCall[],
-  betweenRestarts: ReadonlySet<Call>,
+  sequencedCalls: ReadonlySet<Call>,
   isGlobal: boolean,
 ): ObjectCalls {
   const { model, initial } = part.problem;
@@ -123,7 +135,7 @@ function withVersionsInState(
       role: restarts ? 'restart' : role,
       rank: restarts ? noRank : (ranks.get(call) ?? noRank),
       isOptional: !call.required,
-      overlapsRestart: !betweenRestarts.has(call),
+      overlapsRestart: !sequencedCalls.has(call),
     };
     return { ...call, action };
   });
@@ -133,6 +145,10 @@ function withVersionsInState(
 /**
  * Searches for a linearization of one key's calls, and adds an anomaly to `found` if there is none.
  * If the search gives up, returns the reason.
+ *
+ * A short search comes first. If it gets stuck, the calls around that point are examined for a
+ * *witness*: a small set of calls that no order explains. The expensive full search runs only if
+ * there is no such witness, and no other key has an anomaly.
  */
 function searchPart(
   part: ObjectCalls,
@@ -150,6 +166,7 @@ function searchPart(
   }
 
   if (witness !== null) {
+    // The report shows the anomaly at the completion of the call that fits into no order.
     const mark = witness.problem.calls[witness.unplaced]?.completed;
     found.add(kindOf(versioned[0]!), mark, () => describeWitness(part, versioned, witness));
   } else if (result.kind === 'gave-up') {
@@ -218,7 +235,7 @@ function splitAtDeletes(versioned: readonly VersionedCall[], { problem }: Object
  * of its key's last write, even if other keys have much higher versions by now. So it is compared
  * only with the calls that ended before that write can have begun.
  */
-function dateReads(versioned: readonly VersionedCall[], { problem }: ObjectCalls): VersionedCall[] {
+function addWriteTimes(versioned: readonly VersionedCall[], { problem }: ObjectCalls): VersionedCall[] {
   const { model, initial, calls } = problem;
   const firstWrites = new Map(
     calls.toReversed().map(({ action, invoked }) => [model.transition?.(action).to, invoked]),
@@ -227,6 +244,7 @@ function dateReads(versioned: readonly VersionedCall[], { problem }: ObjectCalls
     if (entry.role !== 'read' && entry.role !== 'miss') {
       return entry;
     }
+    // A miss or a read of the initial value needs no write, so no call is known to precede it.
     const needsWrite = entry.role === 'read' && model.step(initial, entry.call.action).length === 0;
     const firstWrite = needsWrite ? firstWrites.get(entry.value) : undefined;
     return { ...entry, writtenAfter: Math.min(firstWrite ?? Number.NEGATIVE_INFINITY, entry.call.completed) };
@@ -237,6 +255,7 @@ function startOf({ writtenAfter, call }: VersionedCall): number {
   return writtenAfter ?? call.invoked;
 }
 
+/** Finds the calls whose version is too low, given the highest one returned before they began. */
 function findRegressions(calls: readonly VersionedCall[]): Regression[] {
   const completions = sortedByCompletion(calls);
   const regressions: Regression[] = [];

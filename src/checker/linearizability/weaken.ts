@@ -9,7 +9,7 @@ export function toProblem(model: SequentialModel, initial: unknown, items: reado
   return { model, initial, calls: items.map(({ call }) => call) };
 }
 
-/** Returns all calls of a problem, each with its number. */
+/** Returns all calls of a problem, each with its index in `calls` as its `id`. */
 export function numberedCalls({ calls }: Problem): CallRef[] {
   return calls.map((call, id) => ({ id, call }));
 }
@@ -28,7 +28,7 @@ export function prefixUpTo(model: SequentialModel, items: readonly CallRef[], en
 
 /**
  * Returns the calls from time `start` onward, assuming nothing about the earlier state. Calls that
- * had completed by then are dropped, and calls that were still open become optional.
+ * had completed by then are dropped, and calls that were still in progress become optional.
  */
 export function windowFrom(model: SequentialModel, items: readonly CallRef[], start: number): CallRef[] {
   return items.flatMap((item) => {
@@ -63,8 +63,8 @@ function makeOptional(model: SequentialModel, { id, call }: CallRef, completed: 
 }
 
 /**
- * Tests whether a smaller set of calls is still a contradiction. `isContradiction` returns true
- * only if no order explains the calls. `isExhausted` returns true once the budget for these tests
+ * Tests whether a smaller set of calls is still a counterexample. `isContradiction` returns true
+ * only if the calls have no legal order. `isExhausted` returns true once the budget for these tests
  * is exhausted.
  */
 interface ShrinkOracle {
@@ -73,9 +73,9 @@ interface ShrinkOracle {
 }
 
 /**
- * Shrinks a contradiction using delta debugging (Zeller). A contradiction is a set of calls that no
- * order explains. Drops reads, makes required calls optional and drops optional calls, as long as
- * the result is still a contradiction.
+ * Shrinks a counterexample (also called a *witness*) using delta debugging (Zeller). Drops reads,
+ * makes required calls optional and drops optional calls, as long as the calls still have no legal
+ * order.
  */
 export function shrinkWitness(
   model: SequentialModel,

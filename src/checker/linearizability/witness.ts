@@ -1,11 +1,15 @@
 // Shrinks a history that is not linearizable to a *witness*: a counterexample of a few calls.
 //
 // For example, among thousands of calls on a register, a read returns 1 after a write of 2 has
-// completed. The history is cut off after that read, and then before that write. The reads in
-// between are dropped. What remains, "write 2, read 1", is impossible from any state.
+// completed. Everything after that read is cut off, and then everything before that write. The
+// reads in between are dropped. What remains, "write 2, read 1", is impossible from any state.
 //
-// Every cut is tried with a short search, and kept only if the calls still have no order. So
+// Every cut is tried with a short search, and kept only if the calls still have no valid order. So
 // running out of budget makes a witness longer, but never wrong.
+//
+// A *call* is an invocation with its completion. Calls are *explained* if they have a valid order,
+// that is, a linearization. A *contradiction* is a set of calls that has none. A parameter named
+// `explained` says how many calls, in completion order, are already known to be explained.
 
 import { present } from '../../base/assert.ts';
 import { binarySearch } from '../../base/binary-search.ts';
@@ -60,14 +64,15 @@ export interface Witness {
 const prefixWorkLimit = 2000;
 const attemptWorkLimit = 40;
 /**
- * The combined work limit for all searches that minimize one counterexample. The unit is a few
- * hundred search steps (the interval at which a search checks its budget).
+ * The combined work limit for all searches that minimize one counterexample, in the same unit as
+ * the two limits above.
  */
 const totalWorkLimit = 3000;
 /**
  * A second combined limit on the searches that minimize a counterexample. This one accounts for
  * problem size, because more calls mean larger states and slower steps. A search over n calls is
- * charged about n units when it starts, and again every few hundred steps.
+ * charged n + `costPerAttempt` when it starts. Each time it checks its budget, it is charged n
+ * again, but at most `maxCostPerCheck`.
  */
 const maxCost = 4_000_000;
 const costPerAttempt = 100;
@@ -218,7 +223,7 @@ function minimize(problem: Problem, all: readonly CallRef[], explained: number, 
   const window = searcher.isExhausted ? null : findContradictoryWindow(model, prefix, time, isContradiction);
   const initial = window === null ? problem.initial : model.anyState;
 
-  // Weaken or drop the calls in between.
+  // Drop the calls in between, or make them optional, so that they need not take effect.
   const items = shrinkWitness(model, window ?? prefix, initial, {
     isContradiction: (smaller) => isContradiction(smaller, initial),
     isExhausted: () => searcher.isExhausted,
@@ -243,7 +248,8 @@ function exploreOrders(
   const { action } = present(calls[unplaced], 'the call that cannot be linearized');
   const orders = longestOrders(problem, budget);
   const states = statesDuring(problem, unplaced, budget);
-  // When in doubt, say that the call is legal alone, which is the weaker claim.
+  // If time runs out, assume that the state allows the call. The report must not blame this call
+  // alone without proof.
   const allows = (state: unknown): boolean => budget.deadlineReached() || model.step(state, action).length > 0;
   return { orders, states, isLegalAlone: states?.some(allows) ?? true };
 }
@@ -291,7 +297,7 @@ function findContradictoryWindow(
 
   const alwaysFails = (items: readonly CallRef[]): boolean => isContradiction(items, anyState);
   // A contradiction is easier to understand if no call overlaps the last one, so first try making
-  // all overlapping calls optional.
+  // all overlapping calls optional, so that they need not take effect.
   const isolated = isolateLastCall(model, prefix, unplacedTime);
   return shortestFailingSuffix(isolated, model, alwaysFails) ?? shortestFailingSuffix(prefix, model, alwaysFails);
 }

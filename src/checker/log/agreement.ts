@@ -1,10 +1,12 @@
-// Checks that the readers of a log get all its entries. A reader lacks an entry if it read past the
-// entry's position without receiving it (a *skip*), or if its final read ends before that position
-// (a *shortfall*).
+// Checks that the readers of a log get all its entries. The log is one that clients see, such as a
+// stream of broadcasts or of a store's updates, and not Raft's internal log. A reader lacks an
+// entry if it read past the entry's position without receiving it (a *skip*), or if its final read
+// ends before that position (a *shortfall*). An `Absence` is the range of positions in either case.
 //
 // A *reader* is a consumer, a watcher, or a node that delivers broadcasts. A *member* is the node
-// whose copy of the log is read. A *witness* is the response that an anomaly cites as evidence, and
-// a *hole* is a position without an entry.
+// whose copy of the log is read. A *witness* is the response that an anomaly cites as evidence. A
+// *claim* is a response's statement that an entry is at a certain position, and a *hole* is a
+// position without an entry.
 
 import { formatCount } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -50,8 +52,8 @@ export function memberOf(invocation: Operation): string {
 }
 
 /**
- * Tracks how much of the log a member has, or a single reader that must also have the whole log in
- * the end.
+ * Tracks how far a member has got in the log. The same class tracks an individual reader once it
+ * has made a final read.
  */
 class Member {
   /** The highest position reached, according to the last final read and any later responses. */
@@ -61,6 +63,7 @@ class Member {
    * response gets further.
    */
   shortfall: Absence | undefined;
+  /** Selects the entries that must be received. A watcher needs only the updates of its keys. */
   readonly concerns: EntryFilter;
   readonly #log: Log;
 
@@ -76,7 +79,10 @@ class Member {
     }
   }
 
-  /** Records a final read that began at the index `invoked`, and has nothing beyond `end`. */
+  /**
+   * Records a final read that began at the history index `invoked`, and has nothing beyond the
+   * position `end`. It should have reached the highest position that any earlier response showed.
+   */
   finish(end: number, invoked: number, witness: Witness): void {
     const last = this.#log.highWaterMark.before(invoked).position;
     this.reached = end;
@@ -219,6 +225,7 @@ export class Readers {
     }
   }
 
+  /** Reports a `gap` if a skipped range contains entries that some reader did receive. */
   #checkGap({ first, last, witness }: Absence, delivered: readonly Entry[]): void {
     const log = this.#log;
     const [start, end] = indicesBetween(delivered, first, last);

@@ -1,4 +1,5 @@
-// Helpers with which the log checkers read a history in one pass, and validate its operations.
+// Helpers for the checkers of ordered logs, such as the log of broadcast messages. They read a
+// history in one pass, and validate its operations. A *call* is an invocation with its completion.
 
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
@@ -11,10 +12,12 @@ export type OnCompletion = (completion: Operation) => void;
 
 /**
  * Calls `onInvocation` for each client invocation. That callback returns a handler, which later
- * receives the call's completion. Only pending calls are kept in memory.
+ * receives the call's completion. Only pending calls are kept in memory. Throws if an operation is
+ * not in `vocabulary`, which lists what the checker supports.
  *
- * If the run's last wait for the replicas to converge ended too early to prove that data is
- * missing, returns the reason. Otherwise returns undefined.
+ * At the end of a run, the harness waits for the replicas to converge. If the last such wait was
+ * cut short, data that seems lost may only be late. This function then returns why the wait was cut
+ * short. Otherwise it returns undefined.
  */
 export function streamCalls(
   history: Iterable<Operation>,
@@ -37,10 +40,11 @@ export function streamCalls(
 
     const onCompletion = type === 'invoke' ? undefined : pending.complete(operation);
     if (onCompletion !== undefined) {
+      // These checkers cannot verify a `version` field, so throw rather than ignore it.
       rejectVersion(operation, vocabulary.name);
       onCompletion(operation);
     } else if (type !== 'info') {
-      // This also refuses a completion that has no invocation.
+      // The operation should be an invocation. `checkCall` throws if it is a stray completion.
       checkCall({ invocation: operation, completion: null }, vocabulary);
       pending.begin(operation, onInvocation(operation));
     }

@@ -7,6 +7,9 @@
 // - `G1c`: the dependencies form a cycle, as when A polls B's record and B polls A's.
 // - `precommitted-read`: a record was polled too early. For example, A polls B's record, so A
 //   commits after B begins. But a consumer had polled A's record before B began.
+//
+// An `Entry` is a record. Its `invoked` is the history index at which its send began, and its
+// `delivery` is a poll that returned it. A *witness* is such a poll's completion.
 
 import { abbreviate } from '../verdict.ts';
 import { type Entry, quote } from './log.ts';
@@ -95,6 +98,7 @@ function follow(path: readonly Visit[], read: PolledEntry, writer: Visit | undef
   });
 }
 
+/** Reports a record that was polled before the earliest moment at which its sender could commit. */
 function checkCommitTime({ transaction, notBefore, cause }: Visit): void {
   const early = transaction.sent.find(({ entry }) => entry.delivery !== undefined && entry.delivery.index < notBefore);
   // If `cause` is undefined, an early record was polled before its own transaction began.

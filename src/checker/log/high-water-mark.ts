@@ -13,8 +13,9 @@ const noMark: Mark = { position: -1, index: -1 };
  * The highest position that responses have shown, as a function of time. This is all that the
  * checker needs to remember about real time.
  *
- * If the responses #4, #6 and #9 show the positions 2, 1 and 5, the steps are (#4, 2) and (#9, 5).
- * A write that is invoked at #7 must then get a position above `before(7)`, which is 2.
+ * If the responses #4, #6 and #9 show the positions 2, 1 and 5, the mark rises in two steps: to 2
+ * at #4, and to 5 at #9. A write that is invoked at #7 must then get a position above `before(7)`,
+ * which is 2.
  */
 export class HighWaterMark {
   /** The highest position so far, or -1. */

@@ -72,7 +72,7 @@ export type EntryFilter = (entry: Entry) => boolean;
 
 export const everyEntry: EntryFilter = () => true;
 
-/** A reader's statement that it has no entry at the positions from `first` to `last`. */
+/** A range of positions, from `first` to `last`, in which a reader received no entry. */
 export interface Absence {
   readonly first: number;
   readonly last: number;
@@ -91,8 +91,8 @@ interface Report {
 }
 
 /**
- * What differs between the variants: whether a position may have no entry (a hole), and what
- * messages call an entry and a position.
+ * What differs between the variants: whether a position may have no entry (a hole), and the words
+ * that descriptions of anomalies use for an entry and a position.
  */
 interface Variant {
   readonly hasHoles: boolean;
@@ -106,6 +106,7 @@ interface Variant {
 export class Log {
   readonly variant: Variant;
   readonly entries: Entry[] = [];
+  /** The highest position that responses had shown at each point of the history. */
   readonly highWaterMark = new HighWaterMark();
   /**
    * For each position, the claims that conflict with an earlier claim: the position already had
@@ -173,7 +174,7 @@ export class Log {
     }
   }
 
-  /** Records a linearizable read of the log's end, which began at the index `invoked`. */
+  /** Records a linearizable read of the log's end, which began at the history index `invoked`. */
   readEnd(position: number, invoked: number, { index, node }: Witness): void {
     const known = this.highWaterMark.before(invoked);
     this.highWaterMark.raise(position, index);
@@ -197,7 +198,10 @@ export class Log {
     return this.#sorted.slice(...indicesBetween(this.#sorted, first, last)).filter(concerns);
   }
 
-  /** Adds an anomaly, as `AnomalyCollector.add` does. */
+  /**
+   * Adds an anomaly. `mark` is the history index of the operation that went wrong. `describe` is
+   * called only if the anomaly is listed in the results, rather than just counted.
+   */
   report(kind: string, mark: number, describe: () => Report): void {
     this.#findings.add(this.variant.kinds?.[kind] ?? kind, mark, () => {
       const { sentence, operations, nodes = [], details } = describe();

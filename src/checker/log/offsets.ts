@@ -2,6 +2,9 @@
 // a log in which some offsets may have no record. Each process is a consumer, whose *cursor* for a
 // key is the offset that it must poll next. A consumer that subscribes keeps no cursors between
 // polls, because a rebalance may move them.
+//
+// A *final* poll is one at the end of the run that has read its partitions to their ends. A
+// *witness* is a response that an anomaly can cite as evidence.
 
 import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -36,10 +39,12 @@ export const offsetsVocabulary: Vocabulary = {
  */
 export function checkOffsets(history: Iterable<Operation>): CheckerResult {
   const topic = new Topic();
+  // If the run did not wait long enough for consumers to catch up, `cutShort` is the reason.
   const cutShort = streamCalls(history, offsetsVocabulary, (invocation) => topic.begin(invocation));
 
   const committed = [...topic.transactions].filter((transaction) => transaction.committedBy() !== undefined);
   for (const transaction of committed) {
+    // Even if its outcome was `info`, the transaction committed, so the offsets it returned count.
     transaction.acknowledgeLate();
   }
   for (const transaction of committed) {
@@ -48,6 +53,8 @@ export function checkOffsets(history: Iterable<Operation>): CheckerResult {
   }
   checkCommittedReads(committed);
 
+  // `late` counts the records that consumers still lacked at the end. `unseen` counts the committed
+  // records that nobody polled, but that are not proven to be lost.
   let late = 0;
   let acknowledged = 0;
   let unseen = 0;
@@ -198,6 +205,7 @@ class Topic {
   #completePolls(invocation: Operation, completion: Operation, polls: readonly Poll[], transaction: Transaction): void {
     const consumer = this.#consumerOf(invocation);
     const witness = readBy('consumer', invocation, completion);
+    // If the transaction aborted, the cursors return to where they were before its polls.
     const rewound = completion.type === 'fail' ? new Map(consumer.cursors) : undefined;
     for (const poll of polls) {
       this.#poll(invocation, poll, witness, transaction);
@@ -206,6 +214,7 @@ class Topic {
       }
     }
 
+    // After an unknown outcome, or a poll without a result, the consumer's offsets are unknown.
     if (completion.type === 'info' || polls.some(({ batches }) => batches === undefined)) {
       this.#endCursors(consumer);
     } else if (rewound !== undefined) {

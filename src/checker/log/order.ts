@@ -7,6 +7,11 @@
 //
 // A *claim* is a response's statement that an entry is at a position: an acknowledgement to the
 // writer, or a delivery to a reader.
+//
+// An entry's `position` comes from the first claim about it, and `claimsOf(entry)` returns its
+// claims at that position. `log.conflicts` holds, by position, the claims that contradict an
+// earlier claim. The fields `index`, `invoked` and `failed` are history indices, and `none` marks a
+// missing index or position.
 
 import { addToList } from '../../base/multimap.ts';
 import { formatList } from '../verdict.ts';
@@ -30,7 +35,7 @@ export function checkOrder(log: Log): Set<Entry> {
   return lost;
 }
 
-/** Reports a write whose acknowledgement names something else than was written. */
+/** Reports a write whose acknowledgement names a value other than the one written. */
 export function reportMismatchedAck(log: Log, entry: Entry, ack: Witness & { value: unknown; position: number }): void {
   log.report('wrong-ack', ack.index, () => ({
     sentence: `The ${log.variant.entry} ${quote(entry.value)} was acknowledged as ${quote(ack.value)} (operation #${ack.index})`,
@@ -108,7 +113,7 @@ function onePerNode(claims: readonly Claim[]): Claim[] {
 }
 
 /**
- * Reports the positions at which two deliveries differ, or two acknowledgements. (An
+ * Reports the positions at which two deliveries or two acknowledgements name different entries. (An
  * acknowledgement that differs from a delivery is reported as `lost` or `wrong-ack` instead.) Logs
  * that have diverged usually go on differing, so adjacent positions make one anomaly.
  */
@@ -151,7 +156,8 @@ function reportMoved(log: Log, claims: readonly Claim[], disputes: Disputes): vo
   const deliveries = claims.filter(isDelivery);
 
   // A delivery at a second position is a duplicate, unless its reader has a different entry at the
-  // first position. That reader has only one copy, and the disagreement is a split brain.
+  // first position. In that case the reader has only one copy, and the disagreement is a split
+  // brain.
   const isCopyOf = (original: Claim, copy: Claim): boolean =>
     copy.position !== original.position &&
     !disputes.get(original.position)?.some((claim) => claim.reader === copy.reader && claim.entry !== entry);
@@ -166,6 +172,7 @@ function reportMoved(log: Log, claims: readonly Claim[], disputes: Disputes): vo
     }));
   }
 
+  // A claim at a position where no reader got the entry must be a wrong acknowledgement.
   const deliveredAt = new Set(deliveries.map(({ position }) => position));
   const ack = claims.find(({ position }) => !deliveredAt.has(position));
   if (ack !== undefined) {

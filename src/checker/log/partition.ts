@@ -24,7 +24,8 @@ interface Range {
 /**
  * One partition of a Kafka-like system: the log of one key, and the consumers that read it. A
  * consumer's *cursor* is the offset that it must poll next, and a *witness* is the response that an
- * anomaly cites as evidence.
+ * anomaly cites as evidence. An `Entry` holds what is known about one record: `position` is its
+ * offset, and `invoked` is the history index at which it was sent.
  */
 export class Partition {
   readonly key: string;
@@ -32,7 +33,9 @@ export class Partition {
   readonly readers: Readers;
   readonly #byValue = new Map<string, Entry>();
   readonly #finalReads: { readonly invoked: number; readonly end: number; readonly witness: Witness }[] = [];
+  /** For `firstFreeOffset`, the cached ranges of offsets that hold a record or were skipped. */
   #taken: readonly Range[] | undefined;
+  /** For `lowestSentAfter`, the cached result of `sentAfterAllLower`. */
   #lowestSent: readonly Entry[] | undefined;
 
   constructor(key: string, findings: AnomalyCollector) {
@@ -52,12 +55,13 @@ export class Partition {
     if (cursor !== undefined && offset < cursor.next) {
       this.readers.reportWentBack(offset, cursor, witness);
     } else if (cursor !== undefined) {
+      // Note any offsets that the consumer passed over. That is legal if they hold no record.
       this.readers.skip({ first: cursor.next, last: offset - 1, witness, concerns: everyEntry });
     }
     return entry;
   }
 
-  /** Records a final read that has nothing beyond `end`. */
+  /** Records that a final read, made at the end of the run, found no record after offset `end`. */
   finish(invocation: Operation, end: number, witness: Witness): void {
     this.readers.finish(invocation, this.readers.member(memberOf(invocation)), end, witness);
     this.#finalReads.push({ invoked: invocation.index, end, witness });
@@ -68,7 +72,8 @@ export class Partition {
   /**
    * Finds a final read which shows that the log ends before `offset`. The read must have begun
    * after the history index `index`, and reached the highest offset in any response. A read whose
-   * end is at or past `offset` does not count, because a seek may have jumped over that offset.
+   * end is at or past `offset` does not count, even if it lacks that offset, because the consumer
+   * may have used `seek` to jump over it.
    */
   completeReadAfter(index: number, offset: number): Witness | undefined {
     const highest = this.log.highWaterMark.position;
@@ -96,6 +101,7 @@ export class Partition {
     return entries[binarySearch(0, entries.length, (candidate) => entries[candidate]!.invoked > index)];
   }
 
+  /** The entries whose offsets are known. */
   #placed(): Entry[] {
     return this.log.entries.filter(({ position }) => position !== none);
   }

@@ -1,9 +1,13 @@
-// The log of the `watch` checker, for stores such as etcd. Each entry is an *update*, which
-// atomically puts or deletes several keys, and its position is the store's *revision*.
+// The `watch` checker models a store such as etcd as a log, which this file reconstructs from the
+// history. Each entry is an *update*, which atomically puts or deletes several keys, and its
+// position is the store's *revision*.
 //
 // A watcher receives one event for each changed key under its prefix, so each event must be traced
 // back to its update. A put is identified at once by its unique value. Deletes have no value, so
 // they are matched by revision once the whole history has been read.
+//
+// A *witness* is a response that an anomaly can cite as evidence. A *claim* is a witness's
+// statement that an update has a certain revision.
 
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -53,11 +57,12 @@ export class Revisions {
     this.log = new Log({ entry: 'update', position: 'revision', hasHoles: true }, undefined, findings);
   }
 
-  /** Whether an earlier update puts this value. */
+  /** Whether a client has already invoked an update that puts this value at this key. */
   wasPut(key: string, value: unknown): boolean {
     return (this.#byPut.get(putId(key, value))?.invoked ?? none) !== none;
   }
 
+  /** Adds an update. `changes` maps each key to its new value, or to null for a delete. */
   add(changes: Fields): Entry {
     const entry = this.log.add(changes);
     const keys = Object.keys(changes);
@@ -103,7 +108,7 @@ export class Revisions {
 
   /**
    * Returns a filter for the updates that changed a key with this prefix. Filters are cached,
-   * because `Readers` uses them as map keys.
+   * because callers use them as map keys, and so need the same function for the same prefix.
    */
   under(prefix: string): EntryFilter {
     return getOrCreate(
@@ -179,7 +184,7 @@ export class Revisions {
   /**
    * Finds an update of unknown outcome for each revision at which only deletes were seen. An update
    * fits if it deletes those keys, began before the store reached the revision, and has no put that
-   * a reader should have seen.
+   * a watcher would have received at that revision.
    */
   #matchUnknownRevisions(absences: readonly Absence[]): Map<number, Entry> {
     const byDeletedKey = new Map<string, Entry[]>();
@@ -195,15 +200,17 @@ export class Revisions {
         continue;
       }
       const reachedIndex = this.log.highWaterMark.firstReaching(position).index;
-      const passing = absences.filter(({ first, last }) => first <= position && position <= last);
-      const readers = [
-        ...passing.map(({ concerns }) => concerns),
+      // Collect the filters (see `under`) of the watchers that have read this revision, whether
+      // they received nothing or only deletes.
+      const covering = absences.filter(({ first, last }) => first <= position && position <= last);
+      const watcherFilters = [
+        ...covering.map(({ concerns }) => concerns),
         ...[...smallest.keys()].map((prefix) => this.under(prefix)),
       ];
       const fits = (entry: Entry): boolean =>
         entry.invoked < reachedIndex &&
         deletes.every(({ key }) => this.#updates.get(entry)!.deletes.includes(key)) &&
-        !readers.some((concerns) => concerns(entry));
+        !watcherFilters.some((concerns) => concerns(entry));
       // Try the latest update first, because it is the likeliest match.
       candidates.set(position, byDeletedKey.get(deletes[0]!.key)!.filter(fits).reverse());
     }

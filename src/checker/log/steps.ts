@@ -40,8 +40,10 @@ export function parseSteps(invocation: Operation): Step[] {
     if (!Array.isArray(step) || step[0] !== 'poll') {
       return parseSend(invocation, step);
     }
-    // Refuse a poll whose argument maps keys to offsets. A map from keys to lists is allowed: it is
-    // the poll's result, in histories that record invocation and completion as one object.
+    // A poll reads from the consumer's current offsets (its cursors), which a `seek` operation
+    // sets. So refuse a poll whose argument maps keys to offsets. A map from keys to lists is
+    // allowed: it is the poll's result, in histories that record invocation and completion as one
+    // object.
     if (Object.values(recordOf(step[1])).some(isNumber)) {
       throw malformed(invocation, 'a poll continues at its cursors: record its offsets as a seek before it');
     }
@@ -76,6 +78,7 @@ function parseSend(operation: Operation, step: unknown): Send {
 
 function withAck(send: Send, completion: Operation, step: unknown): Send {
   const { key, value: result } = parseSend(completion, step);
+  // The offset is unknown if the completion only repeats the value, or has `[null, VALUE]`.
   if (stringify(result) === stringify(send.value) || (Array.isArray(result) && result[0] === null)) {
     return send;
   }

@@ -5,6 +5,7 @@ import { extractFaults, mayHaveEffect } from '../health/faults.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import type { CheckerResult, FaultRecord } from '../verdict.ts';
 
+/** The ways in which the wait for subscriptions can end too early to prove that one is stuck. */
 const excuses = { ...inconclusiveWaits, progressing: 'deliveries went on; raise --recovery-timeout or lower --rate' };
 
 /**
@@ -13,6 +14,8 @@ const excuses = { ...inconclusiveWaits, progressing: 'deliveries went on; raise 
  * an error.
  */
 export function checkSubscriptions(history: readonly Operation[]): CheckerResult {
+  // `reached` counts subscriptions that delivered the last write, and `ended` those that reported
+  // an error instead. An event's `behind` lists the subscriptions that did neither.
   const stats = { reached: 0, ended: 0 };
   let doubt: string | undefined;
   for (const { index, time = 0, value } of eventsOf(history, 'subscriptions')) {

@@ -2,6 +2,10 @@
 // log holds a message. Clients call `deliveries` to read a range of the messages that a node has
 // delivered. Each *boot* of a node, which lasts from one start to the next, counts as a separate
 // reader of the log.
+//
+// `broadcast` submits a message once, whereas `send` may be retried with the same message.
+// `read-end` returns the log's last position. A *witness* is a response that an anomaly can cite,
+// and a *high-water mark* is the highest position that responses have shown so far.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
@@ -38,6 +42,7 @@ export function checkTotalOrder(history: Iterable<Operation>): CheckerResult {
     return getOrCreate(logs, key, () => new BroadcastLog(key, findings, stats)).begin(invocation);
   });
 
+  // The number of messages that the nodes had not delivered by their final reads.
   let late = 0;
   for (const log of logs.values()) {
     late += log.check(cutShort);
@@ -66,6 +71,7 @@ interface Stats {
   /** Successful `deliveries` calls, and the messages in them. */
   reads: number;
   deliveries: number;
+  /** Successful `read-end` calls. */
   endReads: number;
 }
 
@@ -94,6 +100,7 @@ class Boot {
   readonly highWaterMark = new HighWaterMark();
   readonly #ranges: { readonly first: number; last: number }[] = [];
 
+  /** Records that the read at history index `index` returned the positions `first` to `last`. */
   add(first: number, last: number, index: number): void {
     this.highWaterMark.raise(last, index);
     const previous = this.#ranges.at(-1);
@@ -277,12 +284,14 @@ class BroadcastLog {
     const { requested = from, isFinal } = parseRequest(invocation, completion);
     const witness: Witness = { index, node, reader: bootNumber === 1 ? node : `${node} (boot ${bootNumber})` };
     const boot = getOrCreate(this.#bootsOf(node), bootNumber, () => new Boot());
+    // Tracks how far the node has come, over all of its boots.
     const member = this.#readers.member(node);
     this.#stats.reads++;
     this.#stats.deliveries += messages.length;
 
     const isEmpty = messages.length === 0;
     const end = isEmpty ? requested - 1 : from + messages.length - 1;
+    // `snapshot` is the last position in the node's snapshot, so the log is at least that long.
     log.highWaterMark.raise(Math.max(snapshot, isEmpty ? 0 : end), index);
     messages.forEach((message, offset) => {
       // Try the entry that is already known at this position first. Nodes usually agree, and a
@@ -304,6 +313,7 @@ class BroadcastLog {
     }
   }
 
+  /** Reports a response that starts at `from`, if that is not the requested position. */
   #checkStart(from: number, request: Cursor, witness: Witness): void {
     if (from < request.next) {
       this.#readers.reportWentBack(from, request, witness);

@@ -1,6 +1,12 @@
 // Tracks whether a transaction on a Kafka-like log committed, and checks that its records are all
 // in the log, in the order in which it sent them. See "Transactions in a log" in
 // docs/concepts/checkers.md.
+//
+// Each key is a partition with a log of its own. An `Entry` holds what is known about one record:
+// `position` is its offset, or `none` if unknown, and `delivery` is a poll that returned it. A
+// *witness* is a response that an anomaly can cite, and a *claim* is a witness's statement that a
+// record has some offset. The *high-water mark* is the highest offset that responses had shown by
+// some point. Points in time, such as `invoked` and `committed`, are indexes into the history.
 
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -47,6 +53,7 @@ export class Transaction {
     } else if (completion.type === 'info') {
       this.#indeterminate = { sends, witness };
     } else if (invocation.f === 'txn' || sends.some(({ ack }) => ack !== undefined)) {
+      // An `ok` proves that a `txn` committed. A plain `send` must also have returned an offset.
       this.#acknowledged = completion.index;
       this.#acknowledge(sends, witness, 'claim');
     }
@@ -69,6 +76,11 @@ export class Transaction {
     }
   }
 
+  /**
+   * Records the offsets that a completion gives for the sent records. The method `claim` also
+   * raises the high-water mark. `place` does not, because an `info` completion does not show when
+   * the log reached those offsets.
+   */
   #acknowledge(sends: readonly Send[], witness: Witness, method: 'claim' | 'place'): void {
     for (const [index, { key, value, ack }] of sends.entries()) {
       const { partition, entry } = this.sent[index]!;
@@ -100,7 +112,10 @@ export function checkSendOrder({ sent, invoked }: Transaction): void {
   }
 }
 
-/** Reports a committed transaction if one of its records cannot be anywhere in its log. */
+/**
+ * Reports a committed transaction if one of its records cannot be anywhere in its log. If
+ * `trustsFinalReads` is set, a complete final read counts as proof of where the log ends.
+ */
 export function checkAtomicity(transaction: Transaction, trustsFinalReads: boolean): void {
   const { sent, invoked } = transaction;
   const committed = transaction.committedBy()!;

@@ -4,6 +4,12 @@
 // A *subscription* is an open watch on a key prefix. Its *cursor* is the next revision that it must
 // receive. A *watch from now* names no start revision, so its start must be inferred from the
 // updates that began after it was opened.
+//
+// In the shared model, an *entry* is an update, and its *position* is its revision. A *reader* is a
+// watcher, and a *member* is the node that it reads from. A reader lacks an entry if it moved past
+// that revision without an event (a *skip*), or if its final read ended too early (a *shortfall*).
+// A *witness* is the response that an anomaly cites as evidence. The fields `invoked`,
+// `acknowledged` and `failed` are history indices, or `none` (-1).
 
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -39,7 +45,8 @@ export type WatchResponse =
 
 /**
  * Checks that watches are ordered, unique, reliable, atomic, resumable and bookmarkable, as etcd
- * defines these. "Ordered logs" in docs/concepts/checkers.md has the operations.
+ * defines these. The section "Ordered logs" in docs/concepts/checkers.md describes the format of
+ * the operations.
  *
  * Reads the history once. Throws a `bad-history` UsageError for a malformed operation.
  */
@@ -113,7 +120,7 @@ class WatchedStore {
   readonly #compactions = new Set<Compaction>();
   readonly #cancellations: Cancellation[] = [];
   /**
-   * For each watch from now, the revisions that it passed up to its first response. They are
+   * For each watch from now, the range of revisions that its first response skipped. They are
    * checked at the end, when the acknowledgements show where the watch had to start.
    */
   readonly #firstMoves: { readonly earlierEntries: number; readonly passed: Absence }[] = [];
@@ -168,6 +175,10 @@ class WatchedStore {
     return readers.check(cutShort);
   }
 
+  /**
+   * Counts the events of acknowledged updates, apart from updates reported as lost. An event that
+   * no watcher received is `compacted` if a compaction may have removed it, and otherwise `unseen`.
+   */
   countAcknowledgedEvents() {
     const counts = { delivered: 0, compacted: 0, unseen: 0 };
     const oldest = this.#cancellations.reduce(
@@ -186,7 +197,10 @@ class WatchedStore {
     return counts;
   }
 
-  /** The highest revision at which the log may have been compacted, over time. */
+  /**
+   * Returns a lookup from a history index to the highest revision that `compact` calls may have
+   * compacted by then.
+   */
   #compacted(): HighWaterMark {
     const mark = new HighWaterMark();
     for (const { revision, invoked } of this.#compactions) {
@@ -201,6 +215,8 @@ class WatchedStore {
     if (began === undefined) {
       return none;
     }
+    // An action may compact any revision that exists. If the update with the highest revision was
+    // invoked after the action began, take that revision as the bound. Otherwise no bound is known.
     return this.#lastUpdate.invoked > began ? this.#lastUpdate.revision : Number.POSITIVE_INFINITY;
   }
 
@@ -242,6 +258,8 @@ class WatchedStore {
     }
     this.#revisions.confirm(entry, keys);
     if (keys.length === 0) {
+      // An update that changed nothing creates no revision, so it acts as a read of the current
+      // one.
       this.#log.readEnd(revision, invocation.index, witness);
     } else {
       this.#log.claim(entry, revision, witness);
@@ -404,6 +422,10 @@ class WatchedStore {
     this.#revisions.deliver(revision, values, prefix, witness);
   }
 
+  /**
+   * Reports a cancellation unless it was justified: the watcher still needed a revision below
+   * `revision`, and the log may really have been compacted that far.
+   */
   #checkCancellation({ revision, cursor, witness }: Cancellation, maxCompacted: number): void {
     if (cursor.next < revision && revision <= maxCompacted) {
       return;

@@ -49,8 +49,8 @@ export function configure(command: Command, exit: Exit): void {
 }
 
 /**
- * A file up to this fraction of the heap limit, usually 1 MB, is too small to exhaust the heap. The
- * checkers' searches have their own limits.
+ * A file counts as small if its size is at most this fraction of the heap limit: 1 MB for a heap of
+ * 4 GB. Loading it cannot exhaust the heap, and the checkers limit the memory of their searches.
  */
 const smallFileShare = 1 / 4000;
 
@@ -74,7 +74,8 @@ function printCheck(terminal: Terminal, result: CheckResult, report: string | un
   if (status !== exitStatus.failure) {
     terminal.printVerdict(valid, headlineOf(result));
   } else {
-    // An invalid history never gets here, because its exit status outranks a failure.
+    // The status `failure` means that the command itself failed, here while writing the report. The
+    // history cannot be invalid, because the status would then report that instead.
     const verdict = valid === 'unknown' ? `of unknown validity: ${summary}` : 'valid';
     terminal.printVerdict(null, `The report was not written. The history is ${verdict}`);
   }

@@ -31,7 +31,9 @@ const systems: readonly ListItem[] = [
   { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
 ];
 
-/** Describes the options of the built-in workloads, which share their names. */
+/**
+ * Describes the built-in workloads' options by name. Several workloads may have the same option.
+ */
 const workloadOptions: Readonly<Record<string, string>> = {
   keys: 'number of keys (in long-fork, groups of keys) in use at a time',
   operations: 'number of operations after which a key is replaced with a new one',

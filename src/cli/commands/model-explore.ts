@@ -14,6 +14,10 @@ interface ExploreArguments extends ModelArguments {
   readonly memory: string;
 }
 
+/**
+ * Adds `raft-chaos model explore`, which serves a web page for stepping through a model's states.
+ * Meanwhile, the model checker searches the model in the background.
+ */
 export function addExploreCommand(model: Command): void {
   const explore = model.command('explore').description('step through the states of a model in the browser');
   addModelOptions(explore)
@@ -25,6 +29,7 @@ export function addExploreCommand(model: Command): void {
     .action((args: ExploreArguments) => exploreModel(args, formatExploreCommand(explore)));
 }
 
+// A fingerprint is the hash of a state, so a fingerprint path identifies a sequence of states.
 const help = `
 Press Ctrl-C to stop. To open a fingerprint path printed by \`raft-chaos model check\`, append #/ and the path to the URL.
 Both commands must have the same model options.`;

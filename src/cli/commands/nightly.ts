@@ -1,3 +1,7 @@
+// The `nightly` command and its subcommands. A nightly run can be split into *shards*, which run on
+// separate machines and are merged afterwards. The *ledger* is the file that tracks failures from
+// night to night. A failure is *accepted* if the user has listed it as known.
+
 import { basename, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { exitStatusOf } from '../../api/status.ts';
@@ -97,19 +101,24 @@ function addIssuesCommand(command: Command, exit: Exit): void {
         '\nGITHUB_REPOSITORY names the repository (owner/name), and GITHUB_TOKEN allows writing its issues.\nThe exit status is 1 if an open issue has a failure that is not accepted and was missing from the ledger.',
       ),
     )
-    .action(async (folder: string, flags: WithJsonFlag<object>) => exit(await openIssues(folder, flags)));
+    .action(async (folder: string, flags: WithJsonFlag<object>) => exit(await syncIssues(folder, flags)));
 }
 
-async function openIssues(folder: string, { json }: WithJsonFlag<object>): Promise<number> {
+/**
+ * Updates the GitHub issues from a nightly run's failures. Each issue holds a copy of its ledger
+ * entries, so unfixed failures that the ledger has `lost` are restored from their issues. Resolves
+ * to the exit status, which is 1 if a restored failure is not accepted.
+ */
+async function syncIssues(folder: string, { json }: WithJsonFlag<object>): Promise<number> {
   const terminal = new Terminal();
-  const findings = readNightlyRecord(folder);
+  const nightlyRecord = readNightlyRecord(folder);
   const name = requireEnv('GITHUB_REPOSITORY');
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
   const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
   const nightlyDir = dirname(resolve(folder));
   const repository = { api, name, token: requireEnv('GITHUB_TOKEN') };
   const origin = { ledger: basename(nightlyDir), runUrl };
-  const { issues, lost, hasUnaccepted } = await reportFailures(findings, repository, origin);
+  const { issues, lost, hasUnaccepted } = await reportFailures(nightlyRecord, repository, origin);
   if (lost.length > 0) {
     restoreFailures(nightlyDir, lost);
   }

@@ -14,6 +14,12 @@ const help = `
 With --backend sim and --seeds above 1, the runs are a swarm. They use all cores, and each seed randomizes the options that you
 omit: nodes, workload, nemeses, rate, timeouts, latencies. Only runs that are not valid are stored.`;
 
+/**
+ * A *crash point* is the moment just before a *disk call*: a write, sync, rename or removal of a
+ * file. After client writes are acknowledged, the harness counts the disk calls of the first node
+ * in the fault's list. The first power cut comes before call 1, the second before call 2, and so
+ * on.
+ */
 const crashPointsHelp = `
 When all nodes have acknowledged a write, they lose power just before the first node's next write, sync, rename or removal of
 a file. They restart, and next time it is the second call, then the third, and so on. No acknowledged write may be lost. The
@@ -29,6 +35,7 @@ export function configure(command: Command, exit: Exit): void {
   addOptions(command, { ...swarmJobOptions, ...dryRunOption })
     .addHelpText('after', helpText(help))
     .action(async ({ dryRun, ...options }: WithJsonFlag<ChaosOptions> & { dryRun?: boolean }) => {
+      // Options such as `--shards` ask for the swarm to run as a Kubernetes Job.
       if (wantsJob({ ...options, dryRun })) {
         const { json, ...swarm } = options;
         const { prepareSwarmJob } = await import('../../nightly/kubernetes/prepare-job.ts');
@@ -44,9 +51,7 @@ export function configure(command: Command, exit: Exit): void {
   addCrashPointsCommand(command, exit);
 }
 
-/**
- * `run crash-points` is a run whose only nemesis cuts the power before one disk call after another.
- */
+/** Adds `run crash-points`, a run whose only faults are power cuts, one at each crash point. */
 function addCrashPointsCommand(command: Command, exit: Exit): void {
   const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
   const timeLimit = {
@@ -76,6 +81,8 @@ function runAndPrint(
   command: Command,
   { json, backend = 'auto', ...options }: WithJsonFlag<ChaosOptions>,
 ): Promise<number> {
+  // These options came from the configuration file in the current folder. They are needed to
+  // print a command that repeats the run in this folder.
   const configured = folderOptions.get(command);
   return callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns);
 }

@@ -1,3 +1,6 @@
+// The start page of `raft-chaos serve`. It lists single runs, and *nightly runs*, each of which
+// consists of many single runs.
+
 import { join, posix } from 'node:path';
 import { asChaosError } from '../../base/errors.ts';
 import { formatCount } from '../../base/format.ts';
@@ -23,8 +26,8 @@ export type Directories = Readonly<Record<'runs' | 'nightly', string>>;
 const maxListedRuns = 300;
 
 /**
- * Renders links to runs and nightly runs, newest first. The finished runs of a nightly run are
- * linked from its own page.
+ * Renders links to runs and nightly runs, newest first. A run that is part of a nightly run is
+ * listed only while it is running. Afterwards, the nightly run's own page links to it.
  */
 export function renderIndex({ runs, nightly }: Directories): string {
   const paths = findRuns(runs, runsDepth).toReversed();
@@ -75,7 +78,8 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
 function nightlySection(directory: string): Content {
   try {
     const nightlyRuns = readLedger(directory).nights.toReversed();
-    // A nightly run is still listed after its folder has been deleted.
+    // The ledger, the file that records past nightly runs, also has those whose folder has been
+    // deleted. They are listed without a link.
     const table = nightlyRunsTable(nightlyRuns, ({ id }) => {
       const path = `${id}/${nightlyFiles.page}`;
       return resolveFile(directory, path) === null ? null : linkTo(`nightly/${path}`);

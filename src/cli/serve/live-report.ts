@@ -22,8 +22,8 @@ export function isRunning(folder: string): boolean {
 }
 
 /**
- * Renders the report of a run that has not stored one, from its files so far. No checker runs: a
- * partial history would mislead some of them.
+ * Renders a report for a run that has no report.html yet, from the files that it has written so
+ * far. No checker runs: a partial history would mislead some of them.
  */
 export function renderLiveReport(folder: string): Promise<string> {
   const test = readTestRecord(folder);

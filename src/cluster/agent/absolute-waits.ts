@@ -3,8 +3,9 @@ import type { ClockShifts } from './protocol.ts';
 import { absoluteFutexCommands, futexCommandBits } from './system-calls.ts';
 
 /**
- * A thread's wait with an absolute timeout. The program computes the timeout from its skewed clock,
- * but the kernel uses the real clock.
+ * A thread's wait with an absolute timeout. Such waits matter during a clock fault: the program
+ * computes the deadline from its skewed clock, but the kernel compares it with the real clock, so
+ * the wait ends too early or too late.
  */
 export interface AbsoluteWait {
   readonly clock: keyof ClockShifts;
@@ -14,6 +15,7 @@ export interface AbsoluteWait {
 
 /** TIMER_ABSTIME, a flag of `clock_nanosleep`. */
 const timerAbsoluteTime = 1;
+/** FUTEX_LOCK_PI, a futex command whose timeout is always on the wall clock. */
 const futexLockPi = 6;
 const futexClockRealtime = 0x100;
 /** CLOCK_REALTIME, CLOCK_REALTIME_ALARM and CLOCK_TAI. */

@@ -3,12 +3,15 @@
 // patches those functions with the code in `node-image/machine-code` (see vdso.ts). Programs that
 // make the system call directly, and 32-bit programs, still see the real time.
 //
-// A clock's *shift* is its offset and drift relative to the real clock.
+// A clock's *shift* is its offset and drift relative to the real clock. An *absolute timeout* asks
+// the kernel to wait until a given time. A program computes that time from its skewed clock, but
+// the kernel uses the real clock, so the wait has the wrong length unless the timeout is corrected.
 //
-// If the node was started through the launcher (../docker/launcher.ts), its system calls are
-// intercepted by a Perl helper process. That helper (`node-image/lib/Agent/Clock.pm`) patches new
-// programs and corrects absolute timeouts. Otherwise the agent polls for both: it patches new
-// programs a little late, and can only report waits with absolute timeouts.
+// If the node was started through the launcher, a wrapper around its command
+// (../docker/launcher.ts), its system calls are intercepted by a Perl helper process. That helper
+// (`node-image/lib/Agent/Clock.pm`) patches new programs and corrects absolute timeouts. Without
+// the launcher, the agent scans the node's processes periodically. It then patches new programs a
+// little late, and reports absolute timeouts but cannot correct them.
 
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
@@ -43,7 +46,7 @@ import {
 const pollIntervalMs = 20;
 /**
  * Checking for waits with absolute timeouts reads one `/proc` file per thread, so only every nth
- * scan does it. A wait that hangs is still detected.
+ * scan does it. Short waits may be missed, but a wait that hangs lasts long enough to be seen.
  */
 const scansPerWaitScan = 5;
 
@@ -132,8 +135,9 @@ export class NodeClocks {
   /**
    * Stops the processes that `selectPids` returns, writes the clock shifts into their memory, and
    * resumes them. Throws `clock-in-use` if a thread was stopped in the middle of a clock function,
-   * because that call would see a mix of old and new state, or if a new process has escaped the
-   * stop. The agent cannot wait for the thread, because the engine may have frozen it.
+   * because that call would see a mix of old and new state, or if a new process started while the
+   * others were being stopped. The agent cannot wait for a thread to leave the clock function,
+   * because Docker may have paused the container.
    */
   #installShifts(selectPids: () => readonly number[], computeShifts: () => ClockShifts): Promise<void> {
     const pids = selectPids();
@@ -198,8 +202,8 @@ export class NodeClocks {
   }
 
   /**
-   * Returns the time that the node sees. The clock functions of its main process are copied into
-   * the clock reader process, and called there.
+   * Returns the time that the node sees. The clock functions of its main process are copied into a
+   * separate process (see `ClockReader` below), and called there.
    */
   async #readTime(): Promise<NodeTime | null> {
     const pid = (await this.#processes.inspect())?.pid;
@@ -286,7 +290,7 @@ function withRate({ anchorNs, offsetNs, drift }: ClockShift, nowNs: number, rate
   return { anchorNs: nowNs, offsetNs: offsetNs + gainedNs, drift: rate - 1 };
 }
 
-/** A helper process that reports the time using clock functions copied from another process. */
+/** A child process that reports the time using clock functions copied from another process. */
 type ClockReader = (functions: Buffer) => Promise<NodeTime>;
 
 /** Perl that prints the monotonic and the wall clock, in seconds, for each line of its input. */
@@ -297,13 +301,13 @@ function startClockReader(): ClockReader {
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const queryTime = async (): Promise<NodeTime> => {
     child.stdin.write('\n');
-    // If the helper has exited, there is no line, and the wall clock is NaN.
+    // If the reader has exited, there is no line, and the wall clock is NaN.
     const { value = '' } = await lines.next();
     const [nowS = Number.NaN, wallS = Number.NaN] = value.split(' ').map(Number);
     return { nowNs: nowS * 1e9, wallMs: wallS * 1e3 };
   };
 
-  // The helper's clock functions must not be overwritten while it is using them. Its first reply
+  // The reader's clock functions must not be overwritten while it is using them. Its first reply
   // shows that it has finished starting up and is idle.
   const started = queryTime();
   return async (functions) => {

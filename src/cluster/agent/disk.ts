@@ -22,6 +22,9 @@ export function diskHandlers(
       return path === undefined ? null : { path, byte: Number(byte), bit };
     },
     flipBack: ({ path, byte, bit }) => request(`flip-back ${byte} ${bit} ${path}`),
+    // A power cut has three stages. `silent`, before the node is killed, halts the disk and drops
+    // all packets. `off`, after the kill, undoes the unsynced writes, and returns the files that it
+    // has spared. `on` lets packets through again.
     power: async ({ state, files = 'data' }) => {
       if (state === 'silent') {
         await request('halt');
@@ -37,6 +40,10 @@ export function diskHandlers(
   };
 }
 
+/**
+ * Handles watches. A watch records a node's file operations and output, or blocks the node at a
+ * breakpoint, such as before its third `sync *.wal`.
+ */
 export function watchHandlers({ request }: HelperProcess): AgentHandlers<'watch' | 'takeEvents' | 'unwatch'> {
   const format = ({ when, nth = 1, scope, event }: ScopedBreakpoint) =>
     `${when} ${nth} ${scope} ${Buffer.from(event).toString('hex')}`;
@@ -59,7 +66,10 @@ function formatRule(diskFault: DiskFault): string {
   }
 }
 
-/** Parses one lost write in the format of the helper's Perl module Agent::LostWrites. */
+/**
+ * Parses the helper's record of a write that a power cut has undone. Its times are Unix times in
+ * seconds, and become nanoseconds since `originMs`. The type `LostWrite` explains the fields.
+ */
 function parseLostWrite(line: string, originMs: number): LostWrite {
   const [readBack, path = '', data = '', ...numbers] = line.split(',');
   const [cutS = 0, timeS = 0, bytes = 0, isSyncing = 0, ...syncTimesS] = numbers.map(Number);
@@ -81,7 +91,8 @@ function parseLostWrite(line: string, originMs: number): LostWrite {
 
 /** Parses the helper's response to `counts`. Missing counts are 0. */
 export function parseDiskReport(line: string): DiskReport {
-  // Ten numbers are followed by the words that describe the blocked call.
+  // Ten numbers are followed by a description of the system call that `stopDisk` has blocked, if
+  // any.
   const fields = line.split(' ');
   const counts = fields.slice(0, 10).map(Number);
   const [operations = 0, ENOSPC = 0, EIO = 0, slowed = 0, slowedS = 0] = counts;

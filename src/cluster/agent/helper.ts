@@ -1,3 +1,12 @@
+// Starts the agent's helper programs, and talks to them.
+//
+// One helper injects disk, power and clock faults. For these, the node's program starts under the
+// *launcher*, a wrapper that has the kernel redirect the program's system calls to that helper.
+//
+// For a user's Docker Compose service, that helper runs in an extra container, because it must live
+// as long as the service does, whereas agents come and go. In this file, *sidecar* means that extra
+// container, and not the agent.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -109,8 +118,7 @@ export const sidecarSocket = '/tmp/sidecar';
 const sidecarStartTimeoutMs = 5000;
 
 /**
- * Connects to the disk helper of a container that the harness did not create. The helper runs in
- * the sidecar that owns this PID namespace, which may still be starting. Without a sidecar,
+ * Connects to the launcher's helper in the sidecar, which may still be starting. Without a sidecar,
  * requests have no effect and get empty responses.
  */
 export async function connectToSidecar(): Promise<HelperProcess> {
@@ -118,6 +126,7 @@ export async function connectToSidecar(): Promise<HelperProcess> {
     return { request: async () => '' };
   }
   for (const deadline = loadScaledDeadline(sidecarStartTimeoutMs); ; await sleep(50)) {
+    // The agent shares the sidecar's PID namespace, so it sees the sidecar's files through PID 1.
     const socket = connect(`/proc/1/root${sidecarSocket}`);
     try {
       await once(socket, 'connect');

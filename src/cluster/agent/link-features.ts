@@ -10,7 +10,10 @@ import type { LinkShaper } from './slow-links.ts';
 /** Reserved for documentation (RFC 5737), so the trial rules match no packet. */
 const unusedAddress = '192.0.2.1';
 
-/** Adds a rule for each of these features, and removes it again. No link fault may be active. */
+/**
+ * Tries out each of these features, and rejects if one is missing. It ends by removing all rules
+ * for network faults, so it must not be called while such a fault is active.
+ */
 export async function checkLinkFeatures(
   features: readonly string[],
   filter: PacketFilter,
@@ -19,12 +22,15 @@ export async function checkLinkFeatures(
   const degrade = (condition: LinkCondition) => shaper.apply({ [unusedAddress]: combineConditions([condition]) });
 
   if (features.includes('packet-filter')) {
+    // Reading the counters of dropped packets fails unless nftables works.
     await filter.dropped();
   }
   if (features.includes('packet-queue')) {
+    // Even a condition that changes nothing sends the link's packets through the queue.
     await degrade({});
   }
   if (features.includes('raw-sockets')) {
+    // A condition that resets connections needs a raw socket.
     await degrade({ resetRatios: { 'cut-responses': 1 } }).catch((thrown: Error) => {
       if (!thrown.message.includes('NET_RAW')) {
         throw thrown;

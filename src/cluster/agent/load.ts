@@ -43,8 +43,8 @@ const maxWatchedThreads = 4;
 interface Thread {
   readonly times: ThreadTimes;
   /**
-   * The thread's recent CPU time in milliseconds: the time used since the previous sample, plus
-   * half of the previous value.
+   * A decaying sum of the thread's CPU time: the time used since the last call of `takeWorstMs`,
+   * plus half of the sum at that call.
    */
   readonly recentCpuMs: number;
 }
@@ -72,7 +72,7 @@ class ThreadWaits {
 
   /**
    * Returns the busiest thread's longest wait since the previous call, in milliseconds, or null if
-   * there are no threads. `names` lists all current threads.
+   * no thread was being watched. `names` lists the `/proc` directories of all current threads.
    */
   takeWorstMs(names: readonly string[]): number | null {
     this.sample();

@@ -34,10 +34,14 @@ const pendingCommandsTimeoutMs = 5000;
  */
 const isAttached = process.env['RAFT_CHAOS_ATTACHED'] === 'yes';
 const filter = packetFilter();
+// The packet filter above cuts links and duplicates packets. The shaper adds delay and loss.
 const linkShaper = createLinkShaper();
 const processes = nodeProcesses();
+// The helper process that handles the node's intercepted system calls, for disk and clock faults.
 const launcher = launcherHelper();
 const clocks = new NodeClocks(processes, launcher);
+// If the harness did not create the node's container, the helper for disk faults runs in another
+// sidecar container, separate from this agent.
 const diskHelper = isAttached ? await connectToSidecar() : launcher;
 
 const handlers: Omit<AgentHandlers, 'detach'> = {
@@ -48,8 +52,8 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   ...diskHandlers(diskHelper, filter),
   ...watchHandlers(diskHelper),
   state: async () => {
-    // Wait until the packet filter is set up. Ignore a failure here, because only some faults need
-    // the filter.
+    // Reading the packet filter's counters waits until the filter is set up. Ignore a failure here,
+    // because only some faults need the filter.
     await succeeds(filter.dropped());
     return { nodeVersion: process.version, kernel: release(), nft: await nftVersion().catch(() => 'no nft') };
   },

@@ -9,8 +9,8 @@ import { type DroppedCounts, type NodeLinkFaults, noLinkFaults } from './protoco
  */
 export interface PacketFilter {
   /**
-   * Replaces the current drop and duplication rules with those in `desired`. Ignores
-   * `desired.degraded`.
+   * Replaces the current drop and duplication rules with those in `desired`. Other link faults,
+   * such as delays (`desired.degraded`), are not the filter's job.
    */
   apply(desired: NodeLinkFaults): Promise<void>;
   /** Starts or stops dropping all of the pod's packets. Other drop rules are unaffected. */
@@ -31,6 +31,7 @@ export function packetFilter(): PacketFilter {
       remedy: 'the kernel of the Docker host needs nf_tables with per-element set counters (Linux 5.7 or later)',
     });
   });
+  // Avoid an unhandled rejection. The calls that await `ready` report the error.
   ready.catch(() => undefined);
 
   const queue = serialQueue();

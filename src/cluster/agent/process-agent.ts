@@ -1,5 +1,5 @@
 // The agent that pauses, kills and observes a container in a Kubernetes pod. It shares the
-// container's PID namespace, so it dies with the container. The pod's links are left to a second
+// container's PID namespace, so it dies with the container. Network faults are left to a second
 // agent (`main.ts`), which outlives the container and so can always remove its packet filter rules.
 //
 // The container's PID 1 ignores SIGSTOP and SIGKILL from its own namespace, so a Perl helper
@@ -17,7 +17,8 @@ async function send(pid: number, signal: NodeSignal): Promise<void> {
   if (signal === 'SIGCONT') {
     return releaseTracees();
   }
-  // Like the kubelet, this ends only the main process. The kernel then kills the others.
+  // Like the kubelet, send SIGTERM and SIGKILL only to the main process. The kernel then kills the
+  // others.
   if (signal !== 'SIGSTOP' && pid !== 1) {
     return;
   }
@@ -51,6 +52,7 @@ async function releaseTracees(): Promise<void> {
 // The agent waits for the helper to exit first. An orphaned helper could remain a zombie, because
 // the node's PID 1 may not reap it.
 serveRequests(
+  // In /proc, a process that ptrace has stopped has the state `t`, not the usual `T`.
   processHandlers(nodeProcesses('/proc', send, 't')),
   () => void releaseTracees().then(() => process.exit(0)),
 );

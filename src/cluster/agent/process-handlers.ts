@@ -3,7 +3,10 @@ import { loadMeter } from './load.ts';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
 
-/** The handlers that need to share a PID namespace with the node. */
+/**
+ * Returns the agent's handlers for the requests that signal the node's processes, inspect them and
+ * measure their load. They work only if the agent shares the node's PID namespace.
+ */
 export function processHandlers(processes: NodeProcesses): AgentHandlers<'signal' | 'observe' | 'load'> {
   const load = loadMeter(() => processes.threads());
   return {

@@ -9,6 +9,7 @@ export interface ProcessStat {
   readonly startedTicks: string;
 }
 
+/** Parses the contents of `/proc/PID/stat`. Returns null if fields are missing. */
 export function parseStat(text: string): ProcessStat | null {
   // Field 2 is the program name in parentheses and may contain any character, so split only the
   // text after the last `)`. That text starts at field 3, the state. The start time is field 22.

@@ -48,7 +48,7 @@ interface NodeProcess extends ProcessStat {
 /** The state in which a pause leaves a process: stopped by a signal, or by a tracer. */
 type StoppedState = 'T' | 't';
 
-/** The parent ID that `/proc` shows if the parent, such as the engine, is in another namespace. */
+/** The parent ID that `/proc` shows if the parent, such as Docker, is in another namespace. */
 const outsideParent = 0;
 
 const pollMs = 2;
@@ -70,7 +70,10 @@ interface ProcessAccess {
   readonly stoppedState: StoppedState;
 }
 
-/** Finds and signals the node's processes. Tests can override `proc`. */
+/**
+ * Finds and signals the node's processes. Tests can override `proc`. A caller that pauses processes
+ * with ptrace instead of SIGSTOP passes its own `send`, and the state `t`.
+ */
 export function nodeProcesses(
   proc = '/proc',
   send: ProcessAccess['send'] = kill,
@@ -204,9 +207,9 @@ function readMainProcess(
 
 /**
  * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning
- * those that are not stopped, frozen or dead. A thread in uninterruptible sleep stops before its
- * next instruction. It is not waited for, because it may itself wait for a stopped child of
- * `vfork`.
+ * those that are not stopped, frozen or dead. A thread in uninterruptible sleep is left out too,
+ * because it will stop before its next instruction. Waiting for it could take forever: after
+ * `vfork`, it sleeps until its child proceeds, and that child may be stopped.
  */
 function runnableThreads(threads: string): NodeProcess[] {
   return listOrEmpty(threads).flatMap((name) => {
@@ -219,9 +222,10 @@ function runnableThreads(threads: string): NodeProcess[] {
 }
 
 /**
- * Returns the node's live processes. Containers are distinguished by their mount namespaces.
- * Excluded are the agent's own container, and any that is in another network namespace: a sidecar
- * (`sidecar.ts`), or the agent from before a restart.
+ * Returns the node's live processes. Other containers share the PID namespace, and are told apart
+ * by their mount namespaces. This leaves out the agent's own container, and any container in
+ * another network namespace, which is either the helper for disk faults (`sidecar.ts`) or an old
+ * agent from before the node restarted.
  */
 function liveProcesses(proc: string): NodeProcess[] {
   const namespace = (name: string, kind: 'mnt' | 'net'): string => readlinkSync(`${proc}/${name}/ns/${kind}`);
@@ -260,7 +264,7 @@ function mainProcess(processes: readonly NodeProcess[]): NodeProcess | null {
 }
 
 function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState: StoppedState): boolean {
-  // Do not wait for these signals here, because the engine reports when the processes have exited.
+  // Do not wait for these signals here, because Docker reports when the processes have exited.
   if (signal === 'SIGKILL' || signal === 'SIGTERM') {
     return true;
   }

@@ -90,15 +90,17 @@ export interface AgentCalls {
   clocks: { params: { readonly since: ClockShifts; readonly change: ClockChange }; result: ClockShifts };
   /**
    * Returns the time according to the node's clock functions. Null if the node is not running, or
-   * is between two programs.
+   * has just executed a new program whose clock functions have yet to be patched.
    */
   time: { params: object; result: NodeTime | null };
   /** Fails if this machine cannot change the clocks of processes. */
   checkClocks: { params: object; result: null };
   /**
-   * Describes a wait whose absolute timeout was affected by clock skew, such as `futex of java`.
-   * Without syscall interception, a node is also watched for `watchMs` for any wait with an
-   * absolute timeout. Returns null if none was seen.
+   * Looks for a system call that waits until an absolute time. If the node computed that time from
+   * a skewed clock and the agent could not correct it, the wait has the wrong length. Returns the
+   * call and its program, such as `futex of java`, or null if none was seen. If the node's system
+   * calls are not intercepted, no wait can be corrected, so the agent also watches for `watchMs`
+   * and reports any wait until an absolute time.
    */
   uncorrectedWait: { params: { readonly watchMs: number }; result: string | null };
   /**
@@ -113,8 +115,9 @@ export interface AgentCalls {
    */
   stopDisk: { params: { readonly atCall: number }; result: null };
   /**
-   * `watch`, `takeEvents` and `unwatch` implement `Breakpoints` (`../breakpoints.ts`). A watch
-   * without a breakpoint records all events.
+   * Starts to watch the node's events, such as system calls (see `../breakpoints.ts`). With a
+   * breakpoint, the node is suspended at the matching event. Without one, all events are recorded.
+   * `takeEvents` returns the recorded events, and `unwatch` ends the watch.
    */
   watch: { params: { readonly watchId: number; readonly breakpoint: ScopedBreakpoint | null }; result: null };
   takeEvents: { params: { readonly watchId: number }; result: readonly string[] };
@@ -131,8 +134,9 @@ export interface AgentCalls {
    * - `silent` halts the disk, and starts dropping all packets to and from the pod. Send it before
    *   killing the node, so that the node syncs nothing more, and no peer sees its connections
    *   close.
-   * - `off` undoes the node's unsynced writes. Send it after killing the node. The result lists the
-   *   image's own files that it has spared, which it does unless `files` is `all`.
+   * - `off` undoes the node's unsynced writes. Send it after killing the node. Files that came
+   *   with the container image keep their writes unless `files` is `all`. The result lists the
+   *   files that were spared in this way.
    * - `on` lets packets through again.
    */
   power: {
@@ -199,8 +203,8 @@ export interface DiskReport {
 }
 
 /**
- * A clock's deviation from the real time. At real time t, the clock reads t + `offsetNs` + (t -
- * `anchorNs`) * `drift`.
+ * A clock's deviation from the real time. At real time t, the clock reads
+ * `t + offsetNs + (t - anchorNs) * drift`.
  */
 export interface ClockShift {
   readonly anchorNs: number;

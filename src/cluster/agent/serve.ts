@@ -3,9 +3,12 @@ import { asChaosError } from '../../base/errors.ts';
 import type { AgentHandlers, AgentReply, AgentRequest } from './protocol.ts';
 
 /**
- * Serves the requests on stdin. Calls `exit` on SIGTERM, and when the controller is gone: stdin has
- * closed, or has been silent for RAFT_CHAOS_IDLE_TIMEOUT_MS if that is set. An empty line is a
- * heartbeat.
+ * Runs in an agent, and serves the controller's requests, which arrive on stdin as lines of JSON.
+ * Calls `exit` on SIGTERM, and when the controller is gone: stdin has closed, or has been silent
+ * for RAFT_CHAOS_IDLE_TIMEOUT_MS if that is set. An empty line is a heartbeat.
+ *
+ * After a `detach` request, a closed stdin no longer causes an exit, so that the pod can outlive
+ * the controller.
  */
 export function serveRequests(agentHandlers: Partial<AgentHandlers>, exit: () => void): void {
   let isDetached = false;

@@ -13,15 +13,17 @@ import { serialQueue, succeeds } from './promises.ts';
 
 /**
  * Delays, drops and reorders packets from selected addresses. It also injects the faults that reset
- * connections, apart from the fault `drop-commits`. The kernel queues the packets to a Perl helper
- * (`node-image/slow-links.pl`), which starts on the first such fault. Calls take effect in order.
+ * connections, except for `drop-commits`, which exists only in simulations. The kernel queues the
+ * packets to a Perl helper (`node-image/slow-links.pl`), which starts on the first such fault.
+ * Calls take effect in order.
  */
 export interface LinkShaper {
   /** Replaces the current link conditions with the given ones, keyed by source address. */
   apply(degraded: Readonly<Record<string, CombinedCondition>>): Promise<void>;
   /**
    * Returns counts of the packets received from each address while its link was degraded.
-   * `duplicated` is always 0 here, because the packet filter counts duplicates.
+   * `duplicated` is always 0 here, because duplicates are counted by the agent's firewall rules and
+   * not by the helper.
    */
   traffic(): Promise<Readonly<Record<string, LinkTraffic>>>;
 }
@@ -102,6 +104,10 @@ function formatRule(address: string, condition: CombinedCondition): string {
   return [address, lossRatio, reorderRatio, resets, rate, delays.map(formatDelay).join('+')].join(',');
 }
 
+/**
+ * Parses one address's part of the helper's `counts` response. `bulkBytes` counts only the bytes of
+ * large packets. The last numbers are the connections reset by each of `resetFaults`.
+ */
 function parseTrafficCounts(line: string): [string, LinkTraffic] {
   const [address = '', ...counts] = line.split(',');
   const [sent = 0, lost = 0, reordered = 0, delayed = 0, delayedS = 0, bulkBytes = 0, ...resetCounts] =

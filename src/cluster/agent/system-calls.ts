@@ -20,6 +20,7 @@ export function readSyscallNumbers(folder: string, processor: Processor): Readon
 /** The bits of a futex call's second argument that hold its command. */
 export const futexCommandBits = 0x7f;
 /**
- * The futex commands with an absolute timeout: LOCK_PI, WAIT_BITSET, WAIT_REQUEUE_PI and LOCK_PI2.
+ * The futex commands whose timeout is a point in time, not a duration: LOCK_PI, WAIT_BITSET,
+ * WAIT_REQUEUE_PI and LOCK_PI2.
  */
 export const absoluteFutexCommands: readonly number[] = [6, 9, 11, 13];

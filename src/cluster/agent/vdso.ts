@@ -52,6 +52,9 @@ interface Architecture {
 /** The patch for the vDSO clock functions, which are at the same offsets in every process. */
 export interface Vdso {
   readonly processor: Processor;
+  /**
+   * The prebuilt machine code: space for the shifts, the table of offsets, and the replacements.
+   */
   readonly code: Buffer;
   /** The offset of the unused space at the end of the vDSO, where `code` is written. */
   readonly freeOffset: number;
@@ -65,14 +68,16 @@ export interface PatchPart {
 }
 
 /**
- * The size in bytes of the clock shifts (anchor, offset and drift for both clocks), which are
- * stored at the start of the injected code. A table with the offset of each replacement function
- * follows them.
+ * The size in bytes of the clock shifts (anchor, offset and drift for the wall clock and the
+ * monotonic clock), which are stored at the start of the injected code. A table with the offset of
+ * each replacement function follows them.
+ *
+ * At real time t, a shifted clock reads `t + offsetNs + (t - anchorNs) * drift`.
  */
 const shiftsLength = 48;
 const codeAlignmentBytes = 64;
 
-/** Reads the vDSO from the agent's own memory, where it is unpatched. */
+/** Works out where the patch goes, by reading the agent's own vDSO, which is never patched. */
 export function readVdso(): Vdso {
   const architecture = architectures[process.arch];
   const mapping = findVdsoMapping(process.pid);

@@ -45,8 +45,8 @@ export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]
   outbound: [],
   listening: [],
   time: null,
-  // Default replies to disk requests, used only for containers whose system calls are not
-  // intercepted. Nothing is known about their disks.
+  // The remaining replies are for disk requests. Disk faults work by intercepting a container's
+  // system calls, and these empty replies are used only for containers without such interception.
   disk: null,
   stopDisk: null,
   flipBit: null,

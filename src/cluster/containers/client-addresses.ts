@@ -1,5 +1,5 @@
 // How clients on this machine reach the nodes. If the containers' addresses are reachable, as with
-// a local engine on Linux, clients use them. Otherwise, as with Docker Desktop or a remote engine,
+// a local Docker on Linux, clients use them. Otherwise, as with Docker Desktop or a remote Docker,
 // each node gets a port on 127.0.0.1 that is forwarded through its agent (agent/relay.ts).
 
 import { randomInt } from 'node:crypto';
@@ -25,7 +25,9 @@ export type ClientTarget = Pick<Pod, 'node' | 'address' | 'link'>;
 
 export interface ClientAddresses {
   readonly kind: Exclude<ClientAddressKind, 'auto'>;
+  /** Returns the address at which clients reach the port that the node's program listens on. */
   addressOf(node: string): Address;
+  /** Like `addressOf`, but for any port of the node. */
   reachableAddress(node: string, port: number): Promise<Address>;
   /** Whether clients can reach the node's agent. */
   isReachable(node: string): Promise<boolean>;
@@ -96,16 +98,16 @@ const pingTimeoutMs = 10_000;
 const probeIntervalMs = 20;
 
 /**
- * Whether packets from this machine reach the node. The node's agent must confirm receipt, because
- * another machine may have the same address.
+ * Tests whether packets from this machine reach the node, by sending it UDP probes. The node's
+ * agent must confirm receipt, because an unrelated machine may have the same address.
  */
 async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
   // On Windows, containers are in a virtual machine, and the probe would only time out.
   if (process.platform === 'win32') {
     return false;
   }
-  // Agents record probes by round number. Pick one far above those that the agents use among
-  // themselves, so that their probes are not mistaken for this one.
+  // Each probe carries a round number, under which the agent records its sender. Agents also probe
+  // each other, so pick a number far above theirs, to keep the probes apart.
   const round = randomInt(2 ** 32, 2 ** 47);
   const socket = createSocket('udp4').on('error', () => undefined);
   try {
@@ -120,9 +122,10 @@ async function isReachable({ address, link }: ClientTarget): Promise<boolean> {
 }
 
 /**
- * Forwards connections from a local port to a node. It accepts every connection, and resets it if
- * the node then refuses. A client therefore sees "connection refused" only if its request was
- * certainly not delivered.
+ * Forwards connections from a local port to a node. The local port accepts a connection before it
+ * is known whether the node will. If the node then refuses, the client sees a reset instead of
+ * "connection refused". That errs on the safe side: a client takes only "connection refused" as
+ * proof that its request was not delivered.
  */
 class PortForwarder {
   readonly #node: ClientTarget;

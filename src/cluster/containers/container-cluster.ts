@@ -1,8 +1,10 @@
 // The base class of the clusters on Docker, Compose and Kubernetes. `start` gets the pods from the
-// platform, makes them reachable by clients, and waits until the system is ready. From then on, a
-// fault of a link goes to the pods' agents, and a fault of a process to its `PodProcess`.
+// platform, makes them reachable by clients, and waits until the system is ready. From then on,
+// network faults (*link faults*) are sent to the pods' agents, and faults such as a kill go through
+// `pod.process`. Note that `pod.link` is not a link between nodes, but the harness's connection to
+// the pod's agent.
 //
-// A *pod* is a node with its *agent*, the process beside it that injects faults. The *plan* tells
+// A *pod* is a node with its *agent*, the sidecar container that injects faults. The *plan* tells
 // the system the names and addresses of all nodes. The *watchdog* is a separate process that
 // removes the cluster if the controller dies.
 //
@@ -51,7 +53,8 @@ import { waitUntilReady } from './readiness.ts';
 import { armWatchdog, type GuardedCluster, type Watchdog } from './watchdog-link.ts';
 
 /**
- * Names a host that is not a node. Returns null for an address that a node may have had earlier.
+ * Returns a name for an IP address that no node currently has. Returns null if a node may have had
+ * the address earlier, so that it is not reported as an outside host.
  */
 export type NameOfAddress = (address: string) => string | null;
 
@@ -67,7 +70,10 @@ export interface ContainerOptions {
    * `process.env`.
    */
   readonly environment?: NodeJS.ProcessEnv;
-  /** The features that the run's faults need. `start` rejects if one is missing. */
+  /**
+   * What the run's faults need from the platform, such as kernel support for network faults.
+   * `start` rejects if one is missing.
+   */
   readonly features?: readonly Feature[];
 }
 
@@ -86,6 +92,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly timeScale = 1;
   readonly partitions: Required<PartitionFaults>;
   readonly network: Required<NetworkFaults>;
+  /** Injects errors into *stubs*, the dependencies that stand in for outside HTTP services. */
   readonly stubs: StubFaults = {
     inject: async (fault, stub, error) => {
       await this.getPod(stub).link.request('injectHttpError', { fault, error });
@@ -94,6 +101,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   };
   readonly addresses = null;
   readonly databases = null;
+  /** Measures how overloaded the machine that runs the pods is. */
   readonly machine: AgentMeter;
   readonly inspector = null;
   abstract readonly hosts: Cluster['hosts'];
@@ -130,8 +138,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.podSet = new PodSet({ nodes: this.nodes, system, exitHandling: (node) => this.exitHandling(node) });
     this.machine = new AgentMeter(this.podSet.links);
 
-    // These ports look up the link faults on each call, because nemeses inspect the ports before
-    // the cluster starts, when there are no agents yet.
+    // Nemeses inspect these two objects before the cluster starts, when `#linkFaults` does not
+    // exist yet. So each method looks it up when it is called.
     this.partitions = {
       cut: async (fault, links) => this.requireStarted().cut(fault, links),
       heal: async (fault) => this.requireStarted().heal(fault),
@@ -151,6 +159,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   protected abstract startPods(): Promise<ClusterMetadata>;
   /** Removes what `startPods` has created, even if it has failed. */
   protected abstract removePods(): Promise<void>;
+  /**
+   * Decides whether to report a node's unexpected exit as a crash, ignore it, or restart the node.
+   */
   protected abstract exitHandling(node: string): Promise<ExitHandling>;
   protected abstract addressNames(): Promise<NameOfAddress>;
   abstract upgrade(node: string): Promise<string>;
@@ -159,6 +170,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return this.#plan;
   }
 
+  /**
+   * A simulated cluster advances its clock here until the promise settles. Real time needs no help.
+   */
   drive<T>(scenario: Promise<T>): Promise<T> {
     return scenario;
   }
@@ -203,6 +217,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     // A powered-off node is the exception. It stays silent instead of refusing connections, so send
     // the request and let it time out.
     const isReachable = pod?.lifecycle.alive === true || pod?.process.isPowerOff === true;
+    // The caller may be a database driver, which must not be blamed for the harness's errors.
     const send = (address: Address) => runOutsideDrivers(() => this.#client.call(address, request, timeoutMs, done));
     const refuse = (reason: string) => done(failure(new ChaosError('connection-refused', reason)));
     if (!isReachable || this.#clientAddresses === null) {
@@ -214,7 +229,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     }
   }
 
-  /** See `TestedNode.exec`. It also works while the cluster starts, for checks of readiness. */
+  /** Runs a command in a node's container. Also works during startup, for readiness checks. */
   async exec(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult> {
     const pod = this.podSet.pod(node);
     if (!pod?.lifecycle.alive) {
@@ -288,6 +303,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.podSet.crashListeners.push(listener);
   }
 
+  /** Saves each node's output and files in a subfolder of `directory`. */
   async collect(directory: string, originNs = 0): Promise<void> {
     const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
     const isCreatedByHarness = existingNodesOf(this.system) === null;
@@ -310,8 +326,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     if (this.podSet.mayHaveResources) {
       await this.removePods();
     }
-    // The watchdog is a separate process that removes the cluster once this process exits. Dismiss
-    // it only after everything has been removed, so that it tries again if the removal above fails.
+    // Dismiss the watchdog only after everything has been removed, so that it tries again if the
+    // removal above fails.
     await this.dismissWatchdog();
   }
 
@@ -394,12 +410,15 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     await this.#waitForDependencyPods(this.podSet.pods);
   }
 
-  /** Waits for workers or other dependencies, each of which has its own conditions of readiness. */
+  /** Waits until these dependencies, such as databases or background workers, are ready. */
   async #waitForDependencyPods(pods: readonly Pod[]): Promise<void> {
     await Promise.all(pods.map((pod) => this.#waitForProgram(programOf(this.system, pod.node), [pod])));
   }
 
-  /** Waits for pods that all run the program of `system`. Resolves to them and their handles. */
+  /**
+   * Waits for pods that all run the program of `system`. Resolves to each pod with its
+   * `TestedNode`, through which the system's definition sends requests to the node.
+   */
   async #waitForProgram(system: SystemDefinition, pods: readonly Pod[]) {
     const nodes = pods.map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
     const throwIfStopped = () => this.podSet.throwIfStopped();

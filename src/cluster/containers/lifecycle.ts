@@ -17,6 +17,7 @@ export class Lifecycle {
    * Maps each signal number to when it was last sent, as Unix time in seconds.
    */
   readonly signals = new Map<number, number>();
+  /** Whether the node's container has been deleted. */
   removed = false;
   /** Whether the node exited on its own and will not be restarted. */
   isPermanentlyDown = false;
@@ -28,14 +29,17 @@ export class Lifecycle {
    */
   kill: Promise<boolean> | null = null;
   /**
-   * Resolves once the cause of the last exit is known. A restart must wait for it, because it
-   * resets the node's output and disk counters.
+   * Resolves once the cause of the last exit is known. The cause is derived from the node's output
+   * and disk counters. A restart resets both, so it must wait for this promise.
    */
   exitClassified: Promise<void> = Promise.resolve();
   readonly #waiters = new Set<() => void>();
   #closeError: ChaosError | null = null;
 
-  /** Records that a process has started, or was already running when the watch began. */
+  /**
+   * Records that a process has started, or was already running when the harness subscribed to the
+   * events of Docker or Kubernetes.
+   */
   markStarted(): void {
     this.startCount++;
     this.alive = true;

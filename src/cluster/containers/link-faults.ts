@@ -17,7 +17,10 @@ import type { Pod } from './pod.ts';
  */
 const probeWaitMs = 300;
 
-/** A node and its agent. */
+/**
+ * A node and its agent. The field `link` is the harness's connection to the agent, whereas the type
+ * `Link` is one direction of the network between two nodes.
+ */
 type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link'>;
 
 /**
@@ -129,6 +132,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     return { ...busiest, duplicated: sent.reduce((sum, current) => sum + current, 0) };
   }
 
+  /** Measures a link by sending `count` messages that the other end sends back. */
   async echo({ from, to }: Link, count: number, messageBytes: number): Promise<EchoStats> {
     const sender = this.#nodeByName(from);
     const [address] = sharedAddresses(sender, this.#nodeByName(to));
@@ -138,6 +142,7 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     return sender.link.request('echo', { address, count, messageBytes });
   }
 
+  /** Returns how many packets the agents have dropped on each cut link. */
   async dropped(): Promise<readonly LinkDropCount[]> {
     const cut = this.#table.links();
     const counts = new Map(
@@ -154,12 +159,15 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
     });
   }
 
+  /** Sends probe packets between all nodes, and returns the links that delivered them. */
   async probe(): Promise<readonly Link[]> {
     const round = ++this.#probeRound;
     await Promise.all(
       this.#nodes.map((node) => {
         const peers = this.#nodes.flatMap((peer) => (peer === node ? [] : sharedAddresses(node, peer)));
-        // Cut links are probed too, but waiting for them would add the full wait to every fault.
+        // Cut links are probed too, but the agent does not wait for packets from `blocked`
+        // addresses. They should never arrive, so every partition would take an extra
+        // `probeWaitMs`.
         const blocked = this.linkFaultsFor(node.node).inbound;
         return node.link.request('probe', { round, peers, blocked, waitMs: probeWaitMs });
       }),

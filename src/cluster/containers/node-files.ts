@@ -9,7 +9,7 @@ const traceName = 'trace.jsonl';
 /**
  * Writes `stdout.log` and `stderr.log`. Beside each, an `.origins.jsonl` file records the time of
  * every line, relative to the Unix time `originMs`. `output` consists of frames: chunks of text
- * that each begin with the platform's timestamp.
+ * that each begin with a timestamp from Docker or Kubernetes.
  */
 export async function writeLogs(
   directory: string,
@@ -27,8 +27,9 @@ export async function writeLogs(
 
 /**
  * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`.
- * `extract` unpacks an archive of a path in the container, whose entries are relative to that
- * path's parent. It resolves to whether the path exists and its archive was complete.
+ * `extract` fetches a path from the container as a tar archive. It writes each entry, such as
+ * `data/wal` for the path `/data`, to `destinationOf(entry)`, unless that is null. It resolves to
+ * whether the path exists and its archive was complete.
  */
 export async function copyData(
   directory: string,
@@ -49,7 +50,7 @@ export async function copyData(
     return isOutside || relativePath.search(keep) < 0 ? null : join(directory, 'data', relativePath);
   };
 
-  // A `keep` pattern of `^$` matches no path, so a database of gigabytes need not be read.
+  // A system sets `keep` to /^$/ to keep no files. Then skip the archive, which may be gigabytes.
   const isComplete = keep.source !== '^$' && (await extract(dataDirectory, destinationOf));
   // Fetch the trace separately if it may be missing. An archive is cut short if any file shrinks
   // while it is being read.

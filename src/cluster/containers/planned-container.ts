@@ -18,8 +18,9 @@ export interface PlannedContainer {
 
 /**
  * Evaluates the system definition for one node. A program that uses the Raft library also gets the
- * probe (src/probe), which is preloaded through `NODE_OPTIONS`. `inherited` lists the image's
- * environment variables as `NAME=value`, so that the image's own `NODE_OPTIONS` are kept.
+ * probe (src/probe), which reports the node's status and is preloaded through `NODE_OPTIONS`.
+ * `inherited` lists the image's environment variables as `NAME=value`, so that the image's own
+ * `NODE_OPTIONS` are kept.
  */
 export function plannedContainer(
   system: SystemDefinition,

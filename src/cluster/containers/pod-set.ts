@@ -28,12 +28,14 @@ interface PodSetOptions {
  * reports node crashes.
  */
 export class PodSet<P extends Pod> {
+  /** The connection to each node's agent. */
   readonly links = new Map<string, AgentLink>();
   readonly crashListeners: ((crash: NodeCrash) => void)[] = [];
   readonly #options: PodSetOptions;
   readonly #pods = new Map<string, P>();
   #creation: Promise<unknown> | null = null;
   readonly #pendingReports = new Set<Promise<void>>();
+  /** Counts each node's consecutive restarts after crashes, which determine its backoff. */
   readonly supervisor = new Supervisor();
   /** The last exit of each node that has not started since. */
   readonly #lastExits = new Map<string, NodeExit>();
@@ -79,8 +81,9 @@ export class PodSet<P extends Pod> {
   }
 
   /**
-   * Stops creating containers and waits for any creations in progress, so that `stop` can find
-   * everything it must remove.
+   * Stops creating containers and waits for any creations in progress, so that the cluster can then
+   * find all containers that it must remove. Also stops reporting crashes, and disconnects from the
+   * agents.
    */
   async release(): Promise<void> {
     this.#isStopped = true;
@@ -91,8 +94,8 @@ export class PodSet<P extends Pod> {
   }
 
   /**
-   * Must be called for every node start. Cancels a pending restart of the node, which would
-   * otherwise undo a later exit.
+   * Must be called for every node start. Cancels a pending restart of the node, which could
+   * otherwise bring the node back after a later fault has killed it.
    */
   handleStart(node: string): void {
     this.#lastExits.delete(node);
@@ -134,8 +137,9 @@ export class PodSet<P extends Pod> {
     const pendingCause = this.#exitCause(node, exitCode, signalled);
 
     // Exit code 137 after the harness sent SIGKILL is not a crash. With any other exit code, the
-    // process exited on its own before the signal arrived, so it may have crashed.
-    // A kill whose request failed may still have arrived.
+    // process exited on its own before the signal arrived, so it may have crashed. `kill` is the
+    // harness's SIGKILL request, if any, and resolves to whether the signal arrived. If the request
+    // failed, assume that it did.
     if (exitCode === killedExitCode && (await kill?.catch(() => true))) {
       return null;
     }
@@ -177,6 +181,7 @@ export class PodSet<P extends Pod> {
     await process?.restartCrashed?.().catch(() => undefined);
   }
 
+  /** `signalled` means that someone outside the harness ended the node, as with `docker kill`. */
   async #exitCause(node: string, exitCode: number | null, signalled: boolean): Promise<ExitCause> {
     if (signalled) {
       return 'operator';

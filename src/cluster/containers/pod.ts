@@ -6,7 +6,7 @@ import type { AgentLink } from './agent-link.ts';
 import type { Lifecycle } from './lifecycle.ts';
 
 /**
- * A node in a container, with an agent in its network namespace. This is the port that Docker,
+ * A node in a container, with an agent in its network namespace. This is the interface that Docker,
  * docker-compose and Kubernetes implement.
  */
 export interface Pod {
@@ -17,8 +17,11 @@ export interface Pod {
   readonly networks: readonly string[];
   /** The node's current address on each network. Empty while it has none. */
   readonly addresses: Readonly<Record<string, string>>;
+  /** The connection over which the harness sends requests to the agent. */
   readonly link: AgentLink;
+  /** What the agent has reported about itself, such as the versions of its kernel and tools. */
   readonly state: AgentState;
+  /** The starts and exits of the node's process, as the platform reports them. */
   readonly lifecycle: Lifecycle;
   readonly process: PodProcess;
 }
@@ -43,7 +46,10 @@ export interface PodProcess {
   /** Runs a command in the node's container. `signal` ends the wait, but not the command. */
   exec(command: readonly string[], signal: AbortSignal): Promise<CommandResult>;
   lastOutput(pattern?: RegExp): Promise<string>;
-  /** Explains an exit without output, if the harness's own entrypoint failed. */
+  /**
+   * The launcher is the harness's entrypoint, which starts the node's program. If the node exited
+   * without output because the launcher failed, returns the reason.
+   */
   launcherFailure?(): Promise<string | null>;
   /**
    * Returns the cause of the last exit if the kernel or the platform killed the process, and

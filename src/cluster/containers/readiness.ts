@@ -10,6 +10,7 @@ import type { Pod } from './pod.ts';
 
 export interface ReadinessRequest {
   readonly system: SystemDefinition;
+  /** The description of the cluster that is passed to the system's `ready` functions. */
   readonly plan: ClusterInfo;
   /** The nodes, each with the handle that is passed to the system's functions. */
   readonly nodes: readonly { readonly pod: Pod; readonly tested: TestedNode }[];
@@ -188,6 +189,7 @@ async function notReadyError(
   system: SystemDefinition,
 ): Promise<ChaosError> {
   const hasExited = pods.some((pod) => describeNodeExit(pod, system) !== null);
+  // If a node has exited, wait until the harness has determined why.
   await Promise.all(pods.map(({ lifecycle }) => lifecycle.exitClassified));
   const outputs = await Promise.all(pods.map(describeOutput));
   const message = `${summary}\n${outputs.join('\n')}`;
@@ -201,6 +203,7 @@ async function describeOutput({ node, process }: Pod): Promise<string> {
   if (output !== '') {
     return `${node} printed: ${output}`;
   }
+  // The launcher, the harness's entrypoint wrapper, prints nothing if it cannot start the program.
   const failure = await process.launcherFailure?.();
   return failure ? `${node}: ${failure}` : `${node} printed: nothing`;
 }
@@ -219,6 +222,7 @@ async function checkListening({ process, link }: Pod, port: number): Promise<voi
     return;
   }
 
+  // Ask the node's agent which addresses are being listened on, to explain the failure.
   const listening = await link.request('listening', {});
   const ports = [...new Set(listening.map((address) => address.port))];
   const hosts = listening.filter((address) => address.port === port).map(({ host }) => host);

@@ -7,9 +7,9 @@ import { writeError } from '../../base/errors.ts';
  * malicious, to a path on disk, or to null to skip the file. Rejects with a ChaosError if a file
  * cannot be written. Resolves to whether the archive was complete.
  *
- * If a node truncates a file while it is being copied, the engine's stream ends in the middle of
- * that file. This function keeps all the bytes received up to then. The `tar-stream` package is not
- * used because it would drop the last ones.
+ * If a node truncates a file while it is being copied, the container engine's stream ends in the
+ * middle of that file. This function keeps all the bytes received up to then. The `tar-stream`
+ * package is not used because it would drop the last of those bytes.
  */
 export async function untar(
   archive: AsyncIterable<Buffer>,

@@ -6,8 +6,9 @@ import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 
 /**
- * The controller's connection to its watchdog, which removes the cluster if this process exits
- * without calling `dismiss`.
+ * The controller's connection to its cleanup watchdog, a child process that removes the cluster if
+ * this process exits without calling `dismiss`. The watchdog notices the exit when its stdin
+ * closes.
  */
 export interface Watchdog {
   /** Stops the watchdog. Must be called after everything has been removed. */
@@ -21,7 +22,7 @@ export interface GuardedCluster {
   readonly runId: string;
   /**
    * `services` are the ids of containers that the harness did not create, which the watchdog leaves
-   * running. `target` is CONTEXT/NAMESPACE.
+   * running. `target` is the kubectl context and the namespace, as `CONTEXT/NAMESPACE`.
    */
   readonly platform:
     | { readonly kind: 'docker'; readonly services: readonly string[] }

@@ -15,7 +15,10 @@ export async function attachAgent(docker: Docker, containerId: string, node: str
   return { ...connectAgent(node, { stream, replies, stderr }), relay: () => startRelay(docker, container) };
 }
 
-/** dockerode's own `attach` repeats its query as a body, which Podman passes on as input. */
+/**
+ * Sends the attach request with an empty body. dockerode's own `attach` also sends its options as
+ * the body, which Podman would pass to the agent's stdin.
+ */
 function attach(docker: Docker, containerId: string): Promise<Duplex> {
   const request = {
     path: `/containers/${containerId}/attach?`,
@@ -31,6 +34,10 @@ function attach(docker: Docker, containerId: string): Promise<Duplex> {
   });
 }
 
+/**
+ * Starts the relay in the agent's container, and returns its stdin and stdout. The relay tunnels
+ * client connections into a pod whose address cannot be reached from this machine.
+ */
 async function startRelay(docker: Docker, container: Docker.Container): Promise<Duplex> {
   const exec = await container.exec({
     Cmd: relayCommand,

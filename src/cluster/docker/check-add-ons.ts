@@ -10,7 +10,10 @@ import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
-/** Packages that fall back to JavaScript, and the harness, which the program does not load. */
+/**
+ * The first three packages fall back to JavaScript if their add-on does not load. raft-chaos may be
+ * installed, but the program does not load it.
+ */
 const uncheckedPackages = new Set(['bufferutil', 'utf-8-validate', 'ssh2', 'raft-chaos']);
 
 interface Manifest {
@@ -78,7 +81,7 @@ function addOnFailure(packages: readonly string[]): string | null {
 
 // Maps the folder of each package to the folder of a package that depends on it. The loop below
 // adds entries as it walks the dependency graph. Development dependencies are left out, because
-// most projects have a bundler or a test runner with an add-on.
+// most projects have a bundler or a test runner with an add-on that the program never loads.
 const dependents = new Map<string, string | null>([[process.cwd(), null]]);
 // A monorepo may list the program's dependencies at its root.
 for (let parent = dirname(process.cwd()); parent !== '/'; parent = dirname(parent)) {
@@ -92,8 +95,8 @@ for (const [folder, dependent] of dependents) {
     dependents.set(dependency, folder);
   }
 
-  // An optional add-on is either a mere speedup, as for chokidar, or the package's binary for one
-  // platform, as for sharp. Only an import of the package tells which.
+  // An add-on in an optional dependency may be a mere speedup, as for chokidar, or essential, as
+  // for sharp. If it does not load, import the package to see whether it works without the add-on.
   const optionalFailure = addOnFailure(findPackages(folder, Object.keys(optionalDependencies)));
   const isNeeded = optionalFailure && dependent && failureOf(`await import(${JSON.stringify(name)})`, dependent);
   const failure = isNeeded ? optionalFailure : addOnFailure([folder]);

@@ -9,7 +9,8 @@ import { engineMessage, nullIfNotFound } from './engine.ts';
 
 /**
  * Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its
- * containers, oldest first. Each upgrade or wipe adds one.
+ * containers, oldest first. A node gets a new container whenever it is upgraded or its data is
+ * wiped. `keep` matches the data files to copy. If it is null, only the output is copied.
  */
 export async function collectNode(
   containers: readonly Docker.Container[],
@@ -60,9 +61,10 @@ const tailLines = { usual: 100, search: 5000, stackDump: 20_000 };
 
 /**
  * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For
- * a restarted container, only output since the restart is included. If one of its last 5,000 lines
- * since then matches `pattern`, returns the last such line instead, up to 80 characters after the
- * match.
+ * a restarted container, only output since the restart is included.
+ *
+ * If `pattern` matches any of the last 5,000 lines since the container's latest start, returns only
+ * the last matching line, cut off 80 characters after the match.
  */
 export async function lastOutput(container: Docker.Container, pattern?: RegExp): Promise<string> {
   const { State } = await container.inspect();

@@ -3,8 +3,9 @@ import type { NameOfAddress } from '../containers/container-cluster.ts';
 import { overlaps, subnetOfAddress } from './network.ts';
 
 /**
- * Names a container by its docker-compose service or its own name, and any other host by its
- * address.
+ * Returns a function that finds a name for an IP address. A container's name is its docker-compose
+ * service, or else its own name. For any other host, the function returns the address itself, or
+ * null if the address should be ignored.
  */
 export async function containerNames(docker: Docker): Promise<NameOfAddress> {
   const containers = (await docker.listContainers()).flatMap(({ Names, Labels, NetworkSettings }) =>

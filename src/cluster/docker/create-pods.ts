@@ -2,8 +2,9 @@
 // ready for faults before the node's own container joins its namespaces.
 //
 // The *plan* lists the names and addresses of all nodes and dependencies. A *stub* is a dependency
-// that stands in for an outside service. The *launcher* wraps a node's program, so that a *helper*
-// process of the agent can intercept its system calls (launcher.ts).
+// that stands in for an outside service. Some faults, such as disk errors, work by intercepting a
+// node's system calls. For those, the *launcher* wraps the node's program, and has its calls sent
+// to a *helper* process of the agent (launcher.ts).
 
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
@@ -62,6 +63,7 @@ interface PodsRequest {
   /** The subnet to use. Null to find a free one. */
   readonly subnet: string | null;
   readonly watch: NodeWatch;
+  /** Whether a node must stay down for now, even if a fault tries to restart it. */
   readonly isHeldDown: (node: string) => boolean;
   readonly intercepted: InterceptedSyscalls;
   /** Called before each step. Throws if the cluster has been stopped. */
@@ -95,7 +97,8 @@ export async function createPods(engine: Engine, request: PodsRequest): Promise<
 
   const createAll = (planned: readonly NodeDescriptor[]) =>
     settleAll(planned.map((node) => createPod({ engine, request, network, plan }, node)));
-  // Workers are code under test, so they start together with the nodes.
+  // Background workers and cron jobs are declared as dependencies. But they are code under test, so
+  // they start together with the nodes.
   const workers = plan.dependencies.filter(({ name }) => workersOf(system).includes(name));
   const services = plan.dependencies.filter((dependency) => !workers.includes(dependency));
   if (services.length > 0) {
@@ -122,13 +125,16 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   throwIfStopped();
   const { id: agentId, link } = await startPodAgent(context, planned, program.port);
 
-  // Replacement containers are created from these two variables. An upgrade changes `image`, and a
-  // wipe changes `descriptor`. So a wiped node stays upgraded, and vice versa.
+  // A node's container may be replaced later. An upgrade changes `image`. A wipe, which erases the
+  // node's data, changes `descriptor` so that the node joins the running cluster. Each change also
+  // applies to all later replacements.
   const { images } = request;
   let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
   let descriptor = planned;
   const nodeOptions = async (suffix: string): Promise<NodeOptions> => {
     const settings = await containerSettings(plan, descriptor, image.source, image.built);
+    // A program on the Raft library gets the probe preloaded through `NODE_OPTIONS`. The image's
+    // variables are needed so that its own `NODE_OPTIONS` can be kept.
     const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, settings);
     return {
       intercepted: request.intercepted,
@@ -290,8 +296,9 @@ export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): P
 }
 
 /**
- * Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, it
- * injects disk faults through the sidecar.
+ * Starts an agent in the namespaces of the existing container `attachedTo`. With `usesSidecar`, the
+ * agent does not run the helper for disk faults itself. It uses the helper in a further,
+ * longer-lived container of the Compose project (agent/sidecar.ts).
  */
 export async function startAttachedAgent(
   docker: Docker,
@@ -359,6 +366,7 @@ interface NodeOptions extends PlannedContainer {
   readonly agentId: string;
   readonly labels: Labels;
   readonly intercepted: InterceptedSyscalls;
+  /** For a cron job, the interval at which its command is run. */
   readonly intervalMs?: number | undefined;
   /** An archive of the initial data directory. Null or absent to start with an empty directory. */
   readonly data?: NodeJS.ReadableStream | null;

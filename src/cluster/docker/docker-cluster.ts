@@ -40,8 +40,8 @@ export interface DockerOptions extends ContainerOptions {
    */
   readonly diskFaultsEnabled?: boolean;
   /**
-   * Whether to enable breakpoints, and with them disk faults. Breakpoints slow down everything that
-   * the nodes print.
+   * Whether to enable breakpoints, which suspend a node when it makes a chosen system call or
+   * prints a chosen text. This also enables disk faults, and slows down the nodes' output.
    */
   readonly breakpointsEnabled?: boolean;
   /**
@@ -61,12 +61,15 @@ export interface DockerOptions extends ContainerOptions {
  * containers are the nodes.
  */
 export class DockerCluster extends ContainerCluster<DockerPod> {
+  /** The nodes grouped by machine. With Docker, they all share one machine. */
   readonly hosts = [this.nodes];
   readonly power: PowerFaults | null;
   readonly disks: AgentDiskFaults | null;
   readonly clocks: AgentClockFaults | null;
   readonly breakpoints: Cluster['breakpoints'];
+  /** The injector that deletes Kubernetes pods, which Docker lacks. Our pods are in `podSet`. */
   readonly pods = null;
+  /** Lets a fault wipe or edit a stopped node's files. Null for a Compose project. */
   readonly maintenance: Maintenance | null;
   readonly detach: Cluster['detach'];
   readonly #upgradesNodes: boolean;
@@ -128,11 +131,13 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       : [`${describeReplicaLimit(replicas)}, so no disk faults were injected there`];
   }
 
+  /** Returns the host names that the nodes' programs could not resolve. */
   async unknownHosts(): Promise<readonly string[]> {
     const hosts = await Promise.all(
       this.podSet.pods.map(({ link }) => link.request('unknownHosts', {}).catch(() => [])),
     );
-    // Leave out the nodes' own names, which show up because resolvers also ask for IPv6 addresses.
+    // Leave out the nodes' own names. They do resolve, and only the additional queries for their
+    // IPv6 addresses fail.
     return [...new Set(hosts.flat())].filter((host) => !this.nodes.includes(host));
   }
 
@@ -174,6 +179,9 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.podSet.throwIfStopped();
 
     const images = await podImages(docker, this.options);
+    // Disk and clock faults need the *launcher*, a wrapper around a node's program that lets the
+    // agent intercept its system calls. Check that Compose services already run under the launcher,
+    // and that it can run in the image to which nodes will be upgraded.
     if (services !== null && this.disks !== null) {
       await requireLauncher(docker, services, images.agent, clusterLabels(this.options.runId, this.plan.id));
     }
@@ -212,9 +220,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       return 'ignore';
     }
 
-    // An agent's exit kills its node, which is then no crash. In containers that the harness did
-    // not create, the agent always exits with the node, so a missing agent does not rule out a
-    // crash there.
+    // If the agent is gone, its exit has killed the node, so the node did not crash. That
+    // conclusion does not hold for a Compose service, whose agent exits whenever the node does.
     const pingAgent = async () => this.#getLink(node).request('state', {});
     if (this.#services === null && !(await succeeds(pingAgent()))) {
       return 'ignore';

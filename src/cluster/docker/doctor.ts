@@ -1,3 +1,5 @@
+// The Docker checks of `raft-chaos doctor`, which tells users whether their machine can run tests.
+
 import { randomUUID } from 'node:crypto';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -95,7 +97,9 @@ async function checkPod(
 
   const { id: agentId, link } = agent;
   const startNode = async (kind: Exclude<keyof InterceptedSyscalls, 'output'>, command: readonly string[]) => {
-    // The first disk request starts the helper that handles the intercepted system calls.
+    // Clock and disk faults both intercept the node's system calls, which a helper process of the
+    // agent handles. The agent starts that helper at its first `disk` request, so send an empty
+    // one.
     await link.request('disk', { impairments: [] });
     return startNodeContainer(engine, {
       node,
@@ -152,6 +156,7 @@ async function checkPartition(link: AgentLink, address: string): Promise<string>
   return `${packets} packets dropped as expected`;
 }
 
+/** Checks `docker pause`, which needs the kernel's cgroup freezer. */
 async function checkFreezer({ docker, hasFreezer }: Engine, containerId: string): Promise<string> {
   if (!hasFreezer) {
     return 'nodes can be paused only with SIGSTOP, and Compose services not at all; to enable `docker pause`, run this rootless engine under systemd and cgroup v2';
@@ -182,8 +187,9 @@ const testJumpMs = 3_600_000;
 const outputTimeoutMs = 10_000;
 
 /**
- * A program that waits until its clock has jumped, and then sleeps with an absolute timeout at most
- * a second away.
+ * Returns a Perl program that waits until its clock has jumped ahead. It then sleeps until the next
+ * full second, given as an absolute time. The kernel's own clock has not jumped, so this sleep
+ * would last an hour unless the agent corrects it.
  */
 function waitAfterJumpScript(): string {
   const jumpedS = Math.round((Date.now() + testJumpMs / 2) / 1000);
@@ -209,7 +215,7 @@ async function checkClockJump(link: AgentLink, container: Docker.Container): Pro
 
   await link.request('clocks', { since: unshiftedClocks, change: { jumpMs: testJumpMs } });
   const time = await link.request('time', {});
-  // A program that is not running has no time, and so fails this check.
+  // The agent returns no clock reading if the program is not running. The check below then fails.
   const aheadMs = (time?.wallMs ?? 0) - Date.now();
   if (Math.abs(aheadMs - testJumpMs) > testJumpMs / 10) {
     throw new ChaosError(
@@ -237,7 +243,7 @@ async function waitForOutput(container: Docker.Container, text: string): Promise
 }
 
 const writeTimeoutMs = 10_000;
-/** A program that makes three disk calls: two writes, and a sync of the first write. */
+/** A program that writes two files and syncs only the first, which counts as three disk calls. */
 const twoWritesScript = `
 for (1, 2) {
   open my $file, '>', "/data/$_";

@@ -25,7 +25,10 @@ export interface Engine {
    * default.
    */
   readonly cgroup: { readonly CgroupParent?: string };
-  /** Whether containers can be paused. A rootless engine gets cgroups only from systemd. */
+  /**
+   * Whether containers can be paused. Pausing needs the cgroup freezer, and a rootless engine has
+   * cgroups only if systemd manages them.
+   */
   readonly hasFreezer: boolean;
 }
 
@@ -170,7 +173,7 @@ function connectionError(address: string, cause: unknown): ChaosError {
   });
 }
 
-/** Rejects if the promise does not settle within the limit. */
+/** Rejects if the promise does not settle in time. The timeout is extended on a busy machine. */
 export function withEngineTimeout<T>(timeoutMs: number, promise: Promise<T>): Promise<T> {
   return withLoadScaledTimeout(timeoutMs, promise, () => new Error('request to the Docker engine timed out'));
 }
@@ -193,7 +196,8 @@ export const labelNames = {
   attachedTo: 'raft-chaos.attached-to',
   /**
    * Marks a docker-compose service whose system calls are intercepted. The value identifies the
-   * versions of the entrypoint wrapper and the sidecar.
+   * versions of the two parts that intercept them: an entrypoint wrapper (the launcher) and a
+   * helper container.
    */
   launcher: 'raft-chaos.launcher',
 } as const;

@@ -33,11 +33,14 @@ export interface InterceptedSyscalls {
    * Disk calls, so that the agent can make the disk slow, full or faulty, and undo unsynced writes.
    */
   readonly disks: boolean;
-  /** With `disks`, also writes to stdout and stderr, for breakpoints at log lines. */
+  /**
+   * With `disks`, also writes to stdout and stderr, so that a node can be stopped at the moment
+   * when it logs a given line.
+   */
   readonly output?: boolean;
   /**
-   * Waits with absolute timeouts, so that the agent can convert each timeout from the skewed clock
-   * to the real one.
+   * Calls that wait until an absolute time, so that the agent can convert each timeout from the
+   * skewed clock to the real one.
    */
   readonly clocks: boolean;
 }
@@ -124,9 +127,9 @@ function commandOf(create: Docker.ContainerCreateOptions, image: ImageConfig): s
 const launcherExitCodes = { seccompRefused: 125, cannotExecute: 127 };
 
 /**
- * Describes an exit code of the wrapper that intercepts system calls, which prints no errors
- * itself. Returns null for other exits. Rejects with `cannot-launch` if the program is not
- * at fault.
+ * Explains a container's exit if the launcher could not execute the program. The launcher prints no
+ * errors, so only its exit code shows this. Returns null for other exits. Rejects with
+ * `cannot-launch` if the launcher was not allowed to install its filter.
  */
 export async function launcherFailure(container: Docker.Container): Promise<string | null> {
   const { Path, Args, State, HostConfig } = await container.inspect();
@@ -196,8 +199,9 @@ const syscalls = {
 };
 
 /**
- * Marks a wait system call whose timeout `node-image/lib/Agent/Clock.pm` has already corrected.
- * Stored in the upper half of the sixth argument.
+ * When the helper (`node-image/lib/Agent/Clock.pm`) has converted a call's timeout to the real
+ * clock, it puts this value in the upper half of the call's sixth argument. The filter lets such a
+ * call through, so that no timeout is converted twice.
  */
 const correctedMarker = 0x72616674;
 
@@ -224,8 +228,9 @@ function when(test: number, operand: number, ...then: readonly Buffer[]): Buffer
 
 /**
  * Builds the seccomp filter. For example, `lowerHalf(0), ...when(isGreater, 2, notify), allow`
- * means "if the first argument is greater than 2, notify the helper; otherwise allow the call".
- * The block of each system call ends in a verdict, so it may overwrite the register.
+ * means "if the first argument is greater than 2, notify the helper; otherwise allow the call". The
+ * instructions for one system call may overwrite the call's number in the register, because they
+ * always return a verdict and never fall through to the next comparison.
  */
 function buildSeccompFilter(processor: Processor, { disks, clocks, output }: InterceptedSyscalls): readonly Buffer[] {
   const { and, isEqual, isGreater, hasBit } = opcodes;

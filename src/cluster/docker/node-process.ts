@@ -1,7 +1,8 @@
 // Pauses, kills and restarts a node's process in Docker. An operation acts through the engine or a
 // `ProcessControl`, and then waits until the node's `Lifecycle` shows the start or exit.
 // (node-watch.ts updates the `Lifecycle` from the engine's events.) An intended exit is first noted
-// in the `Lifecycle`, so that it is not reported as a crash.
+// in the `Lifecycle`, so that it is not reported as a crash. A restart waits until the cause of the
+// last exit is known (`exitClassified`), because restarting resets the evidence.
 //
 // A node is paused by SIGSTOP or by the cgroup *freezer* (`docker pause`), and to *thaw* it means
 // to unfreeze it. Its *agent* is the container beside it that sends signals and simulates power
@@ -33,7 +34,7 @@ const outputTimeoutMs = 10_000;
 
 export interface ProcessControl {
   /**
-   * Whether the node can be stopped only with the cgroup freezer. True in containers that the
+   * Whether the node can be paused only with the cgroup freezer. True in containers that the
    * harness did not create. There, the node's main process is PID 1 and ignores SIGSTOP from the
    * agent.
    */
@@ -43,7 +44,10 @@ export interface ProcessControl {
    * SIGSTOP and SIGCONT, waits until the signal has taken effect.
    */
   signal(signal: NodeSignal): Promise<number>;
-  /** Asks the node's agent to perform one step of a simulated power cut. */
+  /**
+   * Asks the node's agent to perform one step of a simulated power cut: `silent` drops the node's
+   * packets, `off` undoes its unsynced writes, and `on` lets packets through again.
+   */
   power(params: AgentCalls['power']['params']): Promise<readonly string[]>;
   /**
    * Returns the state of the node's main process, and the result of a test connection to its client
@@ -66,14 +70,14 @@ export interface NodeProcessOptions {
 export class NodeProcess implements PodProcess {
   readonly #node: string;
   readonly #control: ProcessControl;
-  /** The node's containers, oldest first. Each upgrade or wipe adds one. */
+  /** The node's containers, oldest first. Upgrading the node or wiping its disk adds one. */
   readonly #containers: Docker.Container[];
   readonly #lifecycle: Lifecycle;
   readonly #isHeldDown: NodeProcessOptions['isHeldDown'];
   readonly #enqueue = serialQueue();
   /** How the process is currently paused: by the freezer, SIGSTOP, or both. */
   readonly #paused = new Set<PauseMethod>();
-  /** Whether a fault has stopped the node, so that its supervisor must not restart it. */
+  /** Whether a fault has stopped the node, so that `restartCrashed` must not restart it. */
   #shouldStayDown = false;
   #isPowerOff = false;
   /**
@@ -159,6 +163,7 @@ export class NodeProcess implements PodProcess {
     return this.#enqueue(() => this.#restart());
   }
 
+  /** Restarts a crashed node as a process supervisor would, unless a fault is keeping it down. */
   restartCrashed(): Promise<void> {
     return this.#enqueue(async () => {
       if (!this.#shouldStayDown) {
@@ -183,8 +188,8 @@ export class NodeProcess implements PodProcess {
   }
 
   /**
-   * Runs `work`, an agent request that needs all of the node's threads to be stopped. The agent
-   * normally stops them itself. It cannot do so in a container that the harness did not create, so
+   * Runs `work`, an agent request that needs all of the node's threads to be paused. The agent
+   * normally pauses them itself. It cannot do so in a container that the harness did not create, so
    * such a container is frozen through the engine until `work` finishes.
    */
   whileStopped<T>(work: () => Promise<T>): Promise<T> {
@@ -222,6 +227,7 @@ export class NodeProcess implements PodProcess {
     return withEngineTimeout(outputTimeoutMs, lastOutput(this.container, pattern));
   }
 
+  /** Explains the last exit if it came from the entrypoint wrapper that intercepts system calls. */
   launcherFailure(): Promise<string | null> {
     return launcherFailure(this.container);
   }

@@ -1,5 +1,6 @@
-// Keeps each node's `Lifecycle` up to date from the engine's event stream, which also shows what
-// others do to the containers.
+// Follows the event stream of the container engine (Docker or Podman), to update each node's
+// `Lifecycle`: the record of whether its container is running, and how it exited. The stream also
+// shows what happens outside the harness, such as a user's `docker kill`.
 
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
@@ -10,7 +11,7 @@ import { Lifecycle, type NodeExit } from '../containers/lifecycle.ts';
 
 export interface NodeWatch {
   lifecycle(node: string): Lifecycle;
-  /** Stops watching. Pending waits reject with `stopped`. */
+  /** Stops watching. Callers that wait for a lifecycle to change get a `stopped` error. */
   close(): void;
 }
 
@@ -76,7 +77,8 @@ function applyEvent(
       watched.onStart(node);
       break;
     case 'kill':
-      // Only signals from outside the harness are recorded.
+      // Record the signal only if it came from outside, that is, if the harness has neither killed
+      // the node nor asked it to exit.
       if (lifecycle.kill === null && !lifecycle.exitRequested) {
         lifecycle.signals.set(Number(Actor.Attributes['signal']), time);
       }

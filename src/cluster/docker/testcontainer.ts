@@ -18,8 +18,9 @@ export interface ContainerSettings {
  * finalize their settings only in `start`. So this calls `start`, which also pulls the image, and
  * aborts it in the lifecycle callback `beforeContainerCreated`.
  *
- * testcontainers has no getters, so members in brackets are not public. The compiler checks their
- * names, and `test/cluster/docker/testcontainer.docker.test.ts` checks their behavior.
+ * testcontainers has no getters for the settings, so this reads its non-public members with
+ * bracket syntax, as in `container['createOpts']`. The compiler checks their names, and
+ * `test/cluster/docker/testcontainer.docker.test.ts` checks their behavior.
  */
 export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
   if (typeof container['createArchiveToCopyToContainer'] !== 'function') {
@@ -44,6 +45,7 @@ export async function settingsOf(container: GenericContainer): Promise<Container
   const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
   files.finalize();
   const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = container['createOpts'];
+  // Register any secrets in these settings, so that they are redacted from all output.
   noteContainer({ Env, Cmd });
   // Omit these settings, because the pod controls ports, names and addresses.
   const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = container['hostConfig'];

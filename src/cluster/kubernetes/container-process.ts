@@ -15,7 +15,7 @@ import { endCall } from './kubectl.ts';
 import { describePending, isTerminating } from './pod-object.ts';
 import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
 
-/** The kubelet's back-off is at most five minutes. */
+/** The kubelet delays the restart of a container (its back-off) by at most five minutes. */
 const restartTimeoutMs = 360_000;
 /** CoreDNS caches a record for up to 30 s. */
 const dnsTimeoutMs = 35_000;
@@ -26,12 +26,17 @@ const maxSearchedLines = 20_000;
 /**
  * A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it
  * starts again.
+ *
+ * The pod has two agents. The *process agent* sends signals, and dies with the node's container.
+ * The *network agent* lives as long as the pod. A pod is *owned* if the harness deployed it, and
+ * otherwise belongs to the user.
  */
 export class ContainerProcess implements PodProcess {
   readonly isPowerOff = false;
   readonly #pod: PodTracker;
   readonly #port: number;
   readonly #log: (line: string) => void;
+  /** Runs operations on the process, such as kills and pauses, one at a time. */
   readonly #enqueue = serialQueue();
   /** The address that the pod's DNS name last resolved to. Null if the pod has no DNS name. */
   #publishedAddress: string | null = null;
@@ -91,8 +96,8 @@ export class ContainerProcess implements PodProcess {
   }
 
   /**
-   * Deletes the pod with its own grace period. A forced deletion could leave two processes with one
-   * identity.
+   * Deletes the pod with the grace period in its spec. After a forced deletion, the replacement pod
+   * could start while the old process still runs as the same node.
    */
   delete(): Promise<void> {
     return this.#enqueue(() => this.#delete());
@@ -105,11 +110,13 @@ export class ContainerProcess implements PodProcess {
   async restart(): Promise<void> {
     const pod = this.#pod;
     const { lifecycle, options } = pod;
-    // Reading the count in the queue lets earlier kills and deletions finish first.
+    // Read how often the node has started. Use the queue, so that earlier kills and deletions
+    // finish first.
     const startCount = await this.#enqueue(async () => lifecycle.startCount);
     const hasStarted = () => (lifecycle.alive || lifecycle.startCount > startCount) && !isTerminating(pod.object);
     const isBackingOff = () => !lifecycle.alive && pod.status?.lastState.terminated !== undefined;
 
+    // Wait until the cause of the last exit is known, because a restart erases the evidence.
     await lifecycle.exitClassified;
     // Deleting the pod skips the kubelet's back-off. That is done only to the harness's own pods,
     // because a user's pod might lose its data.
@@ -161,6 +168,7 @@ export class ContainerProcess implements PodProcess {
     return isProbeSuspected ? 'liveness-probe' : null;
   }
 
+  /** Saves the node's logs in `directory`, along with the data files that `keep` selects. */
   async collect(directory: string, { keep, originMs }: CollectOptions): Promise<void> {
     const { logs, lifecycle, agents, options } = this.#pod;
     await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
@@ -183,8 +191,8 @@ export class ContainerProcess implements PodProcess {
     const pod = this.#pod;
     const { startCount } = pod.lifecycle;
     const target = { address: pod.address, port: this.#port, waitMs: connectTimeoutMs };
-    // A pod has two agents, and the process agent dies with the node. Fall back to the network
-    // agent, which cannot see the process but can test its port.
+    // If the process agent has died with the node, fall back to the network agent, which cannot see
+    // the process but can test its port.
     const inspection =
       (await pod.requestWhenStarted('process', 'observe', target)) ??
       (await pod.requestWhenStarted('network', 'observe', target));
@@ -200,7 +208,8 @@ export class ContainerProcess implements PodProcess {
       return;
     }
     const hasExited = this.#exitPredicate();
-    // Assume that the signal arrives. The agent dies with the process, so it may never respond.
+    // Record in advance that the kill succeeded, so that the exit does not count as a crash. The
+    // process agent dies with the node, so it may never confirm the signal.
     lifecycle.kill = Promise.resolve(true);
     await this.#signal('SIGKILL');
     await this.#waitOrThrow(hasExited, statusTimeoutMs, 'exit');

@@ -8,9 +8,10 @@ import { type RoleName, requireRights } from './rights.ts';
 
 /**
  * Checks whether runs can work in a Kubernetes namespace. It checks the RBAC permissions and the
- * images, and then starts agents in the system's pods, or in one built-in node. Only a real start
- * shows whether the pod security level allows agents, and whether the cluster can pull their image.
- * Injects no fault. Rejects only for a malformed target.
+ * images, and then starts agents in the system's pods if those already exist, or else in a new pod
+ * of the built-in node. Only a real start shows whether the pod security level allows agents, and
+ * whether the cluster can pull their image. Injects no fault. Failed checks are returned, not
+ * thrown. Rejects only if `options.target`, which names the namespace, is malformed.
  */
 export async function kubernetesDoctor(options: KubernetesOptions): Promise<readonly DoctorCheck[]> {
   const { system, target } = options;
@@ -26,6 +27,7 @@ export async function kubernetesDoctor(options: KubernetesOptions): Promise<read
     return checks;
   }
 
+  // The names of the pods that are already deployed. Undefined if the harness creates the pods.
   const existing = existingNodesOf(system)?.names;
   const roles: RoleName[] = existing ? ['raft-chaos-faults'] : ['raft-chaos-faults', 'raft-chaos-nodes'];
   const rights = await check(

@@ -13,7 +13,7 @@ import { endCall, type Kubectl } from './kubectl.ts';
 import type { ContainerStatus, PodObject, VolumeMount } from './pod-object.ts';
 import type { PodWatch } from './pod-watch.ts';
 
-/** The connection and the image that all agents of a run share. */
+/** The access to Kubernetes and the image that all agents of a run share. */
 export interface AgentContext {
   readonly kubectl: Kubectl;
   readonly watch: PodWatch;
@@ -106,8 +106,8 @@ export class EphemeralAgent {
         if (!this.#isClosed && (isPermanent || attempt === maxAttempts)) {
           throw error;
         }
-        // Wait before retrying. If the target has exited, the kubelet reports that within a second
-        // or two, and this agent is then closed.
+        // Wait before retrying. If the target container has exited, the kubelet reports that within
+        // a second or two. This object's owner then calls `close`, which ends the retries.
         await this.#context.watch.until(() => this.#isClosed, 2000);
       }
     }
@@ -154,7 +154,7 @@ export class EphemeralAgent {
     for (let attempt = 1; ; attempt++) {
       const link = this.#connect();
       try {
-        // Any reply proves that the connection works.
+        // The request is only a ping: any reply proves that the connection works.
         await link.request('load', {});
         return link;
       } catch (error) {
@@ -182,6 +182,7 @@ export class EphemeralAgent {
 
     return {
       request: connection.request,
+      // The relay is a process in the agent's container that forwards client connections.
       relay: async () => {
         const relay = kubectl.spawn(this.execArgs(relayCommand, ['--stdin']));
         const duplex = Duplex.from({ writable: relay.stdin, readable: relay.stdout });

@@ -61,6 +61,7 @@ export function imageSettings(image: string): object {
   return { image, imagePullPolicy: image.includes('/') ? 'IfNotPresent' : 'Never' };
 }
 
+/** Throws if a container is waiting for a reason such as `ErrImagePull` or `ImagePullBackOff`. */
 export function throwIfUnpullable({ waiting }: ContainerStatus['state'], image: string): void {
   if (!waiting?.reason?.includes('Image')) {
     return;

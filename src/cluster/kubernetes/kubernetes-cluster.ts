@@ -1,6 +1,7 @@
 // The Kubernetes backend. One `PodWatch` mirrors the pods of the namespace. For each node, a
-// `PodTracker` turns the states of its pod into starts and exits and keeps agents in it, and a
-// `ContainerProcess` pauses, kills and deletes it. All access goes through `kubectl`.
+// `PodTracker` detects from the pod's status when the node starts and exits, and keeps an agent
+// running in the pod. A `ContainerProcess` pauses or kills the node, or deletes its pod. All access
+// goes through `kubectl`.
 
 import { present } from '../../base/assert.ts';
 import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
@@ -57,6 +58,7 @@ const abandonedAgentTimeoutMs = idleTimeoutMs + 10_000;
 export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly pauseMethods = ['signal'] as const;
   readonly restartsNodes = true;
+  // The null fields are kinds of faults that this backend cannot inject.
   readonly power = null;
   readonly disks = null;
   readonly breakpoints = null;
@@ -70,8 +72,9 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   readonly #watch: PodWatch;
   /** The user's pods that are tested, or null if the harness deploys its own. */
   readonly #existing: KubernetesPods | null;
-  /** The machine that each node was last seen on, and all addresses that nodes have had. */
+  /** The machine that each node was last seen on. */
   readonly #machines = new Map<string, string>();
+  /** All IP addresses that the nodes have had during the run. */
   readonly #usedAddresses = new Set<string | undefined>();
 
   constructor(options: ClusterOptions, kubernetesOptions: KubernetesOptions) {
@@ -152,6 +155,10 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     return 'crash';
   }
 
+  /**
+   * Returns a function that names a host outside the tested cluster, by its pod if it has one. That
+   * function returns null for an address that one of the nodes has had.
+   */
   protected async addressNames(): Promise<NameOfAddress> {
     const pods = [...this.#watch.pods.values()];
     return (address) => {
@@ -184,6 +191,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
 
   async #deploy(image: string): Promise<void> {
     const plan = this.updatePlan(this.nodes.map((name) => ({ name, host: podOfNode(this.plan.id, name).host })));
+    // Start the process that removes the StatefulSet if the harness dies.
     await this.armWatchdog({ kind: 'kubernetes', target: this.#target });
     await this.podSet.create(() => createStatefulSet(this.#kubectl, this.system, plan, image));
   }
@@ -289,6 +297,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
     return this.#existing === null ? podOfNode(this.plan.id, node).pod : node;
   }
 
+  /** Returns the latest Kubernetes API object of a node's pod. */
   #objectOf(node: string): PodObject | undefined {
     return this.#watch.pods.get(this.#podName(node));
   }

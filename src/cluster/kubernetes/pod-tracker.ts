@@ -83,7 +83,7 @@ export class PodTracker implements AgentLink {
   constructor(options: TrackerOptions) {
     const { kubectl, watch, name, container, isOwned } = options;
     this.options = options;
-    // The output and the last exit of a user's pod from before the run are left out.
+    // A pod that the user deployed may be older than the run. Ignore its earlier output and exits.
     this.logs = new PodLogs(kubectl, name, container.name, isOwned ? longAgo : new Date());
     this.#logTimer = setInterval(() => this.logs.fetch().catch(() => undefined), logIntervalMs);
     const earlierContainerId = this.status?.lastState.terminated?.containerID;
@@ -111,9 +111,9 @@ export class PodTracker implements AgentLink {
   }
 
   /**
-   * Sends a request to one of the pod's agents. If that agent is gone or still starting, returns
-   * the operation's fallback result, or rejects if it has none. Waiting would let one new pod delay
-   * the faults on all links.
+   * Sends a request to one of the pod's agents. If that agent is gone or still starting, returns an
+   * empty result from `fallbackResults`, or rejects if the operation has none. It does not wait for
+   * the agent, because one restarting pod would then hold up a network fault on all other pods.
    */
   async request<Op extends AgentOperation>(
     op: Op,
@@ -273,8 +273,8 @@ export class PodTracker implements AgentLink {
     // Without a report, the exit code is known only if the harness has killed the process.
     const exitCode = termination?.exitCode ?? (kill === null ? null : killedExitCode);
     this.isProbeSuspected = this.#suspectsProbe(this.#running, termination);
-    // The runtime reports these reasons if its machine has restarted, or if it could not start the
-    // process.
+    // The container is *lost* if the infrastructure ended it. Either it vanished and no probe
+    // explains that, or its machine restarted (`Unknown`), or it could not start (`StartError`).
     const isLost =
       termination === undefined ? !this.isProbeSuspected : /Unknown|StartError/.test(termination.reason ?? '');
 
@@ -286,6 +286,7 @@ export class PodTracker implements AgentLink {
     void this.#closeAgent('process');
     void this.logs.fetchAfterExit();
 
+    // `signalled` means that something outside the harness may have terminated the process.
     const signalled = isLost || isTerminating(this.object);
     lifecycle.exitClassified = this.options.onExit({
       node: this.options.node,

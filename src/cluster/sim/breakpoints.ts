@@ -1,5 +1,7 @@
 // Implements breakpoints (../breakpoints.ts) for simulated nodes. An *event* is a file operation or
 // a line of output, as text such as `sync /data/wal` or `log elected`.
+//
+// A *breakpoint* lets a nemesis inject a fault just before or just after a chosen event.
 
 import type { Breakpoint, Breakpoints, Watch } from '../breakpoints.ts';
 
@@ -38,7 +40,10 @@ export class NodeEvents {
     }
   }
 
-  /** Keeps the events that `isKept` selects, and calls `onKept` for each. */
+  /**
+   * Collects the events that `isKept` selects, and calls `onKept` for each. The result's `take`
+   * removes and returns the events collected so far, and `end` stops collecting.
+   */
   watch(isKept: (...args: Parameters<EventListener>) => boolean, onKept?: () => void): Watch {
     const events: string[] = [];
     const listener: EventListener = (when, event) => {
@@ -54,6 +59,7 @@ export class NodeEvents {
 
 export function simulatedBreakpoints(eventsOf: (node: string) => NodeEvents): Breakpoints {
   return {
+    // An event is emitted both before and after it happens. Record it only once.
     record: async (node) => eventsOf(node).watch((when) => when === 'before'),
     set: async (node, breakpoint, onReached) => {
       let remaining = breakpoint.nth ?? 1;
@@ -62,6 +68,7 @@ export function simulatedBreakpoints(eventsOf: (node: string) => NodeEvents): Br
         onReached,
       );
     },
+    // Blocking a single thread is not supported, because simulated nodes have no threads.
     holdThread: null,
   };
 }

@@ -23,7 +23,9 @@ export const observerHost = 'observer';
 /** The parts of the cluster that the clients' simulated machine needs. */
 interface ClientContext {
   readonly random: Random;
+  /** Collects the features that a program uses but that cannot be simulated. */
   readonly obstacles: Obstacles;
+  /** Returns the description of the cluster that the system's functions receive. */
   plan(): ClusterInfo;
   /** Ends the simulation with an error. */
   fail(error: ChaosError): void;
@@ -78,6 +80,7 @@ export class SimClients {
     return this.#client !== null;
   }
 
+  /** Sends a request to a node. Set `isObserver` for the harness's own status requests. */
   call(
     address: Address,
     request: ApiRequest,
@@ -109,6 +112,10 @@ export class SimClients {
     return clock === undefined ? done : (outcome) => clock.soon(() => done(outcome));
   }
 
+  /**
+   * Creates the machine on which the user's client code runs. It has the same interface as a node's
+   * machine, but the hooks that observe a node are null or do nothing.
+   */
   #createMachine(ports: HostPorts, { random, obstacles, plan, fail }: ClientContext): HookedMachine {
     return {
       node: clientHost,

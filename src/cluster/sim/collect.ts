@@ -3,13 +3,15 @@ import { dirname, join, posix } from 'node:path';
 import type { SimNode } from './sim-node.ts';
 
 /**
- * Writes a node's output and trace to `directory/<node>/`, and the files in `/data` that match
- * `keepPattern` to `data/` below it. This is the only part of a simulation that writes real files.
+ * Writes a node's output and trace to `directory/<node>/`, and copies the files in its simulated
+ * `/data` that match `keepPattern` to `directory/<node>/data/`. This is the only part of a
+ * simulation that writes real files.
  *
  * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` describes line n of
- * `stdout.log`: its time on the history's clock and, if known, the line of the user's code that
- * printed it: `{"time":1200000,"source":"src/db.ts:12"}`. `crashes.json` has a `CrashOrigin` for
- * each of the node's crashes, and `errors.json` a `ServerError` for each of its 5xx responses.
+ * `stdout.log`: its time since `originNs`, the start of the history, and, if known, the line of the
+ * user's code that printed it. For example: `{"time":1200000,"source":"src/db.ts:12"}`.
+ * `crashes.json` has a `CrashOrigin` for each of the node's crashes, and `errors.json` a
+ * `ServerError` for each of its 5xx responses.
  */
 export function collectSimNode(
   node: SimNode,
@@ -35,6 +37,7 @@ export function collectSimNode(
   }
   write('trace.jsonl', node.wholeTrace());
 
+  // The pattern /^$/ is how a system asks to keep no files.
   if (keepPattern === undefined || keepPattern.source === '^$') {
     return;
   }

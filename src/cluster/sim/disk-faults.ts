@@ -3,7 +3,7 @@ import type { SimNode } from './sim-node.ts';
 
 /** Injects disk faults into the nodes of a simulated cluster, and repairs them. */
 export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults & { healAll(): void } {
-  /** For each active fault, the function that undoes it. */
+  /** For each active fault, by its ID, the function that undoes it. */
   const undoByFault = new Map<string, () => void>();
 
   const heal = (fault: string): void => {
@@ -25,6 +25,8 @@ export function createDiskFaults(getNode: (name: string) => SimNode): DiskFaults
     flipBit: async (fault, name, fraction, bit) => {
       const node = getNode(name);
       const { flippedBits, host } = node;
+      // The system's observer knows the layout of the node's log. It picks the byte at `fraction`
+      // of that log, from 0 (the start) to 1 (the end).
       const location = node.corruptionObserver?.chooseByte(host.disk, fraction) ?? null;
       if (location === null || !host.disk.flipBit(location.path, location.byte, bit)) {
         return null;

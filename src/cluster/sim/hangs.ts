@@ -9,7 +9,8 @@ import type { SimOptions } from './options.ts';
 const timeoutsPerDisconnect = 4;
 
 /**
- * Returns a function that decides whether a client stays connected after a request times out.
+ * Returns a function that decides whether a client stays connected after a request times out. If
+ * `mustRespond` returns false, the node owes no response, and the client always disconnects.
  *
  * A correct handler need not respond once its client has disconnected, so a hang shows only on an
  * open connection. Most clients therefore stay connected after their timeout, as if behind a proxy.
@@ -23,6 +24,7 @@ export function createDisconnectPolicy(mustRespond: () => boolean): () => boolea
 /**
  * Whether the system must eventually answer every request. This applies only to services, because a
  * replicated system may drop a request when its leader changes, and rely on the client to retry.
+ * `mayBlock` says that a request may rightly wait forever, for example for a lock.
  */
 export function mustRequestsEnd({ system, mayBlock }: Pick<SimOptions, 'system' | 'mayBlock'>): boolean {
   return kindOf(system) === 'service' && !mayBlock;
@@ -30,9 +32,9 @@ export function mustRequestsEnd({ system, mayBlock }: Pick<SimOptions, 'system' 
 
 /**
  * Describes a half-open connection that may be blocking the node, or returns undefined. It looks
- * first at the connections that the node has opened, and then at its dependencies' connections.
- * These matter because a database keeps the locks of a client that has vanished, and a worker or
- * another service may itself be blocked.
+ * first at the connections that the node has opened, and then at its dependencies' connections. The
+ * node may be waiting for a dependency that is stuck on such a connection, like a database that
+ * keeps the locks of a client that has vanished.
  */
 export function findHalfOpenConnection(
   network: MemoryNetwork,

@@ -21,13 +21,17 @@ interface SimNodes {
   get(name: string): SimNode;
 }
 
-/** Reads the state of simulated nodes, and passes on what they and their monitor report. */
+/**
+ * Gives the harness direct access to the state of simulated nodes, and notifies it of shutdowns,
+ * violations of the protocol's rules, and steps. A *step* here is an event in a node that can
+ * trigger a fault, such as a snapshot.
+ */
 export class SimInspector implements Inspector {
   readonly leader: Inspector['leader'];
   readonly status: Inspector['status'];
   /**
    * The monitor sees the nodes' protocol state, and checks it against the protocol's rules. Null if
-   * the system has no monitor, or if the option `watched` is off.
+   * the system has no monitor, or if the run has turned these checks off (`watched` is false).
    */
   readonly monitor: ClusterMonitor | null;
   readonly #options: SimOptions;
@@ -94,6 +98,10 @@ export class SimInspector implements Inspector {
     }
   }
 
+  /**
+   * Returns the unfinished work that the run should wait for: running cron jobs, which have no
+   * `request`, and the requests to the system's own nodes, if it must answer every request.
+   */
   pendingWork(): readonly PendingWork[] {
     return this.#nodes
       .all()
@@ -125,8 +133,8 @@ export class SimInspector implements Inspector {
 
   /**
    * The names of the noteworthy states that the nodes have reached so far. A swarm uses them to
-   * favour options that lead to rare states. They come from the protocol observer and, unless
-   * tracing is on, from the node programs themselves.
+   * favour options that lead to rare states. They come from the monitor and, unless tracing is on,
+   * from the node programs themselves.
    */
   reachedStates(): readonly string[] {
     const watched = this.monitor?.reachedStates(this.#nodes.all().map(({ host }) => host.disk)) ?? [];

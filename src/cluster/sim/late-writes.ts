@@ -47,8 +47,8 @@ export class LateWrites implements DatabaseFaults {
   }
 
   /**
-   * Returns how long a write on this node waits, and at which of `points`. Returns null if it is
-   * not delayed.
+   * Returns how long a write on this node waits, and whether it waits before `run` or before
+   * `commit`. `points` lists which of the two are possible. Returns null if it is not delayed.
    */
   nextDelay(node: string, points: readonly WriteDelay['before'][]): WriteDelay | null {
     const faults = [...this.#faults.values()].filter(({ nodes }) => nodes.includes(node));

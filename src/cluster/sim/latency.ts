@@ -9,11 +9,13 @@ import { observerHost } from './clients.ts';
 const observerSlotNs = 5e6;
 
 /**
- * Returns the baseline latency of one transmission.
+ * Returns the latency of one simulated packet, before any delay that faults add. TCP
+ * acknowledgements are modeled as instantaneous.
  *
- * For the harness's status requests, the latency is derived from the current time, in 5 ms slots,
- * rather than drawn from a random sequence. The time that a fault spends on status requests
- * therefore does not depend on how many were sent before.
+ * The harness sends its status requests from `observerHost`. Their latency depends only on the
+ * seed, the link and the current 5 ms slot of time, instead of being the link's next random number.
+ * A nemesis may wait for such requests, for example to find the leader. This way, the timing of its
+ * faults does not depend on how many status requests were sent earlier.
  */
 export function sampleLatencyNs(
   link: VirtualLink,

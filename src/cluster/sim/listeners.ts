@@ -15,7 +15,7 @@ export class Listeners<Event> {
 
   /**
    * Calls the listeners in a separate simulation event, so that an error in a listener is not
-   * attributed to the node.
+   * attributed to the node whose code is running when `notify` is called.
    */
   notify(event: Event): void {
     this.#clock.schedule(0, () => {

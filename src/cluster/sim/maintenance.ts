@@ -2,6 +2,10 @@ import type { MemoryDisk } from '../../simulator/world/disk.ts';
 import type { DataFile, Maintenance } from '../maintenance.ts';
 import type { SimNode } from './sim-node.ts';
 
+/**
+ * Lets nemeses wipe or edit the disks of simulated nodes. Nemeses add a node to `heldDown` to keep
+ * it from being restarted, and to `mayExit` so that its exit is not reported as a crash.
+ */
 export function createMaintenance(getNode: (name: string) => SimNode): Maintenance {
   return {
     heldDown: new Set(),
@@ -9,6 +13,7 @@ export function createMaintenance(getNode: (name: string) => SimNode): Maintenan
     wipe: async (name) => {
       const node = getNode(name);
       node.host.disk.wipe();
+      // Without its data, the node must join the existing cluster when it next starts.
       node.joins = true;
     },
     readFiles: async (name, pattern) =>

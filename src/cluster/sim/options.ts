@@ -21,8 +21,8 @@ export interface SimOptions extends ClusterOptions {
   /** Whether the harness checks the protocol rules after every step that a node takes. */
   readonly watched: boolean;
   /**
-   * The scenario timeout, in simulated milliseconds. A scenario that exceeds it is rejected with
-   * `virtual-timeout`.
+   * The limit on the simulated time that the harness's work on the cluster may take, in
+   * milliseconds. Work that exceeds it is rejected with the error code `virtual-timeout`.
    */
   readonly timeoutMs: number;
   /**

@@ -1,5 +1,6 @@
-// Power cuts for simulated nodes. `call` says when the power fails: before the nth disk call that
-// changes something, or with `'tear'` before the next sync of a write that the cut can tear.
+// Power cuts for simulated nodes. The parameter `call` says when the power fails. A number n means
+// just before the node's nth mutating disk call from now. `'tear'` means just before it next syncs
+// a write of several sectors, so that only a part of that write may survive.
 
 import type { Clock } from '../../base/ports/clock.ts';
 import type { PowerFaults } from '../cluster.ts';
@@ -22,6 +23,8 @@ export function createPowerFaults(clock: Clock, nodeOf: (name: string) => SimNod
   return {
     cut: async (name, _files, extent) => {
       nodeOf(name).cutPower(extent);
+      // The result lists the container image's files that were spared. A simulated node has no
+      // image.
       return [];
     },
     cutBeforeCall,
@@ -30,6 +33,10 @@ export function createPowerFaults(clock: Clock, nodeOf: (name: string) => SimNod
   };
 }
 
+/**
+ * Resolves to a description of the disk call that the cut prevented. If that call does not come
+ * within `timeoutMs`, cuts the power anyway and resolves to null.
+ */
 function cutPowerBeforeCall(
   clock: Clock,
   node: SimNode,

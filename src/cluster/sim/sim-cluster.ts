@@ -71,15 +71,20 @@ export class SimCluster implements Cluster {
   readonly disks;
   readonly clocks: ClockFaults;
   readonly addresses: AddressFaults;
+  /** Injects the fault `late-writes`, in which a simulated database delays its writes. */
   readonly databases: LateWrites;
+  /** Injects HTTP errors into stubs, the stand-ins for outside services such as a payment API. */
   readonly stubs: StubFaults = {
     inject: async (fault, stub, error) => this.#httpErrorsOf(stub).inject(fault, error),
     heal: async (fault, stub) => this.#httpErrorsOf(stub).heal(fault),
   };
   readonly pods = null;
+  /** Wipes a node's disk or changes its files, and keeps the node down meanwhile. */
   readonly maintenance = createMaintenance((name) => this.#node(name));
   readonly breakpoints = simulatedBreakpoints((name) => this.#node(name).events);
+  /** The real machine's load is not measured, because it does not affect virtual time. */
   readonly machine = null;
+  /** Simulated nodes cannot be left running after the run. */
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
   readonly inspector: SimInspector;
@@ -93,6 +98,7 @@ export class SimCluster implements Cluster {
   readonly #clients: SimClients;
   readonly #crashListeners: Listeners<NodeCrash>;
   readonly #warnings = new Set<string>();
+  /** For each database, the hashes of its initial data, which are stored with the run. */
   readonly #dumps = new Map<string, object>();
   /**
    * Obstacles are features that a program uses but the simulator does not support. During startup
@@ -153,10 +159,12 @@ export class SimCluster implements Cluster {
     });
   }
 
+  /** The nodes, grouped by the real machine that they run on. All simulated nodes share one. */
   get hosts(): readonly (readonly string[])[] {
     return [this.nodes];
   }
 
+  /** Describes the cluster to the system's definition: its nodes, addresses and options. */
   get plan(): ClusterInfo {
     const planNode = (name: string) => {
       const node = { name, host: this.#hostOf(name), ...(this.#nodes.get(name)?.joins && { joins: true }) };
@@ -167,8 +175,8 @@ export class SimCluster implements Cluster {
     return { id: 'simulation', seed, nodes: nodes.map(planNode), dependencies, options: systemOptions };
   }
 
-  drive<T>(scenario: Promise<T>): Promise<T> {
-    return this.#world.clock.drive(scenario, this.clock.nowNs() + this.#options.timeoutMs * 1e6);
+  drive<T>(work: Promise<T>): Promise<T> {
+    return this.#world.clock.drive(work, this.clock.nowNs() + this.#options.timeoutMs * 1e6);
   }
 
   async start(): Promise<ClusterMetadata> {
@@ -213,8 +221,7 @@ export class SimCluster implements Cluster {
 
   clientAddress(node: string): Address {
     const { port } = programOf(this.system, node);
-    // Clients speak plain HTTP, so they use port 80 of a stub (a stand-in for an outside host),
-    // whose port 443 expects TLS.
+    // Clients speak plain HTTP, so they use port 80 of a stub, whose port 443 expects TLS.
     return { host: this.#hostOf(node), port: port === 443 && this.#httpErrors.has(node) ? 80 : port };
   }
 
@@ -355,6 +362,7 @@ export class SimCluster implements Cluster {
     this.#clients.stop();
   }
 
+  /** Warnings about what this run has left untested. They are not limited to faults. */
   get skippedFaults(): readonly string[] {
     const unfinishedJobs = [...this.#nodes.values()]
       .filter(({ name, hasCompleted }) => !hasCompleted && programOf(this.system, name).intervalMs !== undefined)
@@ -368,8 +376,9 @@ export class SimCluster implements Cluster {
   }
 
   /**
-   * Returns whether the node must still answer a request that has just timed out. Adds a warning if
-   * a service is exempt only because the workload's operations may block.
+   * Called when a client's request times out. Returns whether it counts as a hang if the node never
+   * answers that request. This is so only for a service, and only if the workload's operations
+   * cannot legitimately block, as on a lock. If they can, a warning says that hangs go unchecked.
    */
   #onRequestTimeout(): boolean {
     if (this.#options.mayBlock && kindOf(this.system) === 'service') {
@@ -435,7 +444,7 @@ export class SimCluster implements Cluster {
 
     const observers: Observers = {
       ...this.inspector.observersOf(name),
-      warn: (gap) => void this.#warnings.add(gap),
+      warn: (warning) => void this.#warnings.add(warning),
       recordDump: (digests) => void this.#dumps.set(name, digests),
       obstacles: this.#obstacles,
       onUnsupported: (error) => this.#handleUnsupported(name, error),

@@ -1,9 +1,13 @@
 // One machine of a simulated cluster. The same object lasts across all restarts of its program.
 //
-// The disk, the log and the trace outlive a process. Callbacks of a process may still arrive after
-// its end, so they compare `startCount` with the value at their own start. `exitWithError` decides
-// what an exit means: a crash for the verdict, an expected effect of a fault, the end of a cron
-// job, or something that the simulator does not support (an *obstacle*).
+// The disk, the program's output (`log`) and the trace outlive a process. A callback may still
+// arrive after its process has been replaced. It detects this by checking whether `startCount` has
+// changed. `exitWithError` decides what an exit means: a crash that the checkers must see, an
+// expected effect of a fault, the end of a cron job, or something that the simulator does not
+// support (an *obstacle*).
+//
+// A *cron job* is a program with `intervalMs`, which runs to completion again and again. *True
+// time* is the simulation's clock, which clock faults do not affect.
 
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
@@ -30,6 +34,7 @@ import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 
+/** The name of the simulated host on which the workload's clients run. */
 export const clientHost = 'clients';
 const traceFile = '/data/trace.jsonl';
 
@@ -41,15 +46,22 @@ export interface SimulatedProgram {
    */
   readonly node: string;
   readonly system: SystemDefinition & Pick<Dependency, 'intervalMs'>;
+  /** Returns the current description of the cluster, with the addresses of all nodes. */
   readonly plan: () => ClusterInfo;
   readonly random: Random;
+  /** For a dependency that several kinds of server can simulate, the kind that this run uses. */
   readonly serverKind?: string | undefined;
+  /** Through these two hooks, nemeses inject HTTP errors and delay a database's writes. */
   readonly nextHttpError?: HookedMachine['nextHttpError'];
   readonly nextWriteDelay?: HookedMachine['nextWriteDelay'];
   /** The simulation's clock, which outlives the program's processes. */
   readonly clock: Clock;
   /** Whether a supervisor restarts the program when it fails. */
   readonly isSupervised: boolean;
+  /**
+   * Lists the nodes that must not start (`heldDown`), for example while their disks are wiped, and
+   * those whose exit is not a crash (`mayExit`).
+   */
   readonly maintenance?: Maintenance;
 }
 
@@ -61,9 +73,13 @@ export interface Observers {
    */
   readonly traceTime: (() => number) | null;
   readonly monitor: ClusterMonitor | null;
+  /** Called when the node reaches a situation that few runs reach, such as a split vote. */
   readonly onRareState: ((state: string) => void) | null;
+  /** Called when the process starts or begins a disk sync. Either can trigger a fault. */
   readonly onStep?: ((kind: 'start' | 'sync') => void) | undefined;
+  /** Warns that a limitation of the simulator has kept the run from testing something. */
   readonly warn: (gap: string) => void;
+  /** Stores the hashes of a database's initial data with the run. */
   readonly recordDump?: HookedMachine['recordDump'];
   readonly onCrash: (crash: NodeCrash) => void;
   readonly onShutdown: (shutdown: ShutdownValue) => void;
@@ -81,6 +97,7 @@ export interface Observers {
 export class SimNode {
   readonly name: string;
   readonly host: MemoryHost;
+  /** Emits the node's file operations and lines of output, at which breakpoints can be set. */
   readonly events = new NodeEvents();
   state: NodeObservation['state'] = 'dead';
   /** How the node's last process ended, for example `power off`. */
@@ -94,10 +111,10 @@ export class SimNode {
   /** Whether a cron job has ever run to completion. */
   hasCompleted = false;
   log = '';
-  /** The true time and the source of each line of `log`. Empty if tracing is off. */
+  /** The true time and the source code location of each line of `log`. Empty if tracing is off. */
   readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
   trace = '';
-  /** The origin of each crash that was reported. */
+  /** The source code location of each crash that was reported. */
   readonly crashOrigins: CrashOrigin[] = [];
   /** The active disk faults, and the bits on the disk that are currently flipped. */
   readonly impairments = new Set<string>();
@@ -105,15 +122,20 @@ export class SimNode {
   readonly onFaultsChanged: () => void;
   /** Lists the writes that power cuts have lost. There are none if tracing is off. */
   readonly lostWrites: () => readonly LostWrite[];
-  /** Appends the last lines of the current process to the trace. */
+  /** Called at the end of the run, to let the current process write its last trace lines. */
   endTrace: (() => void) | null = null;
   #work: PendingWork[] = [];
   readonly #serverErrors: ServerError[] = [];
+  /**
+   * The errors and pending requests of the current process's HTTP servers. Its `describeHandles`
+   * lists what keeps the process alive, and is null unless it is a Node.js program with a server.
+   */
   #serverLog: ServerLog | null = null;
   #clockRate = 1;
   #startNs = 0;
   /** The size of the program's own trace file when its process started. */
   #traceStartBytes = 0;
+  /** The bits that were flipped when the process started. It may have read them before healing. */
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
   #processClock: Clock | null = null;
@@ -197,6 +219,7 @@ export class SimNode {
     };
   }
 
+  /** The system's hooks for telling whether an error is the expected reaction to a disk fault. */
   get corruptionObserver(): CorruptionObserver | undefined {
     return observerHooksOf(this.#program.system).corruption;
   }
@@ -295,6 +318,7 @@ export class SimNode {
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),
       trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), onRunEnd },
+      // For the probe, which the harness preloads into a user's program that uses the Raft library.
       probeTrace: { nowNs: () => this.#program.clock.nowNs(), append: appendIfAlive },
       nodeObserver: monitor?.onNodeStart(this.name, ports.clock, this.host.disk) ?? null,
       exit: (error) => exitIfCurrent(error),
@@ -328,7 +352,8 @@ export class SimNode {
 
   /**
    * Returns the trace so far. If the program writes its own trace file, the file's new lines are
-   * copied to `trace` before each exit, so that a power cut loses no trace lines, as in Docker.
+   * copied to `trace` before each exit, so that a power cut loses no trace lines. A power cut in
+   * Docker spares the trace too.
    */
   wholeTrace(): string {
     if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
@@ -348,7 +373,9 @@ export class SimNode {
     }
   }
 
-  /** Stops the program, with an exit code unless it is killed. Does nothing if the node is dead. */
+  /**
+   * Stops the program. `ending` is its exit code, or `killed`. Does nothing if the node is dead.
+   */
   stop(ending: 'killed' | number): void {
     if (this.state === 'dead') {
       return;
@@ -456,8 +483,9 @@ export class SimNode {
     }
 
     // `ERR_NOT_SIMULATED` means that the program used something the simulator does not support.
-    // That is not a bug in the system under test, so end the simulation with a usage error. The
-    // same goes for a simulated database that cannot be used on this machine.
+    // That is not a bug in the system under test, so `onUnsupported` either ends the simulation or
+    // asks for a restart. The other two errors are treated alike. They come, for example, from a
+    // simulated database that cannot be used on this machine.
     const isUnsupported =
       error instanceof UsageError || error instanceof AbortedError || errorCode(error) === 'ERR_NOT_SIMULATED';
     if (isUnsupported && this.#observers.onUnsupported(error)) {
@@ -505,8 +533,8 @@ export class SimNode {
   }
 
   /**
-   * Starts a process that stands for cron, and runs the job again when it is due. Faults kill and
-   * pause it like the job itself.
+   * Starts an idle process that plays the role of the cron daemon: it runs the job again when that
+   * is due. Faults can kill or pause this process, just as they can the job.
    */
   #scheduleJob(intervalMs: number): void {
     const elapsedMs = (this.host.readClock().nowNs - this.#startNs) / 1e6;

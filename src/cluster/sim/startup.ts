@@ -47,6 +47,7 @@ export async function startPrograms(context: StartupContext): Promise<void> {
 
   const { nodes } = options;
   const workers = workersOf(cluster.system);
+  // `cluster.nodes` lists the nodes that serve clients first, then the dependencies and workers.
   const dependencies = cluster.nodes.slice(nodes.length);
   await start(dependencies.filter((name) => !workers.includes(name)));
   await Promise.all([start(nodes), start(workers)]);
@@ -60,7 +61,7 @@ export async function startPrograms(context: StartupContext): Promise<void> {
 
 /**
  * Starts these nodes and waits until they are ready. A node is ready once the system's `simulate`
- * function has resolved for it and its `ready.node` check has passed.
+ * function, which launches its program, has resolved and its `ready.node` check has passed.
  */
 async function startNodes({ cluster, options, nodeOf }: StartupContext, names: readonly string[]): Promise<void> {
   const timeoutMsOf = (name: string) => programOf(cluster.system, name).ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs;
@@ -69,6 +70,8 @@ async function startNodes({ cluster, options, nodeOf }: StartupContext, names: r
   const starts = names.map((name) => startNode(nodeOf(name), cluster.clock, timeoutMsOf(name) + readyPollMs));
   const servesClients = names.some((name) => options.nodes.includes(name));
   if (servesClients) {
+    // These nodes run the same program. If only some of them exit, `awaitStarts` reports that as a
+    // crash of the system, not as a mistake in its setup.
     await awaitStarts(starts);
   } else {
     await Promise.all(starts);
@@ -77,10 +80,12 @@ async function startNodes({ cluster, options, nodeOf }: StartupContext, names: r
   await Promise.all(
     names.map(async (name) => {
       const isReady = programOf(cluster.system, name).ready?.node;
-      // The built-in node needs no check: it is ready once its `simulate` function resolves.
+      // Only the built-in node has no simulated clients, and it needs no check: it is ready once
+      // its `simulate` function resolves.
       if (isReady === undefined || !hasSimulatedClients(options.system)) {
         return;
       }
+      // `true` sends the checks from a separate host, so that they do not affect client latencies.
       const testedNode = new TestedNode(name, cluster, timeoutMsOf(name), undefined, true);
       await pollUntilReady(cluster.clock, name, timeoutMsOf(name), () => isReady(testedNode, cluster.plan));
     }),

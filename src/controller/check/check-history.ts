@@ -16,8 +16,12 @@ import {
 } from './named-checkers.ts';
 
 /**
- * Checks a history, which need not belong to a stored run. Ordered logs and transactions are
- * streamed to their checker to save memory.
+ * Checks a history, which need not belong to a stored run. To save memory, the checkers of ordered
+ * logs and of transactions get the operations one at a time, instead of in an array.
+ *
+ * `request.partial` says that the recording began when the system already held data. Values that
+ * were read but never written in this history are then left unchecked, and `stats.older` counts the
+ * operations that returned them.
  */
 export function checkHistory(history: Iterable<Operation>, request: CheckerOptions): Results {
   try {
@@ -33,6 +37,7 @@ export function checkHistory(history: Iterable<Operation>, request: CheckerOptio
     const note = `${plural(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
     return { ...results, summary: `${results.summary} ${note}`, stats: { ...results.stats, older: preexistingCount } };
   } catch (thrown) {
+    // If the checker does not know an operation, suggest the flags that select a checker that does.
     throw thrown instanceof UnknownOperationError ? thrown.with(flagsSupporting(thrown.f)) : thrown;
   }
 }
@@ -98,8 +103,9 @@ function withOriginHint(
 const unwrittenValueKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
- * Reads a history until an operation determines which checker applies, or else to its end. `shown`
- * is that checker, `head` is what was read, and `whole` yields the entire history, once.
+ * Reads a history until a single operation reveals which checker applies, or else to its end.
+ * `shown` is that checker, or undefined if no operation revealed one. `head` has the operations
+ * read so far. `whole` yields the entire history, including `head`, and may be iterated only once.
  */
 function lookAhead(history: Iterable<Operation>) {
   const source = history[Symbol.iterator]();

@@ -27,14 +27,15 @@ export function searchNodeLogs(
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
 
-  // Ignore crash output if a supervisor restarts the nodes, because crashes are then expected. Also
-  // ignore it in a simulation, which records crashes directly, and prints such lines even for exits
-  // that a fault caused.
+  // Ignore crash output if a supervisor restarts all nodes (`system.restart`), because crashes are
+  // then expected. Also ignore it in a simulation, which records crashes directly, and prints such
+  // lines even for exits that a fault caused.
   const genericPatterns = [...crashPatterns, ...suspiciousPatterns].filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
 
   const isHarmless = (line: string, node: string, kind: string): boolean =>
+    // Even without `system.restart`, a dependency that runs periodically is started again.
     (kind === 'crash' && isSupervised(system, node)) ||
     (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||
     ignorePatterns.some((pattern) => line.search(pattern) >= 0);

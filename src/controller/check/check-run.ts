@@ -1,6 +1,13 @@
 // The verdict of a run. The workload's checkers say whether the clients saw correct results. Those
 // added here say whether the cluster stayed healthy, and whether the run tested what was requested.
 // None of them needs the cluster, so a stored run can be checked again.
+//
+// A run with a *script* (`spec.script`) executes a fixed list of operations and faults, usually the
+// result of shrinking a failed run.
+//
+// A run reads its final state several times. `atEachFinalState` checks the history up to each of
+// those rounds, because later writes or a restart may hide damage. Its second argument is true if a
+// valid history has only valid prefixes, which then need no check.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
@@ -80,6 +87,7 @@ export function checkRun(
 
   return {
     ...results,
+    // `recovery` also fails if the final reads show that a node never caught up.
     checkers: withStuckNodesUnrecovered(results),
     summary: results.summary + ineffectiveFaultsNote(results),
     servers: spec.system.servers && describeServers(spec.system),
@@ -110,7 +118,10 @@ function malformedEventCheckers(history: readonly Operation[]): Checkers {
   return { events: () => ({ valid: 'unknown', reason, anomalies: [] }) };
 }
 
-/** Raft's invariants and the agreement of replicas, as far as the run saw the nodes' states. */
+/**
+ * Checks Raft's invariants and the agreement of replicas. The invariants are checked only if the
+ * run saw the nodes' states, through an observer (`watched`), traces or status requests.
+ */
 function protocolCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const isObserved =
     spec.watched ||
@@ -121,7 +132,7 @@ function protocolCheckers(spec: RunSpec, history: readonly Operation[]): Checker
   return { ...(isObserved && { protocol: checkProtocol }), ...(replicas && { replicas: () => replicas }) };
 }
 
-/** The workload's checkers. A time limit of the caller overrides that of the run. */
+/** The workload's checkers. A time limit in `limits` overrides the run's `checkTimeoutMs`. */
 function correctnessCheckers(spec: RunSpec, { workload, ...limits }: CheckRunOptions): Checkers {
   const definition = workloadOf(spec, { workload });
   rejectUnusedLimits(definition, limits);
@@ -147,8 +158,8 @@ function healthCheckers(
 }
 
 function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
-  // Simulated nodes start at once. A real process needs seconds on a busy machine, so its start
-  // gets the recovery timeout.
+  // Simulated nodes start at once. A real process needs seconds on a busy machine, so it may take
+  // up to the recovery timeout to start.
   const startMs = spec.backend === 'docker' ? spec.recoveryTimeoutMs : 0;
   const progress = unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, startMs), history);
 
@@ -179,6 +190,7 @@ function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checker
   if (driverErrors !== null) {
     checkers['drivers'] = () => driverErrors;
   }
+  // The run has the default scenario, but this machine could inject none of its faults.
   if (spec.unavailableFaults !== undefined && spec.scenario === fallbackNames.single && !injectsFaults(spec.nemeses)) {
     const reason = 'none of the default faults can be injected here; choose others with --nemesis';
     checkers['faults'] = () => ({ valid: 'unknown', reason, anomalies: [] });
@@ -216,8 +228,8 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
 }
 
 /**
- * Returns the warnings that a swarm omits for its individual runs. Its other runs make up for gaps
- * in coverage, and it reports restarts in total.
+ * Returns the warnings that a swarm omits for its individual runs. In a swarm, other runs cover
+ * what one run has missed, and node restarts are reported once for all runs.
  */
 export function singleRunWarnings(spec: RunSpec, history: readonly Operation[], faults: Results['faults']): string[] {
   const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
@@ -237,8 +249,8 @@ const electionsPerFailover = 5;
 const longerThanAnyRunMs = 1e9;
 
 /**
- * Whether the run must perform final checks. A shrunk run that ends before the final reads has no
- * final state.
+ * Whether the run must perform the system's own checks of its final state (`finalChecks`). A shrunk
+ * run that ends before the final reads has no final state.
  */
 function hasFinalChecks({ system, script }: RunSpec): boolean {
   return system.hasFinalChecks === true && script?.ending.kind !== 'cut-off' && script?.ending.kind !== 'recovery';
@@ -286,7 +298,8 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   const count = faults.length;
   const requested = spec.script === null ? requestedFaultCount(spec.nemeses) : null;
 
-  // A fault that waits for a disk call records where it stopped the node, or null if it missed.
+  // Some faults crash a node just before a chosen disk call, the *crash point*. They record that
+  // call in `stoppedAt`, or null if the node never reached it.
   const crashPoints = history
     .filter(({ process }) => process === 'nemesis')
     .map(({ value }) => recordOf(value)['observed'])
@@ -307,6 +320,8 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   if (spec.script === null && missedCount > 0 && isMissDecisive) {
     return { valid: 'unknown', reason: missed, anomalies: [] };
   }
+  // A *strike* is a fault in the middle of an action. It is injected when the node reaches a
+  // breakpoint, such as a certain file operation or log line.
   const needsStrike = spec.nemeses.some(({ name, options }) => name === action.name && demandsStrikes(options));
   if (spec.script === null && needsStrike && !faults.some((fault) => fault.action?.reached)) {
     return {

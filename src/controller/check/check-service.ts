@@ -1,5 +1,5 @@
-// The checks that only services get. A replicated system may fail requests without any fault, as
-// in an election, so its errors are only listed.
+// Checks a service's failed requests and graceful shutdowns. A replicated system may fail requests
+// without any fault, as during an election, so its errors are listed but not checked.
 
 import { redact } from '../../base/secrets/secrets.ts';
 import type { Checker } from '../../checker/compose.ts';
@@ -51,6 +51,7 @@ export function checkService(
     failures: failures.filter((failure) => !isExpected(failure, system.expectedErrors)),
     disruptions: disruptionsOf(history, service),
     machine,
+    // Clients have either a short or a long timeout. This is the short one.
     opTimeoutNs: spec.opTimeoutMs[0] * 1e6,
     recoveryNs: service.recoveryNs,
   };

@@ -35,7 +35,7 @@ export async function recordRuleViolations(
     return;
   }
 
-  // Pass the merged traces to the monitor, and keep the first violation of each rule.
+  // Check the events of all nodes in time order, and keep the first violation of each rule.
   beginEvent(record, 'node-traces');
   const firstByRule = new Map<string, RuleViolation>();
   /** For each node, how close any of its events is to the start of the run. */
@@ -48,7 +48,8 @@ export async function recordRuleViolations(
   const monitor = observer.check(onViolation, {
     nodes: test.options.nodes,
     mayChangeMembers: nemeses.some(mayChangeMembers),
-    // `defineSystem` refuses `removeMember` in a system with traces.
+    // A membership fault erases a node's data only if the system defines `removeMember`. A system
+    // with traces is not allowed to define it.
     mayWipeNodes: nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember: false })),
     damagedNodes,
   });
@@ -65,9 +66,10 @@ export async function recordRuleViolations(
   }
   monitor.finish?.();
 
-  // Record how much could be checked, so that the verdict claims no more than that.
-  // `missing` lists the events that each rule lacked.
+  // Record how much could be checked, so that the verdict claims no more than that. `missing`
+  // lists, for each rule, the kinds of events that it needs but that no trace contained.
   const missing = monitor.missingEvents?.();
+  // If the system declares a trace file, every node must have a usable one.
   const expectedNodes = userObserver?.traceFile === undefined ? [...distancesNs.keys()] : test.options.nodes;
   const problems = expectedNodes.flatMap((node) => {
     const problem = monitor.problems?.get(node) ?? describeUnusable(distancesNs.get(node), node in test.traceOffsetsNs);
@@ -82,7 +84,11 @@ export async function recordRuleViolations(
   }
 }
 
-/** Says why a node's trace cannot be checked, or returns null if it can. */
+/**
+ * Says why a node's trace cannot be checked, or returns null if it can. `distanceNs` is the time
+ * between the start of the run and the node's nearest event. `hasOffset` says whether the offset
+ * between the node's clock and the history's clock is known.
+ */
 function describeUnusable(distanceNs: number | undefined, hasOffset: boolean): string | null {
   if (!hasOffset) {
     return 'is on a monotonic clock, but `status` reports no `nowNs`';

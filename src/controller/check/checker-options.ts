@@ -12,7 +12,7 @@ export interface CheckerOptions
     InvariantOptions,
     Omit<RegisterOptions, 'budget'> {
   readonly checker?: string;
-  /** The model of the linearizability checker, which it also selects. */
+  /** The model to check linearizability against. Setting it also selects that checker. */
   readonly model?: string;
   readonly format: HistoryFormat;
   /** The nodes' output, if the history belongs to a run, and the patterns to search for. */

@@ -11,8 +11,9 @@ import { type Operation, RejectedOperationError } from '../../history/operation.
 import { flagsSupporting, namedCheckers } from './named-checkers.ts';
 
 /**
- * Returns the name of the checker for any history with this operation, or undefined if that depends
- * on the other operations. Only checkers that stream are recognized so early.
+ * Returns the name of a checker if this one operation is enough to choose it, and otherwise
+ * undefined. It recognizes only checkers that process a history as a stream, so that they can start
+ * before the whole history has been read.
  */
 export function checkerShownBy({ process, f, value }: Operation): string | undefined {
   if (process === 'nemesis') {
@@ -24,13 +25,14 @@ export function checkerShownBy({ process, f, value }: Operation): string | undef
     case 'open-session':
       return 'total-order';
     case 'broadcast':
-      // Maelstrom's broadcasts get no position: they are a set, and guarantee no order.
+      // A totally ordered broadcast returns its position in the log. In histories from Jepsen's
+      // Maelstrom, broadcasts have no position and guarantee no order.
       return 'position' in recordOf(value) ? 'total-order' : undefined;
     case 'send':
-      return 'message' in recordOf(value) ? 'total-order' : checkerOfSteps(value);
+      return 'message' in recordOf(value) ? 'total-order' : checkerOfMicroOps(value);
     case 'poll':
     case 'txn':
-      return checkerOfSteps(value);
+      return checkerOfMicroOps(value);
     case 'subscribe':
       return 'log';
     case 'update':
@@ -42,26 +44,27 @@ export function checkerShownBy({ process, f, value }: Operation): string | undef
   }
 }
 
-const checkersByStep = new Map<unknown, string>([
+const checkersByMicroOp = new Map<unknown, string>([
   ['append', 'list-append'],
   ['w', 'rw-register'],
   ['send', 'log'],
   ['poll', 'log'],
 ]);
 
-function checkerOfSteps(value: unknown): string | undefined {
-  const step = microOperations(value).find(([f]) => checkersByStep.has(f));
-  return step && checkersByStep.get(step[0]);
+function checkerOfMicroOps(value: unknown): string | undefined {
+  const microOp = microOperations(value).find(([f]) => checkersByMicroOp.has(f));
+  return microOp && checkersByMicroOp.get(microOp[0]);
 }
 
 /**
- * Returns the name of a checker for a history in which no single operation shows it.
- * Linearizability takes every history that no other recognizes.
+ * Chooses a checker from the whole history, when `checkerShownBy` recognized none of its
+ * operations. The default is linearizability.
  */
 export function inferChecker(history: readonly Operation[]): string {
   const functions = functionsOf(history);
   if (functions.has('txn')) {
-    // The multi-register model has `read` and `write` instead of `r` and `w`.
+    // Elle's micro-operations are called `r` and `w`. The names `read` and `write` belong to the
+    // multi-register model of the linearizability checker.
     const usesLongNames = history.some(({ value }) =>
       microOperations(value).some(([f]) => f === 'read' || f === 'write'),
     );

@@ -1,6 +1,6 @@
-// The checkers that `--checker` can name. A name always means the same checker, whatever the
-// history holds. `--model` is a parameter of one of them, linearizability. An option that the
-// chosen checker does not use is refused, because ignoring it could give a wrong verdict.
+// The checkers that `--checker` can name. `--model` is a parameter of the linearizability checker.
+// An option that the chosen checker does not use is refused, because ignoring it could give a wrong
+// verdict.
 
 import { createRequire } from 'node:module';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
@@ -21,7 +21,10 @@ export interface NamedChecker {
   readonly name: string;
   readonly aliases?: readonly string[];
   readonly summary: string;
-  /** The operations that the checker supports. Those of linearizability depend on its model. */
+  /**
+   * The names (`f`) of the operations that the checker supports. Empty for linearizability, where
+   * the model defines them.
+   */
   readonly functions: readonly string[];
   readonly options: readonly OptionName[];
   checker(request: CheckerOptions): Checker;
@@ -47,7 +50,7 @@ export const linearizability: NamedChecker = {
   },
 };
 
-/** The options of linearizability that do not apply to a model. */
+/** For each model, the options of the linearizability checker that it does not support. */
 const unsupportedByModel: Readonly<Record<string, readonly OptionName[]>> = {
   mutex: ['initial', 'partial'],
   counter: ['partial', 'globalVersions'],
@@ -194,7 +197,11 @@ function rwRegisterChecker(request: CheckerOptions): StreamChecker {
   return (history) => loadElle().checkRwRegister(history, options);
 }
 
-/** Transactions with keys cannot be streamed, because each key is checked by itself. */
+/**
+ * Returns a streaming checker, or undefined if an operation in `head` has a `key` field. That field
+ * is not a key that the transaction reads or writes. It splits the history into parts that are
+ * checked separately, as with `jepsen.independent`, which cannot be done in one pass.
+ */
 function unlessKeyed(head: readonly Operation[], checker: StreamChecker): StreamChecker | undefined {
   return head.some(hasKey) ? undefined : (history) => checker(rejectKeys(history));
 }

@@ -32,8 +32,9 @@ export function workloadCheckers(
 }
 
 /**
- * Throws a `bad-option` UsageError for a limit that all checkers of a built-in workload would
- * ignore. The checkers of a user's workload get both limits as their `budget`.
+ * Throws a `bad-option` UsageError for a memory or time limit that all checkers of a built-in
+ * workload would ignore. A user-defined workload is never rejected, because its checkers receive
+ * both limits and may use them.
  */
 export function rejectUnusedLimits(workload: Workload, limits: ResourceLimits): void {
   if (!workloads.includes(workload)) {
@@ -49,6 +50,10 @@ export function rejectUnusedLimits(workload: Workload, limits: ResourceLimits): 
   }
 }
 
+/**
+ * Rethrows a UsageError as a plain ChaosError. The code that runs the checkers aborts on a
+ * UsageError, but turns any other error into the verdict "unknown".
+ */
 function demoteUsageErrors<Result>(check: () => Result): Result {
   try {
     return check();

@@ -5,8 +5,9 @@ import { type Random, type SeekableRandom, seededRandom } from '../../base/rando
 import type { Invocation } from '../../system/tested-node.ts';
 
 /**
- * The random choice that the operations of a burst have in common: their choice at the zero-based
- * `position` is made with `seed`.
+ * A workload generates an operation by making random choices, which are numbered from 0. All
+ * operations of a burst make choice number `position` with the same `seed`, and so get the same
+ * result.
  */
 export interface SharedChoice {
   readonly position: number;
@@ -19,7 +20,10 @@ export interface SharedChoice {
  */
 const maxAlternatives = 100_000;
 
-/** After this many bursts with only one function each, the shared choice probably picks `f`. */
+/**
+ * If this many bursts at one position have each had only a single function, the shared choice
+ * probably selects the function and not the key.
+ */
 const maxUnmixedBursts = 3;
 
 /**
@@ -29,18 +33,21 @@ const maxUnmixedBursts = 3;
  *
  * The choice that decides the key is found by trial. Suppose that a workload picks a function and
  * then a key. Sharing choice 0 gives a burst with different keys, so the next burst shares choice
- * 1, which works. The search also moves on if a burst has no keys, or if the bursts never mix
- * functions, because many races need two different functions.
+ * 1, which works. The next position is also tried if an operation has no key, or if no burst
+ * contains different functions, because many races need two different functions.
  */
 export class Bursts {
-  /** The workload's source of randomness. */
+  /** The workload must make its choices with this generator, which intercepts the shared choice. */
   readonly random: SeekableRandom;
+  /** The number of the choice that is currently shared. */
   #position = 0;
-  /** The keys of the current burst's operations, and the most choices that one of them has made. */
+  /** The keys of the current burst's operations. */
   readonly #keys = new Set<Invocation['key']>();
+  /** The largest number of choices that an operation of the current burst has made. */
   #maxChoiceCount = 0;
-  /** The functions of the operations that made the shared choice: in this burst, and ever. */
+  /** The functions of the current burst's operations that got as far as the shared choice. */
   readonly #functions = new Set<string>();
+  /** Like `#functions`, but for all bursts so far. */
   readonly #allFunctions = new Set<string>();
   /** The positions at which a burst has had different functions. */
   readonly #mixingPositions = new Set<number>();
@@ -76,8 +83,8 @@ export class Bursts {
       this.#burstsAtPosition >= maxUnmixedBursts &&
       !this.#mixingPositions.has(this.#position);
     if (this.#keys.size > 1 || this.#keys.has(undefined) || neverMixes) {
-      // Cycle through at least two positions, so that a workload with a single choice also gets
-      // bursts that share nothing.
+      // The previous burst shared the wrong choice, so try the next position. Cycle through at
+      // least two: a workload with a single choice then also gets bursts that share nothing.
       this.#position = this.#position + 1 < Math.max(2, this.#maxChoiceCount) ? this.#position + 1 : 0;
       this.#burstsAtPosition = 0;
     }

@@ -1,6 +1,11 @@
 // The clients of a run: they take operations from the workload, send them to nodes, and record each
 // invocation and completion. As in Jepsen, a process has at most one operation in flight, and its
 // number is never used again after an unknown outcome. The checkers rely on both.
+//
+// A *worker* corresponds to a Jepsen worker thread, and opens a `Client` for each node that it
+// uses. Workloads and scripts refer to a worker by its index, which they call the client number. A
+// *script* lists the operations of an earlier run with their times, for replay and shrinking. A
+// *burst* is a group of operations that start at the same instant, to provoke races.
 
 import { assert, present } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
@@ -26,25 +31,27 @@ export type OperationListener = (operation: ScriptedOperation, isEmpty: boolean)
 
 export interface ClientsDeps {
   readonly clock: Clock;
-  /** See `Cluster.timeScale`. The default is 1. */
+  /** Scales retry delays down for clusters with short election timeouts. The default is 1. */
   readonly timeScale?: number;
   readonly random: Random;
   readonly record: RecordOperation;
   readonly workload: WorkloadRun;
+  /** Classifies operations, for example as writes or as local to one node. */
   readonly traits: TraitTable;
   readonly bursts: Bursts;
   /**
-   * Opens a client for a node. `hasLongTimeout` is true for half of a node's workers, which use the
-   * longer operation timeout.
+   * Opens a client for a node. A run has a short and a long operation timeout, and half of a node's
+   * workers use the long one.
    */
   readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
-  /** Returns the nodes' current addresses, by which a `NotLeader` may name the leader. */
+  /** Returns the nodes' current addresses, to resolve the leader hint of a `NotLeader` error. */
   readonly describeNodes: () => readonly NodeDescriptor[];
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener | undefined;
 }
 
 interface WriteLimit extends LoadLimit {
+  /** How many more writes may start. */
   count: number;
 }
 
@@ -65,7 +72,7 @@ export interface ClientSettings {
 
 /**
  * How quickly the closing phase sends operations:
- * - `eager`: at the run's rate, and also whenever none is in flight, as the final reads do.
+ * - `eager`: at the run's rate, and also whenever no operation is in flight.
  * - `ordinary`: at the run's rate.
  * - `serial`: at the run's rate, but one at a time.
  * - `light`: one at a time, and at most `lightRate` a second.
@@ -91,7 +98,10 @@ export interface ClosingLoad {
  * process number and new client connections.
  */
 interface Worker {
-  /** The worker's zero-based index, or `spareClient`. Read-only workers come last. */
+  /**
+   * The worker's zero-based index. Read-only workers come last. A workload with subscriptions, such
+   * as watches, gets an extra worker with the index `spareClient`, which only `perform` uses.
+   */
   readonly index: number;
   readonly isReadOnly: boolean;
   process: number;
@@ -122,17 +132,18 @@ export class Clients {
   /** The calls of `perform` that wait for an idle worker. */
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
-   * The random stream for all that follows the faults. It is separate from the main stream, which
-   * a normal run draws from during the load but a scripted replay does not. This way, the replay
-   * picks the same workers and times as the original run.
+   * The random stream for the phases after the main load. During that load, a normal run draws from
+   * the main stream but a scripted replay does not. With a separate stream, both pick the same
+   * workers and times afterwards.
    */
   readonly #randomAfterLoad: Random;
   readonly #backoff: NodeBackoff;
+  /** Retries an operation on other nodes if its node is not the leader. */
   readonly #search: LeaderSearch;
   #timer: Timer | null = null;
   /** While a nemesis restricts the load: the nodes to use, and how many more writes they get. */
   #limit: WriteLimit | null = null;
-  /** Under a limit, no operation that might write has started since this time. */
+  /** The start of the current pause in writes. It is meaningful only while `#limit` is set. */
   #pausedSinceNs = 0;
   readonly #requestCounts = new Map<string, number>();
   #isRunning = false;
@@ -140,7 +151,7 @@ export class Clients {
   #closing: ClosingLoad | null = null;
   /** The operations whose time has come, and that wait for an idle worker. */
   #dueCount = 0;
-  /** The choice that the due operations share, if they come in bursts. */
+  /** The random choice that the current burst's operations share, so that they use one key. */
   #shared: SharedChoice | undefined;
   #startNs = 0;
   #nextNs = 0;
@@ -250,6 +261,7 @@ export class Clients {
     if (this.#limit === null) {
       this.#pausedSinceNs = nowNs;
     } else if (limit?.nodes.length !== 0 && durationNs >= minRecordedPauseNs) {
+      // The pause ends here, because the new limit, if any, lets clients use some node.
       recordEvent(this.#ports.record, 'load-pause', { durationNs });
       this.#pausedSinceNs = nowNs;
     }
@@ -382,7 +394,8 @@ export class Clients {
     const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = bursts.random.getState();
     const next = bursts.generate(shared, () => (isReadOnly ? workload.nextRead?.(client) : workload.next(client)));
-    // If the workload has run out of operations, the closing phase sends its probe operation.
+    // If the workload has run out of operations in the closing phase, keep the load going with
+    // `probe`, the operation that tests whether a node has recovered.
     const invocation = next === 'done' && this.#closing !== null && !isReadOnly ? workload.probe(node) : next;
     const isEmpty = typeof invocation !== 'object';
     if (this.#closing === null) {
@@ -474,9 +487,9 @@ export class Clients {
     const startNs = this.#ports.clock.nowNs();
     this.#ports.record({ type: 'invoke', process, ...recordedFields(invocation), node });
 
-    const isPinned = this.#needsCleanup(worker) || this.#ports.traits.isLocal(invocation);
+    const mustStayOnNode = this.#needsCleanup(worker) || this.#ports.traits.isLocal(invocation);
     const clientOf = (name: string): Client => this.#clientOf(worker, name);
-    this.#search.invoke(node, invocation, isPinned, clientOf, (completion, responder, hasResponded) => {
+    this.#search.invoke(node, invocation, mustStayOnNode, clientOf, (completion, responder, hasResponded) => {
       worker.lastNode = responder;
       this.#ports.workload.completed?.(invocation, completion, worker.index);
       this.#backoff.recordOutcome(node, startNs, hasResponded);

@@ -4,8 +4,8 @@ import type { Client, Completion, Invocation } from '../../system/tested-node.ts
 import { isNodeResponse } from './node-backoff.ts';
 
 /**
- * A node that has left requests unanswered for this long gets no redirected operations, because
- * they would hang, too.
+ * A node is *silent* once it has left requests unanswered for this long. Operations are not
+ * redirected to a silent node, because they would hang too.
  */
 const maxSilenceNs = 0.5e9;
 /**
@@ -21,9 +21,12 @@ const retryAfterNs = 2e9;
 type OnOutcome = (completion: Completion, node: string, hasResponded: boolean) => void;
 
 /**
- * Takes operations to the leader when clients throw `NotLeader`. Every operation goes to its own
- * node first, so a deposed leader keeps getting requests, and a dead node is not hidden. Each node
- * is asked at most once, and all of them share the operation's time limit.
+ * Retries an operation on other nodes when a client throws `NotLeader`. That error may carry a
+ * *hint*: text that names the leader.
+ *
+ * Every operation first goes to the node that its client is assigned to, even if the leader is
+ * known. So a deposed leader keeps getting requests, and a dead node causes visible failures. Each
+ * node is asked at most once, and all attempts share the operation's time limit.
  */
 export class LeaderSearch {
   readonly #clock: Clock;
@@ -33,8 +36,9 @@ export class LeaderSearch {
   /** When each node got the first and the last request since its latest response. */
   readonly #silences = new Map<string, { readonly firstNs: number; readonly lastNs: number }>();
   /**
-   * The error message of each node whose latest operation got no definite response. Such a node
-   * counts as silent, even if it sent an error such as HTTP 503.
+   * The error message of each node whose latest operation neither succeeded nor was clearly
+   * rejected by the node. An error with an unknown outcome, such as HTTP 503, does not count as a
+   * response, and so does not end a node's silence.
    */
   readonly #lastErrors = new Map<string, string | undefined>();
 
@@ -45,8 +49,9 @@ export class LeaderSearch {
   }
 
   /**
-   * `isPinned` keeps an operation on `first`, because it depends on the state of that node or its
-   * client, such as a session that holds a lock.
+   * Sends an operation to the node `first`, and follows redirects unless `isPinned` is set. An
+   * operation is pinned if it depends on the state of that node or its client, such as a session
+   * that holds a lock.
    */
   invoke(
     first: string,
@@ -131,8 +136,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Builds the failure that lists each node's response. The likeliest leaders come first, because
-   * reports truncate the message.
+   * Builds the failure that lists each node's response. Reports truncate the message, so the
+   * likeliest leaders come first: nodes that a hint named, and then nodes that were not asked
+   * because they are silent.
    */
   #noLeader(responses: ReadonlyMap<string, string | undefined>, hints: readonly string[]): Completion {
     const hinted = this.#nodesNamedBy(hints.join(' '));

@@ -19,6 +19,7 @@ export class NodeBackoff {
   readonly #timeScale: number;
   readonly #backoffs = new Map<string, Backoff>();
 
+  /** `timeScale` shortens the backoff in simulations of a system with a short election timeout. */
   constructor(clock: Clock, timeScale = 1) {
     this.#timeScale = timeScale;
     this.#clock = clock;
@@ -44,7 +45,8 @@ export class NodeBackoff {
 
 /**
  * Whether the node responded, even if only to reject the operation. Codes such as ECONNREFUSED come
- * from the driver and mean that there was no response. Some drivers say so only in their message.
+ * from the client library and mean that there was no response. Some libraries say so only in their
+ * message.
  */
 export function isNodeResponse({ type, error }: Completion): boolean {
   if (type !== 'fail') {

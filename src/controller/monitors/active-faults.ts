@@ -2,12 +2,16 @@ import { isTexts, recordOf } from '../../base/value-checks.ts';
 import { effectsOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 
-/** Healthy networks have such delays, so they cannot explain a standstill of many seconds. */
+/**
+ * A network delay up to this long is *mild*. Healthy networks have such delays too, so they are no
+ * excuse for a cluster that stops making progress.
+ */
 const maxMildDelayMs = 20;
 
 /**
  * Tracks the faults that have not been healed. Mild network delays do not count, and neither do
- * operator actions that no fault interrupts.
+ * operator actions, such as a snapshot, although the history records them like faults. An action
+ * counts only if it is combined with a fault that interrupts it.
  */
 export class ActiveFaults {
   readonly #nodesByFault = new Map<string, readonly string[]>();
@@ -29,11 +33,13 @@ export class ActiveFaults {
     if (event === null) {
       return;
     }
+    // `hit` lists the nodes that the fault disables or cuts off. `stillActive` is true if the
+    // attempt to heal the fault has failed.
     const { action, hit, stillActive, target } = recordOf(operation.value);
-    const isPlainAction = action !== undefined && recordOf(action)['fault'] === undefined;
+    const isActionOnly = action !== undefined && recordOf(action)['fault'] === undefined;
     const { fault, delayMs } = recordOf(target);
     const isMildDelay = event.nemesis === 'network' && fault === 'delay' && Number(delayMs) <= maxMildDelayMs;
-    if (event.phase === 'injecting' && !isPlainAction && !isMildDelay) {
+    if (event.phase === 'injecting' && !isActionOnly && !isMildDelay) {
       const slowed = nodesWith({ effects: effectsOf(operation) }, 'slow-disk', 'degraded', 'paused', 'custom');
       this.#nodesByFault.set(event.fault, [...(isTexts(hit) ? hit : []), ...slowed]);
       this.#startCount++;

@@ -10,7 +10,7 @@ import { type CallOutcome, isServed, type TraitTable } from '../../history/opera
 export interface Call {
   readonly invocation: NewOperation;
   readonly completion: NewOperation;
-  /** The node that was asked first. */
+  /** The node to which the client first sent the operation. */
   readonly node: string;
   readonly f: string;
   readonly keys: readonly string[];
@@ -19,14 +19,19 @@ export interface Call {
   readonly beginNs: number;
 }
 
-/** Pairs invocations with completions during a run, and remembers what the load consisted of. */
+/**
+ * Pairs invocations with completions during a run. During the *load*, the main phase with clients
+ * and faults, it collects statistics. Afterwards it passes each call to a subscriber.
+ */
 export class CallMonitor {
-  /** The number of operations under load, and the kinds of which at least one succeeded. */
+  /** The number of operations that completed during the load. */
   loadCount = 0;
+  /** The names (`f`) of the operations that succeeded at least once during the load. */
   readonly loadKinds = new Set<string>();
   /**
    * The longest *remission* during the load: a period without faults in which operations were
-   * served, and which ended with a failure. The closing phase must succeed for longer than this.
+   * served, and which ended with a failure. The closing phase must go without failures for longer
+   * than this, or the apparent recovery might be just another remission.
    */
   longestRemissionNs = 0;
 
@@ -37,7 +42,7 @@ export class CallMonitor {
     { readonly invocation: NewOperation; readonly beginNs: number }
   >();
   readonly #activeFaults = new Set<string>();
-  /** The time of the first response since the last fault or failure. */
+  /** The time of the first response since the last fault or failure. Infinity if there is none. */
   #servedSinceNs = Infinity;
   /** Receives each completed call after the main load has ended. Null until then. */
   #listener: ((call: Call) => void) | null = null;
@@ -51,7 +56,8 @@ export class CallMonitor {
 
   observe(operation: NewOperation): void {
     const { process, type, f } = operation;
-    // Forget the probes that preceded the load, because the load may never use their `f`.
+    // This event marks the start and the end of the trial operations that verify the clients before
+    // the load. Forget their names, because the load may never use such operations.
     if (isEvent(operation, 'first-operations')) {
       this.loadKinds.clear();
     }
@@ -82,7 +88,10 @@ export class CallMonitor {
     });
   }
 
-  /** Stops collecting statistics, and passes calls to `listener`. Returns a function to stop. */
+  /**
+   * Stops collecting statistics, and passes calls to `listener`. Returns a function that
+   * unsubscribes.
+   */
   subscribe(listener: (call: Call) => void): () => void {
     this.#listener = listener;
     return () => {
@@ -136,6 +145,8 @@ export function summarizeFailures(failures: readonly Call[], calls: readonly Cal
     const failed = failures.filter(isAlike);
     const attempts = calls.filter(isAlike);
 
+    // Blame a key if there are at least three failures, all of them involve that key, and a call
+    // without the key was served.
     const isToBlame = (key: string): boolean =>
       failed.length > 2 &&
       failed.every((call) => call.keys.includes(key)) &&

@@ -8,7 +8,10 @@ import { restartDelayMs, stableAfterMs } from '../../cluster/supervisor.ts';
  */
 const maxConsecutiveRestarts = 5;
 
-/** Once most nodes have exited, the others still get this long, as they may need no majority. */
+/**
+ * How long the controller still waits for the remaining nodes once most nodes have exited. The
+ * system may be able to serve requests without a majority.
+ */
 export const survivorTimeoutMs = 5000;
 
 /**
@@ -26,7 +29,10 @@ export type CrashState = 'stable' | 'restarting' | 'crash-loop' | 'exited';
 export class CrashMonitor {
   readonly #cluster: Cluster;
   readonly #lastCrashes = new Map<string, { readonly crash: NodeCrash; readonly timeMs: number }>();
-  /** The start count of each node at its last exit that no supervisor handled. */
+  /**
+   * For each node that crashed and was not due for an automatic restart, how often it had been
+   * started by then. While its start count stays the same, the node is still down.
+   */
   readonly #exitedStarts = new Map<string, number>();
 
   constructor(cluster: Cluster) {
@@ -39,7 +45,9 @@ export class CrashMonitor {
     });
   }
 
-  /** The serving nodes that have exited by themselves, and were not started again. */
+  /**
+   * The nodes, other than dependencies, that have exited by themselves, and were not started again.
+   */
   get exitedNodes(): readonly string[] {
     const cluster = this.#cluster;
     return servingNodes(cluster).filter((node) => this.#exitedStarts.get(node) === cluster.startCount(node));
@@ -63,7 +71,8 @@ export class CrashMonitor {
 
   /**
    * Returns a function that reports the node's current state. Use it only while no fault is active,
-   * because a fault may keep a node down.
+   * because a fault may keep a node down. `deadline` is the time by which the node should have
+   * recovered.
    */
   track(node: string, deadline: Deadline): () => Promise<CrashState> {
     let lastCrashBeforeDeadline = this.#lastCrashes.get(node);
@@ -72,6 +81,7 @@ export class CrashMonitor {
     let seenStartMs = 0;
 
     return async () => {
+      // If a fault has allowed this node to exit, its exit is not reported as a crash, so ask.
       if (this.#cluster.maintenance?.mayExit.has(node)) {
         return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       }
@@ -80,7 +90,8 @@ export class CrashMonitor {
         return 'stable';
       }
       const { restart } = last.crash;
-      // Healing restarts dead nodes, so the node may be running again.
+      // `restart` counts the consecutive automatic restarts, and is undefined if none follows this
+      // crash. Even then, healing a fault restarts dead nodes, so the node may be running again.
       if (restart === undefined) {
         return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       }
@@ -95,7 +106,8 @@ export class CrashMonitor {
 
       const cluster = this.#cluster;
       if (cluster.restartsNodes) {
-        // Wait out the kubelet's restart backoff, so that it does not count as uptime.
+        // The kubelet restarts the node after its own backoff. `cluster.restart` waits for that, so
+        // that the backoff does not count as uptime.
         await cluster.restart(node);
         if (cluster.startCount(node) > seenStartCount) {
           seenStartMs = cluster.clock.nowNs() / 1e6;

@@ -4,7 +4,10 @@ import type { NewOperation } from '../../history/operation.ts';
 /** Tracks the nodes whose data a fault may have damaged. */
 export class DamageMonitor {
   readonly #damaged = new Set<string>();
-  /** The nodes of each active disk fault. They count as damaged until healing shows otherwise. */
+  /**
+   * The nodes of each active disk fault, which all count as damaged for now. The event that records
+   * the healing lists the nodes whose disk calls the fault really affected, and those stay damaged.
+   */
   readonly #atRisk = new Map<string, readonly string[]>();
 
   get nodes(): ReadonlySet<string> {

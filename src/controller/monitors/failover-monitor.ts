@@ -5,10 +5,9 @@ import { isServed, type TraitTable } from '../../history/operation-traits.ts';
 import type { ServiceMonitor } from '../../nemesis/ports.ts';
 
 /**
- * Extra time for the first fault, in milliseconds. If clients are still not served when the
- * system's guaranteed failover time has passed, the fault stays active for up to this much longer.
- * Operations that fail during this time prove to the progress checker that the guarantee was
- * violated.
+ * A run's first fault tests the system's guaranteed failover time. If clients are still not served
+ * when that time has passed, the fault stays active for up to this many more milliseconds.
+ * Operations that fail meanwhile prove to the progress checker that the guarantee was violated.
  */
 const marginMs = 5000;
 /**
@@ -28,7 +27,11 @@ interface Attempts {
   answeredStartNs: number;
 }
 
-/** Watches client operations during a fault to determine whether the system keeps serving them. */
+/**
+ * Watches client operations during a fault to determine whether the system keeps serving them.
+ * Local operations, which involve only one node, are ignored. "Service" here means serving clients,
+ * whatever the kind of system.
+ */
 export function createServiceMonitor(
   clock: Clock,
   failoverMs: number,

@@ -1,3 +1,7 @@
+// Measures how overloaded the machine that runs the test is. An overloaded machine *stalls* the
+// nodes and the controller, which runs the clients. Such time counts as *lost*: the system is not
+// expected to make progress in it.
+
 import { type CancellableSleep, cancellableSleep, type Deadline } from '../../base/ports/clock.ts';
 import { type DelayTolerance, stalledFraction } from '../../checker/health/machine.ts';
 import type { Cluster, MachineMeter } from '../../cluster/cluster.ts';
@@ -6,7 +10,7 @@ import type { RecordOperation } from '../../history/operation.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 const periodMs = 1000;
-/** The maximum factor by which timeouts are extended on a busy machine. */
+/** On a busy machine, a timeout may grow to this multiple of its normal length. */
 const maxTimeoutFactor = 4;
 
 /**
@@ -34,7 +38,8 @@ export function delayToleranceOf({ system: { timing }, nodes, opTimeoutMs: [opTi
   const nodesMs = minMs - timing.heartbeatIntervalMs;
   return {
     nodesMs,
-    // A vote or an acknowledgement waits for two nodes in turn, so their delays add up.
+    // A vote or an acknowledgement involves two nodes, the requester and the responder, whose
+    // stalls add up. So the run counts as slowed down from half the limit on.
     slowThresholdMs: nodesMs / 2,
     controllerMs: opTimeoutMs / 2,
     remedy:

@@ -1,13 +1,14 @@
-// Nodes that have committed the same log must report the same members. One pair of responses proves
-// nothing, because:
+// Nodes that have committed the same log must report the same members. But two status responses
+// with different members do not prove a bug, because:
 //
 // - a library may use a configuration once it is appended, so the members can be ahead of the
 //   commit index, and can be rolled back;
-// - or it may use it once it is applied, so the members can be behind the commit index;
+// - another library may wait until it is applied, so the members can be behind the commit index;
 // - `status` may read the members and the indexes at different moments.
 //
-// So a *dispute* between two nodes counts only if both commit everything that either had in its log
-// when it began, and then keep their members for a long time, while no fault affects them.
+// So such a difference only opens a *dispute* between the two nodes. Both must then commit every
+// entry that either of them had when the dispute began. If their members stay unchanged for a long
+// time after that, while no fault affects them, the dispute is a violation.
 
 import { formatMember } from '../../base/format.ts';
 import type { Deadline } from '../../base/ports/clock.ts';
@@ -36,7 +37,7 @@ interface Dispute {
   /** Both nodes must commit up to this index. */
   readonly goal: number;
   deadline?: Deadline;
-  /** These nodes have repeated their members after the deadline. */
+  /** The nodes that have reported the same members again after the deadline. */
   readonly confirmedBy: Set<string>;
 }
 
@@ -44,7 +45,10 @@ export class MemberMonitor {
   readonly timeoutMs: number;
   /** These nodes have reported members. In some libraries, only a leader does. */
   readonly nodes = new Set<string>();
-  /** Whether no change can be in progress. Nodes must then agree even if they report no index. */
+  /**
+   * Whether no membership change can be in progress, so that nodes must agree even if they report
+   * no commit index. The controller replaces this function at the end of the run.
+   */
   isAtRest = (): boolean => false;
   readonly #deps: MemberMonitorDeps;
   readonly #reports = new Map<string, Report>();
@@ -85,6 +89,7 @@ export class MemberMonitor {
     }
   }
 
+  /** Opens or continues the dispute between two nodes, and reports it once it is a violation. */
   #pursue(latest: Report, other: Report): void {
     const statuses = [latest.status, other.status];
     const nodes = statuses.map(({ node }) => node);
@@ -95,8 +100,8 @@ export class MemberMonitor {
       this.#disputes.push(dispute);
     }
 
-    // Under load, the commit index must pass the goal, because the entry with the members may have
-    // come just after the indexes were read.
+    // Unless the cluster is at rest, the commit index must exceed the goal. The reported members
+    // may come from an entry that was appended just after `status` read the indexes.
     const { goal, confirmedBy } = dispute;
     const hasCommitted = ({ commitIndex }: ReportedStatus): boolean =>
       this.isAtRest() ? (commitIndex ?? goal) >= goal : (commitIndex ?? 0) > goal;
@@ -124,7 +129,10 @@ export class MemberMonitor {
   }
 }
 
-/** Any other role is treated as a voter, because it may reflect only one node's local view. */
+/**
+ * The roles that nodes must agree on. The last three occur during joint consensus. Any other role
+ * is treated as a voter, because it may reflect only one node's local view.
+ */
 const comparedRoles = ['learner', 'incoming', 'outgoing', 'demoted'];
 
 function describeMembers({ members }: ReportedStatus): string | null {

@@ -14,7 +14,8 @@ const sampleIntervalNs = 0.5e9;
  * Turns the nodes' statuses, or the steps of simulated nodes, into `reaction` events.
  *
  * Under load, every follower trails its leader a little. So time is divided into windows, and a
- * node counts as behind only if, at the end of one, it lacks what was committed at its beginning.
+ * node counts as behind only if it ends a window below the highest commit index that any node had
+ * when the window began.
  */
 export class ReactionMonitor {
   readonly #clock: Pick<Clock, 'nowNs'>;
@@ -50,7 +51,8 @@ export class ReactionMonitor {
       this.#react(node, 'elected');
     }
 
-    // The user's `status` may return anything, and a malformed event would void the verdict.
+    // The user's `status` may return anything, and a malformed event in the history would leave the
+    // run without a verdict.
     if (commitIndex !== undefined && Number.isFinite(commitIndex)) {
       this.#observeCommit(node, commitIndex);
       this.#sampleCommits();
@@ -75,6 +77,7 @@ export class ReactionMonitor {
     this.#window = { startNs: nowNs, commitIndex: Math.max(...this.#commitIndexes.values()) };
   }
 
+  /** Records the commit indexes of all nodes, if they have changed and the next sample is due. */
   #sampleCommits(): void {
     const timeNs = this.#clock.nowNs();
     const key = [...this.#commitIndexes.values()].join();

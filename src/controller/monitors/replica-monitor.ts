@@ -7,25 +7,30 @@ import type { RecordOperation } from '../../history/operation.ts';
 import type { AppliedState } from '../../system/node-status.ts';
 
 const intervalMs = 1000;
-/** After computing a digest, a node rests this many times as long, to limit the extra load. */
+/**
+ * The pause before a node's next digest is fetched, as a multiple of the time that its last digest
+ * took. This limits the extra load.
+ */
 const pausePerLatency = 20;
 const digestTimeoutMs = 10_000;
 
 /**
- * Compares the digests that nodes report in `status`, and records the first two that differ at the
- * same index. It does so throughout the run, because a snapshot may later erase a divergence.
+ * Compares the digests (hashes of the applied state) that nodes report in `status`, and records the
+ * first two that differ at the same log index. It does so throughout the run, because a snapshot
+ * may later erase a divergence.
  */
 export class ReplicaMonitor {
   readonly #cluster: Cluster;
   readonly #record: RecordOperation;
   /** The first report of each index. */
   readonly #reports = new Map<number, { readonly node: string; readonly digest: string }>();
+  /** For each node, the earliest time at which to fetch its next digest. */
   readonly #dueMs = new Map<string, number>();
   /** For each node, the highest index at which its digest has equalled that of another node. */
   readonly agreedIndexes = new Map<string, number>();
   /** For each node, why its latest digest is missing. */
   readonly errors = new Map<string, string>();
-  /** The nodes that report digests. A witness has no state to report. */
+  /** The nodes that report digests. A node that only votes and stores no data reports none. */
   readonly nodes = new Set<string>();
   #hasDiverged = false;
   #isStopped = false;
@@ -43,7 +48,10 @@ export class ReplicaMonitor {
     this.#isStopped = true;
   }
 
-  /** Compares the digest in a polled status. A digest that must be fetched is rate-limited. */
+  /**
+   * Compares the digest in a polled status. `status.applied` is either the index and digest, or a
+   * function that fetches them. Calls of such a function are rate-limited.
+   */
   observe(status: ReportedStatus): void {
     const { node, applied } = status;
     const nowMs = () => this.#cluster.clock.nowNs() / 1e6;
@@ -54,13 +62,17 @@ export class ReplicaMonitor {
 
     this.#dueMs.set(node, Number.POSITIVE_INFINITY);
     void this.compare(status).then(() => {
-      // All nodes are due on the full second, so that they are likely to be at the same index.
+      // Round up to a whole second, so that the nodes are asked together, and are likely to be at
+      // the same index.
       const restedMs = nowMs() + Math.min(digestTimeoutMs, pausePerLatency * (nowMs() - startMs));
       this.#dueMs.set(node, (Math.floor(restedMs / intervalMs) + 1) * intervalMs);
     });
   }
 
-  /** Resolves to the node's applied index, or to null if it reports none. Never rejects. */
+  /**
+   * Compares a node's digest with the earlier reports. Resolves to the node's applied index, or to
+   * null if it reports none. Never rejects.
+   */
   async compare({ node, applied }: ReportedStatus): Promise<number | null> {
     if (applied === undefined) {
       return null;

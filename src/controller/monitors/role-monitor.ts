@@ -1,3 +1,7 @@
+// Follows the nodes during a run, and records their roles and snapshots in the history. It also
+// feeds the `ReactionMonitor`, which records *reactions*: how the cluster responds to faults, for
+// example that a node has fallen behind.
+
 import { cancellableSleep } from '../../base/ports/clock.ts';
 import { rolePollMs, roleTimeoutMs } from '../../checker/health/fault-coverage.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
@@ -20,7 +24,10 @@ const minPollMs = 100;
 /** The pause after a poll is this many times its duration, so a slow `status` adds little load. */
 const pausePerLatency = 5;
 
-/** Records the reactions of simulated nodes that are not polled. Returns a function that stops. */
+/**
+ * Records reactions from the protocol steps of simulated nodes, which then need not be polled.
+ * Returns a function that stops the recording.
+ */
 export function watchSteps(cluster: Cluster, record: RecordOperation): () => Promise<void> {
   const reactions = new ReactionMonitor(cluster.clock, record, minPollMs);
   const unsubscribe = cluster.inspector?.onStep((step) => reactions.observeStep(step));
@@ -30,8 +37,11 @@ export function watchSteps(cluster: Cluster, record: RecordOperation): () => Pro
 /**
  * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
- * because their roles can be read from the traces. `rules` and the run's monitors get the
- * responses. Returns a function that stops the polling.
+ * because their roles can be read from the traces.
+ *
+ * The responses also go to `rules`, which checks Raft's invariants on them, and to the parts of the
+ * run that infer protocol steps (`steps`), compare the replicas (`replicas`) and follow the
+ * membership (`members`). Returns a function that stops the polling.
  */
 export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
   const { cluster, record, steps, replicas, members } = run;
@@ -52,8 +62,9 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
         return;
       }
 
-      // A node that did not respond may have restarted inside its container. Unless its status has
-      // a `boot` counter, assume that it did.
+      // `incarnation` must change whenever the node may have restarted. `starts` counts only the
+      // starts that the harness knows of, but a program may also restart inside its container. The
+      // status's `boot` counter shows that. Without it, treat every unanswered poll as a restart.
       if (status === null) {
         silences++;
       } else if (starts === cluster.startCount(node)) {
@@ -128,9 +139,12 @@ function roleOf(status: ReportedStatus | null): NodeRole['role'] {
 }
 
 /**
- * Records the first snapshot and the first catch-up that the polls show. A node has caught up from
- * a snapshot if its log ended before another node's snapshot index, and its own snapshot index is
- * now past that end.
+ * Returns a function that takes each poll's result. It records a `reached` event the first time
+ * that any node reports a snapshot index at all (`snapshotIndex`), has a snapshot (`snapshot`), or
+ * has caught up by installing one (`catch-up`).
+ *
+ * A catch-up is inferred if a node's log ended before another node's snapshot index, and its own
+ * snapshot index is now past that end.
  */
 export function watchSnapshots(record: RecordOperation): (node: string, status: Partial<NodeStatus> | null) => void {
   const reached = new Set<string>();

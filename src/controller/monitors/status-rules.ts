@@ -2,16 +2,21 @@ import { checkDurableVote, checkElectionSafety, type RuleViolation } from '../..
 import type { ReportedStatus } from '../../cluster/status.ts';
 
 /**
- * How many consecutive responses prove that a node leads, or that its term or commit index fell.
- * One proves nothing, because a node may read its role and its term at different moments.
+ * How many consecutive responses prove that a node leads, or that its term or commit index fell. A
+ * single response proves nothing, because a node may read its role and its term at different
+ * moments.
  */
-const timelyPolls = 3;
+const minPolls = 3;
 /**
- * Some systems, such as etcd, report the term of the last entry that they have applied, which lags.
- * So more responses are needed for a low term after a restart, and for a late claim to lead.
+ * The higher number of responses that is required where a lagging term could mislead. Some systems,
+ * such as etcd, report the term of the last entry that they have applied. For a while, a restarted
+ * node may then seem to have forgotten its term, and a new leader may seem to lead an old term.
  */
-const latePolls = 10;
-/** A claim to lead is late if it begins this long after any node first reported its term. */
+const lagPolls = 10;
+/**
+ * A node's claim to lead a term is *late* if it begins this long after any node first reported that
+ * term. The reported term may then be lagging, so the claim needs `lagPolls` responses.
+ */
 const lateAfterNs = 1.5e9;
 
 /** Consecutive status responses of one node, between which it cannot have restarted. */
@@ -81,19 +86,19 @@ export class StatusRules {
     this.#checkFall('term', status, series);
     this.#checkFall('commitIndex', status, series);
     const stored = this.#storedTerms.get(node) ?? 0;
-    if (series.repeats >= latePolls && series.highest.term < stored) {
+    if (series.repeats >= lagPolls && series.highest.term < stored) {
       this.#report(checkDurableVote(node, { term: stored, votedFor: null }, { term, votedFor: null }));
     }
 
     // Believe a role only once it has been repeated. Then no other node may lead the same term.
-    if (series.repeats < timelyPolls) {
+    if (series.repeats < minPolls) {
       return;
     }
     if (isLeader || commitIndex > (previous.commitIndex ?? 0)) {
       this.#storedTerms.set(node, Math.max(stored, term));
     }
     const isLate = series.sinceNs - this.#termSeenNs.get(term)! > lateAfterNs;
-    if (isLeader && (!isLate || series.repeats >= latePolls)) {
+    if (isLeader && (!isLate || series.repeats >= lagPolls)) {
       this.#checkLeader(status);
     }
   }
@@ -131,7 +136,7 @@ export class StatusRules {
     }
     const hasFallen = value > 0 && value < highest[field];
     lows[field] = hasFallen ? lows[field] + 1 : 0;
-    if (lows[field] < timelyPolls) {
+    if (lows[field] < minPolls) {
       return;
     }
 

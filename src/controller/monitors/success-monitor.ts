@@ -5,8 +5,13 @@ import type { RunSpec } from '../spec/run-spec.ts';
 
 /** Tells during a run whether enough operations have succeeded for a verdict. */
 export class SuccessMonitor {
+  /** Whether any counted operation has completed with `ok`. */
   hasAny = false;
   #attempted = 0;
+  /**
+   * The number of operations that succeeded, or that a working system declined, such as a
+   * compare-and-set that found another value. Both count as successes for the verdict.
+   */
   #answered = 0;
   readonly #attemptsByFunction = new Map<string, number>();
   readonly #answeredFunctions = new Set<string>();
@@ -17,6 +22,8 @@ export class SuccessMonitor {
   }
 
   observe(operation: NewOperation): void {
+    // A local operation, such as moving a consumer's cursor, depends on only one node or client, so
+    // its success does not show that the cluster works.
     if (operation.process === 'nemesis' || this.#traits.isLocal(operation)) {
       return;
     }
@@ -32,9 +39,10 @@ export class SuccessMonitor {
 
   hasEnough({ timeLimitMs, rate }: RunSpec): boolean {
     const load = { seconds: timeLimitMs / 1000, rate, isMachineTooBusy: false };
-    const lacksFunction = [...this.#attemptsByFunction].some(
+    // Each kind of operation (`f`) that was attempted often must have been answered at least once.
+    const hasUnansweredFunction = [...this.#attemptsByFunction].some(
       ([f, attempts]) => attempts >= minFailedAttempts && !this.#answeredFunctions.has(f),
     );
-    return !lacksFunction && this.#answered >= neededSuccesses(this.#attempted, load);
+    return !hasUnansweredFunction && this.#answered >= neededSuccesses(this.#attempted, load);
   }
 }

@@ -6,9 +6,14 @@ import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports
 
 /** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
+/** Writes count as stalled once this many have failed in a row. */
 const failuresPerStall = 3;
 
-/** Tracks the clients' writes, for the nemeses that time their faults by them. */
+/**
+ * Tracks the clients' writes, for the nemeses that time their faults by them. Pass every operation
+ * of the history to `observe`. `timeoutMs` is how long a nemesis may wait for all nodes to
+ * acknowledge a write, and `traits` tells which operations are writes.
+ */
 export function createWriteMonitor(
   clock: Clock,
   nodes: readonly string[],
@@ -19,9 +24,11 @@ export function createWriteMonitor(
   /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
   readonly areStalled: () => boolean;
 } {
+  // The nodes that have acknowledged no write since a fault was last healed.
   let pendingNodes = new Set(nodes);
   let healedNs = 0;
   let writeCount = 0;
+  // When a write last succeeded, or was declined for a normal reason such as a failed comparison.
   let servedNs = 0;
   let failuresInRow = 0;
   const inFlight = new Map<NewOperation['process'], Write>();

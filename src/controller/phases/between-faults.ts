@@ -21,6 +21,7 @@ const statusTimeoutMs = 2000;
  */
 export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean> {
   const hadFault = run.activeFaults.track();
+  // Whether a lack of progress would prove nothing. Each wait below then ends without a failure.
   const isExcused = (): boolean =>
     hadFault() ||
     run.damagedNodes.size > 0 ||
@@ -36,14 +37,15 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   const grace = deadlineAfter(run.cluster.clock, maxWaitUnderLoadMs);
   const onWait = (): void => {
     if (grace.isExpired() && !run.clients.areOnlyReading) {
+      // Allow requests to no node, until `restrict(null)` lifts the restriction.
       run.clients.restrict({ nodes: [] });
     }
   };
-  const areMoving = isCaughtUp || (await awaitFollowers(run, onWait, isExcused));
-  const areLevel = areMoving && (await compareMembers(run, servingNodes(run.cluster), { onWait, isExcused }));
+  const haveAdvanced = isCaughtUp || (await awaitFollowers(run, onWait, isExcused));
+  const membersAgree = haveAdvanced && (await compareMembers(run, servingNodes(run.cluster), { onWait, isExcused }));
   run.clients.restrict(null);
 
-  const hasRecovered = areLevel && (await awaitService(run, isCaughtUp, isExcused));
+  const hasRecovered = membersAgree && (await awaitAvailability(run, isCaughtUp, isExcused));
   if (!hasRecovered) {
     recordEvent(run.record, 'not-tried', ['the faults ended early, because the cluster did not recover from one']);
   }
@@ -51,15 +53,15 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
 }
 
 /**
- * Waits until writes are served and all nodes respond, and resolves to false on timeout. The checks
- * of progress and recovery then give the verdict.
+ * Waits until writes are served and all nodes respond, and resolves to false on timeout. It records
+ * no event, because the progress and recovery checkers judge the outage from the history.
  */
-async function awaitService(run: Run, isCaughtUp: boolean, isExcused: () => boolean): Promise<boolean> {
+async function awaitAvailability(run: Run, isCaughtUp: boolean, isExcused: () => boolean): Promise<boolean> {
   const { cluster, options, writes } = run;
-  const doubted = isCaughtUp || cluster.system.status === undefined ? [] : servingNodes(cluster);
+  const nodesToAsk = isCaughtUp || cluster.system.status === undefined ? [] : servingNodes(cluster);
   const deadline = run.machine.deadline(Math.max(options.recoveryTimeoutMs, options.system.failoverMs ?? 0));
   const result = await pollUntil(cluster.clock, pollMs, deadline, async () => {
-    const statuses = await Promise.all(doubted.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
+    const statuses = await Promise.all(nodesToAsk.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
     return isExcused() || (!writes.areStalled() && !statuses.includes(null)) || null;
   });
   return result !== null;
@@ -81,6 +83,7 @@ async function awaitFollowers(run: Run, onWait: () => void, isExcused: () => boo
     onWait();
     const indexes = await fetchCommitIndexes(run, names());
     behind = behind.filter(([node, index]) => indexes.get(node) === index);
+    // The wait ends when `missing` is 0. A rising `progress` would extend the timeout.
     return isExcused() ? null : { missing: behind.length, progress: 0 };
   });
   if (outcome === 'timeout') {

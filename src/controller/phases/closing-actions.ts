@@ -1,11 +1,15 @@
 // The end of the closing phase: the operator's actions that have worked in this run must work
-// again. An action may get a stuck node going, and so hide a bug. Therefore the actions run after
-// the closing load, the leadership transfer runs last, and none runs after one that keeps failing.
+// again. An action may get a stuck node going, and so hide a bug. To limit that risk:
 //
-// A snapshot or a membership change may also replace the bad files that the final restart is meant
-// to expose. So before such a restart, they are repeated only if their latest call has failed.
+// - The actions run only after the closing phase's client load has tested the cluster.
+// - The leadership transfer runs last.
+// - If an action fails all its attempts, the remaining actions are skipped.
 //
-// This only records what happened, and `checker/health/closing.ts` gives the verdict.
+// A run may end with a restart of all nodes, which reveals whether their files are intact. A
+// snapshot or a membership change could replace damaged files first. So if that restart follows,
+// these actions are repeated only if their latest call has failed.
+//
+// This file only records what happened. `checker/health/closing.ts` gives the verdict.
 
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
@@ -23,7 +27,7 @@ type ActionResult = EventValue<'closing-actions'>[number];
 
 interface Failure {
   readonly error: string;
-  /** A correct system may behave like this, so it only earns a warning. */
+  /** Whether a correct system may also fail in this way. If so, the failure is only a warning. */
   readonly isExcused: boolean;
 }
 
@@ -40,6 +44,7 @@ const minAttempts = 3;
 const minPauseMs = 250;
 const maxPauseMs = 4000;
 
+/** Returns the actions to repeat, in the order in which they must run. */
 export function dueActions(run: Run): readonly DueAction[] {
   const { calls, changes, hasTransferred } = actionLogOf(run.cluster);
   const restartFollows = run.options.finalRestart === 'all';
@@ -55,7 +60,10 @@ export function dueActions(run: Run): readonly DueAction[] {
   return hasTransferred ? [...due, transfer(run)] : due;
 }
 
-/** Whether some node has failed its latest call, in a role in which the action can succeed. */
+/**
+ * Whether the action's latest call on some node has failed. Calls count only in a role, leader or
+ * follower, in which the action has ever succeeded.
+ */
 function endsWithFailure(calls: readonly ActionCall[]): boolean {
   const roles = new Set(calls.filter(({ hasSucceeded }) => hasSucceeded).map(({ role }) => role));
   const latest = new Map(calls.filter(({ role }) => roles.has(role)).map((call) => [call.node, call.hasSucceeded]));
@@ -76,6 +84,7 @@ export async function repeatActions(run: Run, actions: readonly DueAction[]): Pr
     await run.workloadFailure;
   }
   if (hasFailed()) {
+    // Rule out a broken network before the system is blamed.
     requireNetwork(await findDownLinks(run.cluster));
   }
   endEvent(run.record, 'closing-actions', results);
@@ -105,6 +114,8 @@ async function retry(run: Run, { name, isRepeatable, attempt }: DueAction): Prom
       return { ...result, outcome: 'excused' };
     }
     if (isLast) {
+      // Without new writes, an action such as a snapshot may rightly refuse. That is no excuse if
+      // the writes are missing because the cluster is stalled.
       const hadNothingToDo = writes.acknowledgedWrites() === writeCount && !writes.areStalled();
       return { ...result, outcome: isRepeatable && !hadNothingToDo ? 'failed' : 'excused' };
     }
@@ -125,7 +136,7 @@ async function retry(run: Run, { name, isRepeatable, attempt }: DueAction): Prom
 function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]): DueAction {
   const successes = calls.filter(({ hasSucceeded }) => hasSucceeded);
   const followers = new Set(successes.filter(({ role }) => role === 'follower').map(({ node }) => node));
-  const served = new Set<string>();
+  const succeededOn = new Set<string>();
   const attempt = async (leader: string | null): Promise<Failure | null> => {
     const hasWorkedOn = (node: string): boolean =>
       successes.some((call) =>
@@ -134,10 +145,10 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
     const errors: string[] = [];
     const otherErrors: string[] = [];
     const refusals: string[] = [];
-    for (const node of servingNodes(cluster).filter((each) => !served.has(each))) {
+    for (const node of servingNodes(cluster).filter((each) => !succeededOn.has(each))) {
       const failure = await callAction(name, node, cluster);
       if (failure === null) {
-        served.add(node);
+        succeededOn.add(node);
       } else if (failure.isDeclined) {
         refusals.push(`${node}: ${failure.message}`);
       } else {
@@ -145,13 +156,13 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
       }
     }
     const [error] = errors;
-    if (served.size === 0) {
+    if (succeededOn.size === 0) {
       // Without a known leader, an error may come from a node that has merely changed its role.
       const isExcused = refusals.length > 0 && (error === undefined || leader === null);
       return { error: error ?? [...refusals, ...otherErrors].join('; '), isExcused };
     }
-    const isForAll = served.size > 1 || (leader !== null && followers.size > 1);
-    return isForAll && error !== undefined ? { error, isExcused: false } : null;
+    const worksOnManyNodes = succeededOn.size > 1 || (leader !== null && followers.size > 1);
+    return worksOnManyNodes && error !== undefined ? { error, isExcused: false } : null;
   };
   return { name, isRepeatable: successes.length > 1, attempt };
 }
@@ -176,6 +187,7 @@ function membershipChange(run: Run, demotes: boolean): DueAction {
 function transfer(run: Run): DueAction {
   const attempt = async (leader: string | null, turn: number): Promise<Failure | null> => {
     const { witness, error, isDeclined = false } = await transferTo(run.cluster, followerAt(run, leader, turn));
+    // The witness is a node whose status confirms that the transfer has happened.
     if (witness !== null) {
       return null;
     }

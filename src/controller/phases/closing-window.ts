@@ -1,8 +1,11 @@
 // A *window* is a series of operations without a failure. This file decides when a window is long
-// and varied enough to show that the system has recovered. `closing.ts` applies the load.
+// and varied enough to show that the system has recovered. `closing.ts` applies the load, and
+// restarts the window after a failure.
 //
-// An operation is *served* if it succeeds or gets a normal refusal. Its *kind* is its `f`, such as
-// `read`. A *route* is a kind overall, on one node, or on one key, such as `read on n1`.
+// An operation is *served* if it succeeds or gets a normal refusal, such as a compare-and-set whose
+// comparison fails. Its *kind* is its `f`, such as `read`. A *route* is a group of similar
+// operations. For example, a read of key x on node n1 belongs to three routes: `read`, `read on n1`
+// and `read of x`.
 
 import { addToList } from '../../base/multimap.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
@@ -25,8 +28,9 @@ export interface WindowGoal {
 }
 
 /**
- * After this many times `size` operations, a window stops waiting for missing kinds and keys,
- * because the workload may no longer use them.
+ * How far a window may overrun its goal, in time (see `maxDurationNs`) or in operations. After this
+ * many times `size` operations, it stops waiting for missing kinds and keys, because the workload
+ * may no longer use them.
  */
 const maxFactor = 3;
 /** A window waits for unwritten keys for at most this many operations per key in its goal. */
@@ -42,7 +46,7 @@ export class ClosingWindow {
   #goal: WindowGoal;
   #beginNs: number;
   readonly #servedRoutes = new Set<string>();
-  /** The tolerated errors of each route that has not been served. */
+  /** The calls passed to `addTolerated`, for each route in which no operation has been served. */
   readonly #errorsByRoute = new Map<string, Call[]>();
 
   constructor(goal: WindowGoal, beginNs: number) {
@@ -53,7 +57,10 @@ export class ClosingWindow {
     this.#keys = new Set(goal.keys);
   }
 
-  /** Restarts the window. Nodes and kinds stay ticked off, except those of the `failed` call. */
+  /**
+   * Resets the window's count and start time. Nodes and kinds that have been served need not be
+   * served again, except those of the `failed` call.
+   */
   restart(goal: WindowGoal, beginNs: number, failed?: Call): void {
     this.#goal = goal;
     this.#beginNs = beginNs;
@@ -81,9 +88,9 @@ export class ClosingWindow {
   }
 
   /**
-   * Records an error that neither ends the window nor counts as served, such as an expected 503.
-   * With `dependsOnOthers`, other clients may have caused it, for example by holding a lock. It
-   * then counts only against its kind, not against its node or keys.
+   * Records an error that neither restarts the window nor counts as served, such as an expected
+   * 503. With `dependsOnOthers`, other clients may have caused it, for example by holding a lock.
+   * It then counts only against its kind, not against its node or keys.
    */
   addTolerated(call: Call, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
     if (!this.#goal.kinds.includes(call.f)) {
@@ -95,7 +102,10 @@ export class ClosingWindow {
     }
   }
 
-  /** Returns the errors of the routes that keep getting tolerated errors, and were never served. */
+  /**
+   * Returns the failed calls of the routes that seem broken. Such a route was never served, and has
+   * had at least `minFailedAttempts` tolerated errors, the last of them recently.
+   */
   unservedCalls(nowNs: number): Call[] {
     const recentNs = nowNs - this.#goal.maxDurationNs / 4;
     const unserved = [...this.#errorsByRoute.values()].filter(
@@ -104,6 +114,7 @@ export class ClosingWindow {
     return [...new Set(unserved.flat())];
   }
 
+  /** Whether as many operations have been served as the goal requires. */
   get hasSize(): boolean {
     return this.served >= this.#goal.size;
   }

@@ -2,13 +2,15 @@
 // without failures. It follows the first final reads, because its writes could overwrite a lost
 // write, or wake a follower that stays behind while idle.
 //
-// A *window* is a long enough series of served operations (o) with no failure (x) among them:
+// A *window* is a long enough series of served operations (o) with no failure (x) among them. An
+// operation is *served* if it succeeds or gets a normal refusal, such as a failed compare-and-set.
+// Below, | marks the recovery timeout:
 //
 //   healthy       ooooooooo                              one short window
 //   backing off   xxxx  xxxx    xxoxooooooooooooooooooo  a failure makes the window longer
-//   broken        oooxoooooxooxooooooox | ooxoooxoox     failures after the timeout (|) end it
+//   broken        oooxoooooxooxooooooox | ooxoooxoox     failures after | end the phase
 //
-// This only records what happened, and `checker/health/closing.ts` gives the verdict.
+// This file only records what happened, and `checker/health/closing.ts` gives the verdict.
 
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
@@ -23,9 +25,15 @@ import type { Run } from '../run-state.ts';
 import { ClosingWindow, type WindowGoal } from './closing-window.ts';
 import { findDownLinks, requireNetwork } from './recovery.ts';
 
-/** The fewest operations in a window. At a failure rate of 10%, one window in 1,000 passes. */
+/**
+ * The fewest operations in a window. A system that still fails 10% of its operations serves this
+ * many in a row only once in 1,000 tries.
+ */
 const minWindowSize = 66;
-/** After a failure, a window needs this size and duration, so that retries do not pass by luck. */
+/**
+ * After a failure, a window needs this larger size and duration. Otherwise a broken system, which
+ * gets a new try after each failure, would eventually pass by luck.
+ */
 const maxWindowSize = 400;
 const retryWindowMs = 10_000;
 /** The first window lasts at least 5% of the run's time limit, or this long if that is less. */
@@ -37,7 +45,7 @@ const maxFirstWindowMs = 1500;
  */
 const failuresPerPause = 20;
 const minPauseMs = 250;
-/** After an operation fails, the workload keeps using its key until this many are served on it. */
+/** After an operation fails, its key stays in use until this many operations on it are served. */
 const keyRecoveryCount = 30;
 
 /**
@@ -58,21 +66,32 @@ export async function applyClosingLoad(run: Run, nodes: readonly string[]): Prom
   return value.window !== null;
 }
 
+/**
+ * Applies load until a window is complete, or `minLateFailures` operations have failed after the
+ * recovery timeout. The clients read `nodes`, `batchSize` and `pace` from this object.
+ */
 class WindowSearch implements ClosingLoad {
   readonly nodes: readonly string[];
+  /** The most operations that start together at the `eager` pace. */
   readonly batchSize: number;
+  /**
+   * How fast the clients send. `ordinary` is the run's rate, and `eager` also sends whenever
+   * nothing is in flight. `serial` sends one operation at a time, and `light` does so slowly.
+   */
   pace: Pace = 'eager';
 
   readonly #run: Run;
   readonly #beginNs: number;
   readonly #deadline: Deadline;
+  /** What a window must achieve once an operation has failed. */
   readonly #retryGoal: WindowGoal;
   readonly #window: ClosingWindow;
 
   readonly #calls: Call[] = [];
   readonly #failures: Call[] = [];
-  /** The number of failures after the deadline. Those that overlap count as one. */
+  /** The number of failures after the recovery timeout. Those that overlap count as one. */
   #lateCount = 0;
+  /** A failed operation adds to `#lateCount` only if it began at this time or later. */
   #lateFromNs: number;
 
   constructor(run: Run, nodes: readonly string[]) {
@@ -86,6 +105,10 @@ class WindowSearch implements ClosingLoad {
     this.#lateFromNs = this.#beginNs + recoveryTimeoutMs * 1e6;
     this.#deadline = run.machine.deadline(recoveryTimeoutMs);
 
+    // The first window has a fifth as many operations as the main load had, within the limits. It
+    // lasts at least twice the longest *remission*: a fault-free period of the main load in which
+    // the system seemed healthy, but then failed. For slow workloads, it ends at `maxDurationNs`,
+    // which leaves time for at least twice `minWindowSize` operations at the run's rate.
     const goal = {
       size: Math.max(minWindowSize, Math.min(maxWindowSize, calls.loadCount / 5)),
       minDurationNs: Math.max(Math.min(maxFirstWindowMs, timeLimitMs / 20) * 1e6, 2 * calls.longestRemissionNs),
@@ -129,7 +152,7 @@ class WindowSearch implements ClosingLoad {
     return this.#run.cluster.clock.nowNs();
   }
 
-  /** Whether the run has another reason to end, for which it cannot be valid. */
+  /** Whether the search is pointless, because the run can no longer get a valid verdict. */
   get #isCutShort(): boolean {
     const { interrupt, hasWorkloadFailed, crashes } = this.#run;
     return interrupt.requested || hasWorkloadFailed || crashes.exitedNodes.some((node) => this.nodes.includes(node));
@@ -145,12 +168,14 @@ class WindowSearch implements ClosingLoad {
     const startNs = this.#nowNs;
     clients.resume(this);
     while (!this.#isOver && !isDone()) {
+      // Poll at intervals of 5% of the time spent so far, between 1 and 100 ms.
       await sleep(cluster.clock, Math.min(100, 1 + (this.#nowNs - startNs) / 20e6));
     }
 
     const failureCount = this.#failures.length;
     await clients.stop();
-    // If one of them failed, start the new window now, so that the wait does not count towards it.
+    // If an operation in flight failed, start the new window now, so that the wait does not count
+    // towards it.
     if (this.#failures.length > failureCount) {
       this.#restartWindow();
     }
@@ -168,15 +193,24 @@ class WindowSearch implements ClosingLoad {
     }
   }
 
+  /**
+   * Counts an operation that ended in an error as served, tolerated or failed. A *tolerated* error
+   * neither adds to the window nor restarts it. Errors are tolerated if the system declares them in
+   * `expectedErrors`, if other clients may have caused them, for example by holding a lock, or if
+   * the server closed an idle connection.
+   */
   #addError(call: Call): void {
     const { options, traits } = this.#run;
     const { completion } = call;
     const failure = this.#toFailedRequest(call);
     const isDeclared = isExpected(failure, options.system.expectedErrors);
-    // A normal refusal may leave the outcome unknown, as that of an expired session does.
+    // Some normal refusals, such as "session expired", are recorded as `info`. To recognize them,
+    // classify the error as if it were a `fail`.
     const isRefusal = traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
     const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
 
+    // A declared error counts as served, unless it is a timeout, a connection error or has an HTTP
+    // status.
     if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
       this.#addServed(call);
     } else if (isDeclared || dependsOnOthers || completion.error?.idleConnection) {
@@ -213,7 +247,8 @@ class WindowSearch implements ClosingLoad {
   /**
    * Returns the pace of the load after a failure. The load gets lighter if failures persist,
    * because it may be causing them through conflicts or overload. It stays the same after a
-   * service's immediate 5xx response or lost connection, which load does not justify.
+   * service's immediate 5xx response or lost connection, because a correct service does not fail
+   * that way under load.
    */
   #paceAfter(failure: FailedRequest): Pace {
     const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;

@@ -1,6 +1,9 @@
 // Final reads for systems whose replicas, caches or workers may lag. A value that a read lacks may
 // only be late, so the reads are repeated. The outcome tells the checker whether the wait was long
-// enough to call a missing value lost. The nodes' commit indexes are awaited by the same rule.
+// enough to call a missing value lost.
+//
+// The same loop, `repeatWhileBehind`, also waits for the nodes to agree on their commit index,
+// their applied state and the cluster's members.
 
 import { plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
@@ -28,7 +31,7 @@ function isLinearizable({ system }: RunSpec): boolean {
 }
 
 const shortWaitMs = 120_000;
-/** Job systems commonly retry a dead worker's job after 15 minutes, at their next sweep. */
+/** Job systems commonly retry a dead worker's job after 15 minutes. This wait adds a margin. */
 export const longWaitMs = 20 * 60_000;
 
 /**
@@ -41,7 +44,10 @@ export function backgroundTimeoutMsOf({ backend, system, recoveryTimeoutMs }: Ru
   return system.convergenceMs ?? Math.max(defaultMs, recoveryTimeoutMs);
 }
 
-/** How long to wait for a replica of a log, which has no cache to expire. */
+/**
+ * How long to wait for a node to catch up on a replicated log. The default is shorter than for
+ * background work, because no cache has to expire first.
+ */
 export function replicationTimeoutMsOf({ system, recoveryTimeoutMs }: RunSpec): number {
   return system.convergenceMs ?? Math.max(30_000, recoveryTimeoutMs);
 }
@@ -62,8 +68,9 @@ export function maxPauseMsAfter(waitedMs: number): number {
 const statusTimeoutMs = 2000;
 
 /**
- * Repeats the workload's `settle` step and the final reads of each key until no value is missing,
- * or there is no progress for the convergence timeout.
+ * Repeats the final reads until no value is missing, or there is no progress for the convergence
+ * timeout. Before each round of reads, the workload's `settle` finishes any remaining tasks, such
+ * as emptying a queue.
  */
 export function awaitConvergence(
   run: Run,
@@ -73,7 +80,8 @@ export function awaitConvergence(
   const { options, machine, perform } = run;
   const { clock } = run.cluster;
   const { onWait } = run.context;
-  // The `final` flag tells the checker that earlier reads may be stale.
+  // A system that is not linearizable may serve stale reads under load. The `final` flag tells the
+  // checker which reads are expected to be up to date.
   const read: Perform = isLinearizable(options) ? perform : (node, op) => perform(node, { ...op, final: true });
 
   let reads = workload.finalReads?.(nodes) ?? [];
@@ -86,6 +94,7 @@ export function awaitConvergence(
     if (!isSettled || succeeded.includes(false)) {
       return null;
     }
+    // Some workloads count the missing values themselves. For the others, the checkers do.
     if (workload.lag !== undefined) {
       return workload.lag(nodes);
     }
@@ -99,9 +108,9 @@ export function awaitConvergence(
 }
 
 /**
- * Waits until every node that reports a commit index has reached the highest one reported at first.
- * Clients cannot see that a node is stuck if it forwards or redirects their requests. Resolves to
- * whether all caught up, and otherwise records a `commit-lag` event.
+ * Waits until every node that reports a commit index has reached the highest index of the first
+ * poll. The final reads alone would miss a stuck node that forwards or redirects its requests.
+ * Resolves to whether all caught up, and otherwise records a `commit-lag` event.
  */
 export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Promise<boolean> {
   const timeoutMs = replicationTimeoutMsOf(run.options);
@@ -135,12 +144,17 @@ export async function awaitCommitIndexes(run: Run, nodes: readonly string[]): Pr
   return outcome === 'converged';
 }
 
-/** The most extra polls to get digests at a common index, if idle nodes keep applying entries. */
+/**
+ * Two nodes' digests (hashes of their applied state) can be compared only at the same log index.
+ * Some systems keep applying entries without any load, so the nodes are polled up to this many more
+ * times to catch them at the same index.
+ */
 const maxDigestRounds = 20;
 
 /**
- * Waits until every node has applied as much as any had at first, compares their digests, and
- * records a `replicas` event. Resolves to whether all caught up.
+ * Waits until every node has applied the log up to a goal: the highest applied index at the time
+ * when all nodes have first responded. Compares the nodes' digests, and records a `replicas` event.
+ * Resolves to whether all caught up.
  */
 export async function compareReplicas(run: Run, nodes: readonly string[]): Promise<boolean> {
   const { cluster, replicas } = run;
@@ -166,9 +180,11 @@ export async function compareReplicas(run: Run, nodes: readonly string[]): Promi
     goal = isGoalKnown ? goal : Math.max(0, ...indexes.values());
     const lags = [...indexes.values()].map((index) => Math.max(0, goal - index));
     const missing = lags.reduce((sum, lag) => sum + lag, silent.size);
+    // Once two digests have differed at the same index, waiting cannot help, so end the wait.
     return { missing: replicas.hasDiverged ? 0 : missing, progress: -missing };
   });
 
+  // Finds the nodes whose digest has not yet matched another node's at or after the goal.
   const findUncompared = () =>
     nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
   const mayAgree = outcome === 'converged' && !replicas.hasDiverged;
@@ -183,8 +199,9 @@ export async function compareReplicas(run: Run, nodes: readonly string[]): Promi
 }
 
 /**
- * Waits until nodes that have caught up report the same members. Resolves to false if the
- * `MemberMonitor` has proved that they do not. `isExcused` ends the wait without a verdict.
+ * Waits until nodes that have caught up report the same members. Resolves to false if they disagree
+ * for longer than `members.timeoutMs`, which is a violation. The wait ends without a violation if
+ * `isExcused` returns true, for example because a new fault has begun.
  */
 export async function compareMembers(
   run: Run,
@@ -196,10 +213,13 @@ export async function compareMembers(
   if (reporters.length > 1) {
     const poll = async (node: string) => members.observe(node, await nodeStatus(cluster, node, statusTimeoutMs));
     const describeWait = () => 'the nodes to agree on the members';
-    // Require agreement only if all nodes have recovered. Otherwise some may rightly be outdated.
+    // `isAtRest` tells the monitor `members` that the nodes must agree by now. That holds only if
+    // all of them have recovered. Otherwise some may rightly be outdated.
     members.isAtRest = () => nodes.length === servingNodes(cluster).length && !isExcused();
     await repeatWhileBehind(run, 2 * members.timeoutMs, describeWait, async () => {
       await Promise.all(reporters.map(poll));
+      // Stop if the nodes agree, have disagreed for too long, or no longer have to agree. Null
+      // merely ends the loop, whose outcome is not used here.
       if (!members.hasDispute || members.hasViolation || !members.isAtRest()) {
         return null;
       }
@@ -211,7 +231,10 @@ export async function compareMembers(
   return !members.hasViolation;
 }
 
-/** Records which nodes are behind, after the final reads have waited for them without a verdict. */
+/**
+ * Records which nodes have a lagging commit index. Called if the wait for the final reads was
+ * inconclusive, because the machine was overloaded or the nodes were still catching up.
+ */
 export async function recordCommitLag(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<void> {
   const indexes = await fetchCommitIndexes(run, nodes);
   const goal = Math.max(...indexes.values());
@@ -232,7 +255,9 @@ export async function fetchCommitIndexes({ cluster }: Run, nodes: readonly strin
 
 /**
  * Calls `measure` until nothing is missing, or there is no progress for `timeoutMs`. Time lost to
- * an overloaded machine does not count. `measure` resolves to null if a node could not be read.
+ * an overloaded machine does not count. `measure` resolves to null if a node could not be read. The
+ * outcome is `progressing` if the nodes are still catching up after `maxConvergenceTimeouts`
+ * timeouts.
  */
 export async function repeatWhileBehind(
   { cluster: { clock }, machine, interrupt, crashes, context }: Run,
@@ -272,7 +297,8 @@ export async function repeatWhileBehind(
       progressedAtMs = usableMs();
       stallDeadline = machine.deadline(timeoutMs);
     } else if (isStalled) {
-      // Blame the system only if it had at least 90% of the timeout while the machine kept up.
+      // `timeout` blames the system, so it requires that at least 90% of the timeout has passed
+      // while the machine was not overloaded.
       return usableMs() - progressedAtMs >= 0.9 * timeoutMs ? 'timeout' : 'overloaded';
     }
     // Report `progressing` only after real progress. Slow reads alone can also use up the time.

@@ -1,5 +1,5 @@
 // The last phase of a run adds to the history what only the cluster knows. The logs and traces of
-// containers are searched later, once `store/` has collected them.
+// containers are searched later, once they have been copied to the run's folder.
 
 import { recordEvent } from '../../history/events.ts';
 import { skippedPreparations } from '../../system/dependencies.ts';
@@ -12,8 +12,9 @@ import type { Run } from '../run-state.ts';
 export async function collectEvidence(run: Run): Promise<void> {
   const { cluster, options, record } = run;
 
-  // A cut-off run is a script that stops dead at its time limit. It only serves to reproduce one
-  // failure, so it does not list what it left untested.
+  // A `cut-off` run replays a fixed list of operations, and ends at its time limit without recovery
+  // or final reads. It only serves to reproduce one failure, so it does not list what it left
+  // untested.
   if (run.ending.kind !== 'cut-off') {
     const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
     const skipped = [
@@ -26,13 +27,14 @@ export async function collectEvidence(run: Run): Promise<void> {
     }
   }
 
-  // The workload may have thrown since the main phase, during the final reads for example. Its
-  // promise has then been rejected, so awaiting it throws that error here.
+  // The workload may have thrown after the load ended, during the final reads for example.
+  // `workloadFailure` has then been rejected, so awaiting it throws that error here.
   if (run.hasWorkloadFailed) {
     await run.workloadFailure;
   }
 
   recordFailingLogLines(run);
+  // The inspector gives direct access to simulated nodes. It is null for containers.
   const { inspector } = cluster;
   inspector?.endTraces();
 
@@ -45,8 +47,8 @@ export async function collectEvidence(run: Run): Promise<void> {
 }
 
 /**
- * Searches the output of simulated nodes. Records nothing unless a line matches a pattern, so that
- * mere logging does not change a history.
+ * Searches the output of simulated nodes for lines that indicate a failure or look suspicious.
+ * Records an event only if there are any, so that harmless log output does not change the history.
  */
 function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
   const logs = cluster.nodes.map((node) => ({

@@ -47,6 +47,7 @@ async function repeatCheck(run: Run, name: string, check: FinalCheck, deadline: 
   return { name, violations: null, detail: 'the run was stopped' };
 }
 
+/** Runs a check once. `violations` is null if the check itself fails or times out. */
 async function attempt(
   check: FinalCheck,
   cluster: Cluster,
@@ -70,7 +71,7 @@ async function attempt(
   }
 }
 
-/** Formats a violation. Drivers may return `bigint` columns, which JSON lacks. */
+/** Formats a violation. Database drivers may return `bigint` values, which JSON cannot encode. */
 function quote(violation: unknown): string {
   const json = JSON.stringify(violation, (_, value) => (typeof value === 'bigint' ? String(value) : value));
   return String(json).slice(0, maxQuoteLength);

@@ -15,6 +15,7 @@ const pollMs = 2;
 /**
  * Makes a few writes, and then cuts the power of `nodes`, which lose what they have not synced. The
  * writes must be fresh, because a system that syncs too late has synced the older ones by now.
+ * `files` says whether only the nodes' data is affected, or all their files.
  */
 export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], files: PowerCutFiles): Promise<void> {
   const { cluster, clients, writes, record } = run;
@@ -22,11 +23,14 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
 
   const goal = writes.acknowledgedWrites() + writeCount;
   const hasWritten = async () => writes.acknowledgedWrites() >= goal || null;
+  // At the `eager` pace, a new operation starts whenever none is in flight.
   clients.resume({ nodes, pace: 'eager', batchSize: 1 });
   await pollUntil(cluster.clock, pollMs, run.machine.deadline(writeTimeoutMs), hasWritten);
-  // Let pending operations finish. The checkers would blame the system if this cut failed them.
+  // Let pending operations finish. The checkers would blame the system if the power cut made them
+  // fail.
   await clients.stop();
   if (run.hasWorkloadFailed) {
+    // This promise rejects with the error that the workload's code threw.
     await run.workloadFailure;
   }
 

@@ -1,6 +1,9 @@
 // The phases after the faults are healed: the cluster recovers, and clients read what it has kept.
-// They read it again after the closing phase, and after a restart. A shrunk run leaves out some of
-// this (see `ScriptEnding`).
+// They read it again after the closing phase, and after a restart.
+//
+// `run.ending.kind` is normally `whole`, which means all phases. A run that the shrinker has
+// minimized may skip some. With `reads`, for example, it goes straight to the final reads and ends
+// after them.
 
 import { addToList } from '../../base/multimap.ts';
 import { cancellableSleep } from '../../base/ports/clock.ts';
@@ -39,7 +42,8 @@ export async function recover(run: Run): Promise<readonly string[]> {
   const clientsStopped = run.clients.stop();
   const nodes = run.ending.kind === 'reads' ? servingNodes(cluster) : await awaitNodes(run);
 
-  // Every node has just served a client, so all its connections are open.
+  // Record which machines the nodes are connected to, since faults cannot affect connections that
+  // leave the cluster. Every node has just served a client, so all its connections are open.
   if (cluster.system.tuning?.skipSetupChecks !== true) {
     beginEvent(record, 'connections');
     endEvent(record, 'connections', await cluster.connections().catch(() => []));
@@ -69,8 +73,8 @@ export async function readFinalState(run: Run, nodes: readonly string[]): Promis
 }
 
 /**
- * Applies the closing load and repeats the final reads, unless the run has failed already. Resolves
- * to whether all nodes have served both.
+ * Resumes the load without faults (the closing phase) and repeats the final reads, unless the run
+ * has failed already. Resolves to whether all nodes have served the load and the reads.
  */
 export async function closeAndReadAgain(run: Run, nodes: readonly string[], state: FinalState): Promise<boolean> {
   const { cluster, ending, interrupt } = run;
@@ -97,15 +101,15 @@ export async function actAndReadAgain(run: Run, nodes: readonly string[]): Promi
   return (await readAndCheck(run, nodes)) === 'complete' && haveWorked;
 }
 
-/** A node whose files a fault has corrupted may rightly fail. */
+/** Whether a node is allowed to fail, for example because a fault has corrupted its files. */
 function isDamaged({ cluster }: Run, node: string): boolean {
   return cluster.maintenance?.mayExit.has(node) === true;
 }
 
 /**
  * Kills and restarts all nodes, and repeats the final reads, because a node that serves from memory
- * hides what is wrong with its files. Dependencies keep running: a service need not start without
- * its database. Resolves to whether all nodes were restarted and read.
+ * hides what is wrong with its files. Dependencies keep running, because a service is not required
+ * to start while its database is down. Resolves to whether all nodes were restarted and read.
  */
 export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
   const { cluster, record } = run;
@@ -130,10 +134,12 @@ export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}
   return (await readAndCheck(run, recoveredNodes)) === 'complete' && recoveredNodes.length === nodes.length;
 }
 
+/** Waits until the nodes serve clients again. Resolves to those that do. */
 async function awaitNodes(run: Run, { restoresMembers = true } = {}): Promise<readonly string[]> {
   const { cluster, workload, perform, record, options, machine, crashes } = run;
   const createDeadline = () => crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
-  // Finishing a node's replacement is part of healing, so the recovery timeout starts afterwards.
+  // A fault may have been in the middle of replacing a node. Finishing that is part of healing, so
+  // the recovery timeout starts afterwards.
   const unreplaced = await finishReplacement(cluster, createDeadline());
   return awaitRecovery(cluster, workload, perform, record, {
     timeoutMs: options.recoveryTimeoutMs,
@@ -152,12 +158,12 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalSt
   const outcome = await readNodes(run, nodes);
   unsubscribe();
   const hasFailingReads = outcome === 'unresponsive' && nodes.length > 0 && recordUnread(run, calls, beginNs);
-  const areLevel = await awaitReplicas(run, nodes, outcome);
+  const doReplicasAgree = await awaitReplicas(run, nodes, outcome);
 
   // Run the final checks only if all nodes are up, since they may depend on any node's work.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
   const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
-  if (hasFailingReads || !areLevel || !checksHold) {
+  if (hasFailingReads || !doReplicasAgree || !checksHold) {
     return 'failed';
   }
   if (outcome === 'converged' && areAllUp && run.workload.subscriptions !== undefined) {
@@ -166,7 +172,10 @@ async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalSt
   return outcome === 'converged' ? 'complete' : 'inconclusive';
 }
 
-/** Resolves to whether all nodes have caught up and agree, by the final reads and `status`. */
+/**
+ * Resolves to whether all nodes have caught up and agree. It compares the commit indexes, state
+ * digests and members in their statuses. `outcome` is the result of the final reads.
+ */
 async function awaitReplicas(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<boolean> {
   // If the reads have already waited for a replica in vain, a second wait would add nothing.
   const hasWaitedInVain = outcome !== 'converged' && outcome !== 'unresponsive';
@@ -176,8 +185,8 @@ async function awaitReplicas(run: Run, nodes: readonly string[], outcome: Conver
   }
   const replicas = nodes.filter((node) => run.replicas.nodes.has(node));
   const mayCompare = replicas.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
-  const areLevel = !mayCompare || (await compareReplicas(run, replicas));
-  return isCaughtUp && areLevel && (await compareMembers(run, nodes));
+  const doReplicasAgree = !mayCompare || (await compareReplicas(run, replicas));
+  return isCaughtUp && doReplicasAgree && (await compareMembers(run, nodes));
 }
 
 /**
@@ -190,6 +199,7 @@ function recordUnread(run: Run, calls: readonly Call[], beginNs: number): boolea
   const failuresByRead = new Map<string, Call[]>();
   for (const call of calls.filter(({ node }) => !isDamaged(run, node))) {
     const read = [call.node, call.f, ...call.keys].join(' ');
+    // A timeout is no failure if the operation may wait for another client, as with a lock.
     const isBlocked = call.completion.error?.code === 'timeout' && traits.mayBlock(call);
     if (call.outcome === 'failed' && !isBlocked) {
       addToList(failuresByRead, read, call);
@@ -207,7 +217,10 @@ function recordUnread(run: Run, calls: readonly Call[], beginNs: number): boolea
   return failures.length > 0;
 }
 
-/** Performs the final reads. Unless replicas may lag, they count as converged if all succeed. */
+/**
+ * Performs the final reads. If the workload allows replicas to lag (`converges`), the reads are
+ * repeated until no value is missing. Otherwise the outcome is `converged` once all have succeeded.
+ */
 async function readNodes(run: Run, nodes: readonly string[]): Promise<ConvergenceOutcome> {
   const { ending, record, cluster, context } = run;
   context.onWait?.('the reads to succeed');

@@ -15,9 +15,15 @@ import { longWaitMs } from './convergence.ts';
  */
 const halfOpenTimeoutMs = 75_000;
 const minPauseMs = 10;
-/** TCP may take two minutes to retransmit after a long outage. */
+/**
+ * The lower bound of the normal wait. After a long outage, TCP may take two minutes to retransmit,
+ * and a request that waits for that does not hang.
+ */
 const minTimeoutMs = 150_000;
-/** After a longer wait, no more reads follow, because expired data would look like lost data. */
+/**
+ * If the wait takes longer than this, the run does not read the system's data again. Data with a
+ * time to live may have expired meanwhile, and would look lost.
+ */
 const maxHarmlessWaitMs = 10_000;
 
 export function hangTimeoutMsOf({ system }: RunSpec): number {
@@ -45,8 +51,8 @@ export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): 
       return waitedMs <= maxHarmlessWaitMs;
     }
 
-    const areExplained = hangs.every(({ halfOpen }) => halfOpen !== undefined);
-    const remainingMs = (areExplained ? halfOpenTimeoutMs : hangTimeoutMsOf(options)) - waitedMs;
+    const areAllHalfOpen = hangs.every(({ halfOpen }) => halfOpen !== undefined);
+    const remainingMs = (areAllHalfOpen ? halfOpenTimeoutMs : hangTimeoutMsOf(options)) - waitedMs;
     if (remainingMs <= 0) {
       recordEvent(run.record, 'hangs', { waitedMs, hangs });
       return false;

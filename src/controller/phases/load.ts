@@ -1,5 +1,6 @@
-// The main phase of a run: clients apply load while nemeses inject faults. A scripted run takes
-// both from its script instead of choosing them.
+// The main phase of a run: clients apply load while nemeses inject faults. A scripted run, such as
+// a shrunk one, takes its operations and faults from a fixed list. Its script may also *cut off*
+// the run: end it at the time limit, without healing the faults.
 
 import { asChaosError } from '../../base/errors.ts';
 import { sleep, toDelayMs } from '../../base/ports/clock.ts';
@@ -11,7 +12,10 @@ import type { Run } from '../run-state.ts';
 import { maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
 
-/** Runs clients and nemeses until time is up and all faults are healed. The load goes on. */
+/**
+ * Runs clients and nemeses until time is up and all faults are healed. The clients are left running
+ * for the next phase.
+ */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
   const { options, clients, context } = run;
   context.onPhase('running');
@@ -45,8 +49,8 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
 const successPollMs = 20;
 
 /**
- * Extends a simulation's load by up to another time limit, if too few operations have succeeded for
- * a verdict. If none has succeeded, the faults had no data to endanger, so the load is not extended
+ * Extends a simulation's load by up to `timeLimitMs`, if too few operations have succeeded for a
+ * verdict. If none has succeeded, the faults had no data to endanger, so the load is not extended
  * and the verdict stays unknown.
  */
 async function extendLoad({ cluster, options, successes, interrupt, offsets }: Run): Promise<void> {
@@ -58,7 +62,8 @@ async function extendLoad({ cluster, options, successes, interrupt, offsets }: R
   const { clock } = cluster;
   const endNs = clock.nowNs() + options.timeLimitMs * 1e6;
   while (!successes.hasEnough(options) && clock.nowNs() < endNs && !interrupt.requested) {
-    // End on a whole millisecond, so that a scripted replay can use the same duration as its limit.
+    // End a whole number of milliseconds after the run's start (`originNs`), so that a scripted
+    // replay can use exactly this duration as its time limit.
     const fractionNs = (clock.nowNs() - offsets.originNs) % 1e6;
     await sleep(clock, toDelayMs(successPollMs * 1e6 - fractionNs));
   }

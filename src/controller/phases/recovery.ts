@@ -1,6 +1,9 @@
-// Tests that the cluster serves clients while no fault is active: before the first fault, and after
-// the last one. Each node gets the workload's probe operation until one succeeds. For a recovery,
-// this only records what happened, and `checker/health/recovery.ts` gives the verdict.
+// Tests that the cluster serves clients while no fault is active: before the first fault
+// (`requireWorkingClients`), and after the last one (`awaitRecovery`). Each workload provides a
+// *probe* operation for this purpose, which is sent to each node until it succeeds. `awaitRecovery`
+// only records what happened, and `checker/health/recovery.ts` gives the verdict.
+//
+// A system may ask for crashed nodes to be restarted. The harness then acts as their *supervisor*.
 
 import { present } from '../../base/assert.ts';
 import { ChaosError, UsageError } from '../../base/errors.ts';
@@ -29,6 +32,7 @@ export interface RecoveryOptions {
    */
   readonly restoresMembership: boolean;
   readonly crashes: CrashMonitor;
+  /** The node that a fault began to replace but could not finish replacing, and the reason. */
   readonly unreplaced?: RecoveryValue['unreplaced'];
 }
 
@@ -53,7 +57,7 @@ export async function awaitRecovery(
   const probes = new RecoveryProbes(cluster, workload, perform, options);
   beginEvent(record, 'recovery', { timeoutMs });
 
-  // Probe the network between the machines now, and again if recovery fails. An outage at either
+  // Test the network between the machines now, and again if recovery fails. An outage at either
   // time means that the system is not to blame. Even if the network came back in between, the
   // cluster did not get its full time to recover.
   const initialDownLinks = findDownLinks(cluster).catch(() => []);
@@ -82,6 +86,7 @@ export async function awaitRecovery(
     redirecting: unlessEmpty(probes.redirecting.sort()),
     states: recovered || cluster.system.status === undefined ? undefined : await fetchNodeStates(cluster),
     membersAfterMs,
+    // These nodes need not respond, because a fault has permanently damaged their files.
     damaged: unlessEmpty(nodes.filter((node) => cluster.maintenance?.mayExit.has(node) && node !== unreplaced?.node)),
     unreplaced,
   });
@@ -94,8 +99,14 @@ function unlessEmpty<Collection extends object>(collection: Collection): Collect
 
 /** Probes the nodes during one recovery. The public fields go into the `recovery` event. */
 class RecoveryProbes {
+  /** The nodes on which no probe succeeded, unless they are `declining`. */
   readonly silent: Record<string, UnresponsiveNode> = {};
+  /**
+   * The nodes that still declined the probe at the deadline, as with "sold out". That is the answer
+   * of a working system, so they count as recovered.
+   */
   readonly declining: string[] = [];
+  /** The nodes that only redirected the probe to the leader, and report no commit index. */
   readonly redirecting: string[] = [];
 
   readonly #cluster: Cluster;
@@ -122,8 +133,8 @@ class RecoveryProbes {
     const completion = await probeUntilOk(cluster, this.#workload, this.#perform, node, deadline, crashState);
 
     if (completion.type === 'ok') {
-      // A redirect to the leader shows only that this node is alive. Note the node if it reports no
-      // commit index, because `awaitCommitIndexes` then cannot check that it catches up.
+      // A redirect to the leader shows only that this node is alive. Whether it catches up is
+      // checked later by its commit index, so record the node if it reports none.
       const isRedirected = completion.node !== undefined;
       if (isRedirected && (await nodeStatus(cluster, node, statusTimeoutMs))?.commitIndex === undefined) {
         this.redirecting.push(node);
@@ -171,9 +182,11 @@ class RecoveryProbes {
       return undefined;
     }
     do {
-      // Use short attempts if a node has exited, because more exits may make the deadline earlier.
+      // Once a majority has exited, the wait is cut to `survivorTimeoutMs`. So after the first
+      // exit, keep each attempt that short, or it could overrun the shortened deadline.
       const attemptMs = crashes.hasSeenExit ? Math.min(timeoutMs, survivorTimeoutMs) : timeoutMs;
-      // Request a change only if needed, since it could hide a stuck node or a wrong membership.
+      // Request a change only if one is needed. A needless change could repair a stuck node or a
+      // wrong membership, and so hide a bug. `isRestored` is null if there is no leader to ask.
       const isRestored = await areAllVoters(this.#cluster, attemptMs);
       if (isRestored || (isRestored === false && (await restoreMembership(this.#cluster, attemptMs)).ok)) {
         return this.#elapsedMs();
@@ -203,7 +216,7 @@ async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryVa
 }
 
 /**
- * Probes the links between machines, and returns those that are down, such as `n1→n2` or
+ * Tests the links between machines, and returns those that are down, such as `n1→n2` or
  * `clients→n1`. Within one machine, there is no network to fail.
  */
 export async function findDownLinks(cluster: Cluster): Promise<readonly string[]> {

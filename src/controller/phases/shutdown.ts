@@ -14,8 +14,10 @@ import type { Run } from '../run-state.ts';
 export async function shutDownGracefully(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   const { inspector, clock } = cluster;
+  // The ending `reads` marks a minimized run that stops right after its final reads.
   const isWanted = run.options.system.kind === 'service' && run.ending.kind !== 'reads' && !run.interrupt.requested;
-  // Skip nodes with unanswered requests. They may rightly wait, and the `hangs` check covers them.
+  // Skip nodes with unanswered requests, because a graceful shutdown may rightly wait for those.
+  // Requests that never end are reported separately, as `hangs`.
   const busy = inspector?.pendingWork().map(({ node }) => node) ?? [];
   const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node) && !busy.includes(node));
   if (!isWanted || nodes.length === 0) {
@@ -23,6 +25,8 @@ export async function shutDownGracefully(run: Run): Promise<boolean> {
   }
 
   beginEvent(record, 'final-shutdown', nodes);
+  // A node that outlasts the grace period is killed. Just before that, note which nodes have a TCP
+  // connection that is half-open or awaits a retransmission, as it may explain the delay.
   let withStalledConnection: string[] = [];
   const beforeKill = clock.setTimer(terminationGraceMs - 1, () => {
     withStalledConnection = nodes.filter((node) => inspector?.hasStalledConnection(node));

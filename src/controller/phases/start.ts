@@ -65,11 +65,13 @@ export async function startCluster(run: Run): Promise<boolean> {
   machine.start();
 
   if (cluster.system.raftLibrary !== undefined) {
+    // Wait for the probe (src/probe) in each node, which reports the node's status.
     await requireProbes(run);
   }
   if (cluster.system.status !== undefined) {
     const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
-    // If a node has already crashed or violated a rule, continue, so that the verdict reports it.
+    // If a node has already crashed or violated an invariant, continue, so that the verdict reports
+    // it.
     if (isLeaderless && !run.hasEarlyEvents) {
       throw await noLeaderError(cluster);
     }
@@ -78,6 +80,7 @@ export async function startCluster(run: Run): Promise<boolean> {
     return false;
   }
 
+  // Traces use the nodes' clocks, so measure how far each is from the run's clock.
   const offsets = await measureClockOffsets(cluster);
   run.beginHistory({ metadata, ...offsets });
   return true;
@@ -105,16 +108,18 @@ function startNodes(run: Run): Promise<ClusterMetadata | null> {
 }
 
 /**
- * Handles a node that did not come up. If the built-in system crashed, resolves to null, so that
- * the crash gets a verdict. A user's system may just be misconfigured, so this rejects instead,
- * with a `StartupCrashError` if the crash can be identified.
+ * Handles a node that did not come up. A crash of the built-in system is a bug, so this resolves to
+ * null and lets the checkers report it. A user's system may just be misconfigured, so this rejects
+ * instead. The error is a `StartupCrashError` if the crash has a *signature*, by which the same
+ * crash is recognized in other runs.
  */
 async function handleStartupExit(run: Run, error: UsageError): Promise<null> {
   const { cluster, options } = run;
   // Yield, because a simulated node reports its crash asynchronously.
   await sleep(cluster.clock, 0);
   const history = run.earlyEvents;
-  // If only a dependency crashed, the likely cause is this machine and not the system.
+  // If only a dependency crashed, the likely cause is this machine and not the system. Background
+  // workers run the system's own code, so they count as nodes here.
   const ownNodes = [...options.nodes, ...workersOf(cluster.system)];
   if (!eventsOf(history, 'node-crash').some(({ value }) => ownNodes.includes(value.node))) {
     throw error;
@@ -136,10 +141,13 @@ export function startMonitors(run: Run): void {
   const { status, observer } = cluster.system;
   run.machine.recordTo(run.record);
 
+  // Poll the nodes' status for their roles, unless they have no status or the simulator traces them
+  // directly. Without polling, `watchSteps` records what simulated nodes do, such as elections.
   const areRolesTraced =
     cluster.backend === 'sim' && observer?.traces !== undefined && observer.traceFile === undefined;
   if (status !== undefined && !areRolesTraced) {
-    // A system's own monitor checks Raft's invariants better than polls can.
+    // Also check Raft's invariants on the polled statuses, unless the system's observer checks them
+    // from inside the nodes, which is more precise.
     const rules = observerHooksOf(cluster.system).createMonitor === undefined ? createStatusRules(run) : null;
     run.onClose(watchRoles(run, rules));
   } else {
@@ -147,6 +155,10 @@ export function startMonitors(run: Run): void {
   }
 }
 
+/**
+ * Creates the check of Raft's invariants on polled statuses. A node must remember its term after a
+ * restart only if the system's data survives a kill, and no fault wipes or damages that data.
+ */
 function createStatusRules(run: Run): StatusRules {
   const { system, nemeses } = run.options;
   const hasRemoveMember = run.cluster.system.actions?.removeMember !== undefined;
@@ -160,7 +172,10 @@ function recordViolation({ record }: Run, violation: RuleViolation): void {
   recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
 }
 
-/** A scripted run needs no `verifyClients`, because the run that it was recorded from passed it. */
+/**
+ * Whether to call `verifyClients`. A run with a `script` repeats a recorded run, whose clients have
+ * already been verified.
+ */
 export function needsClientCheck({ cluster, options }: Run): boolean {
   return cluster.system.tuning?.skipSetupChecks !== true && options.script === null;
 }

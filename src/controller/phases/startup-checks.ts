@@ -25,7 +25,8 @@ const leaderPollMs = 50;
 export async function requireProbes(run: Run): Promise<void> {
   const { cluster, machine, options, interrupt } = run;
   const timeout = machine.deadline(options.recoveryTimeoutMs);
-  // A node that has crashed cannot respond, and the verdict reports that.
+  // Stop waiting after a crash or a protocol violation (`hasEarlyEvents`). The node may then never
+  // respond, which is not the probe's fault, and the verdict reports the real problem.
   const isExcused = () => interrupt.requested || run.hasEarlyEvents;
   const deadline = { isExpired: () => isExcused() || timeout.isExpired() };
 
@@ -74,6 +75,9 @@ export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
  * Measures the offset between each node's clock and the run's clock, because traces are timestamped
  * with node clocks. The error is up to half the round-trip time of a status request, so the fastest
  * of three requests is used.
+ *
+ * Returns `originNs`, the time on the run's clock at which the history begins, and for each node
+ * the offset to add to a trace's timestamp to get a time in the history.
  */
 export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffsets> {
   const { clock } = cluster;

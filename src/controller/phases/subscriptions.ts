@@ -2,9 +2,10 @@
 // reads cannot, because they open new subscriptions. So this phase makes one last ordinary write to
 // each key, the *marker*. Every open subscription must deliver its markers, or report an error.
 //
-// This comes after all checks of the final state, because a write may wake a replica that is
-// behind, or take the position of a lost write. The timeout starts only when new readers have found
-// the markers on every node, so that no subscription is blamed for the lag of its node.
+// The phase comes after all checks of the final state, because a marker could hide a bug: it may
+// make a stuck replica catch up, or fill the log position of a lost write. The timeout starts only
+// when a repetition of the final reads has found the markers on every node, so that no subscription
+// is blamed for the lag of its node.
 
 import { plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
@@ -71,7 +72,8 @@ async function writeMarker(run: Run, key: string, create: () => Invocation): Pro
   const nodes = servingNodes(run.cluster);
   const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
   for (let attempt = 0; ; attempt++) {
-    // Use the spare client, which has no subscription, because a timeout closes the client.
+    // The harness closes a client whose operation times out, which would end its subscription. So
+    // use the spare client, which has none.
     const { type, error } = await run.perform(nodes[attempt % nodes.length]!, create(), spareClient);
     if (type === 'ok') {
       return undefined;
@@ -84,8 +86,9 @@ async function writeMarker(run: Run, key: string, create: () => Invocation): Pro
 }
 
 /**
- * Reads until the subscription has caught up, has ended or stays idle. If a read times out, the
- * harness itself closes the subscription, so this resolves to a message that it went unchecked.
+ * Reads until the subscription has caught up, has ended or stays idle. Normally resolves to
+ * undefined. If a read times out, the harness closes the client, and its subscription can no longer
+ * be checked. The result is then a message that says so.
  */
 async function readUntilIdle(run: Run, { client, node, read, remaining }: Subscription): Promise<string | undefined> {
   const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);

@@ -1,5 +1,7 @@
 // Decides which faults a scenario may use: those that the user has named, or else the system's
-// *claims*. A claim is a fault that the system says it survives, such as `kill:target=one`.
+// *claims*. A claim is a fault that the system says it survives, such as `kill:target=one`. A
+// system lists its claims in the field `survives`, which `listedFaults` reads. Without that field,
+// it gets default claims.
 
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
@@ -21,7 +23,7 @@ import { machineCountOf, type ScenarioContext, type SystemConfig } from './scena
 /** The nemeses that a system is expected to survive if its definition lists none. */
 const defaultTolerated = ['partition', 'kill', 'pause'];
 
-/** The faults that scenarios may use. The options of each, such as `target=one`, are binding. */
+/** The faults that scenarios may use. A scenario must keep their options, such as `target=one`. */
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
   const { given, mode } = context;
   const claimed = withActions(mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context), context);
@@ -31,13 +33,17 @@ export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] 
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
   const fitting = (named ?? claimed).filter((spec) => fitsCluster(context, spec));
-  // If the system can only replace nodes, fix `shape=wipe`, so that a swarm draws no other shape.
+  // A swarm picks omitted options at random, so set `shape` if `wipe` is the only possible value.
   return fitting.map((spec) =>
-    mode === 'swarm' && onlyReplaces(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
+    mode === 'swarm' && onlyWipes(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
   );
 }
 
-function onlyReplaces({ system: { actions } }: SystemConfig, { name, options }: NemesisSpec): boolean {
+/**
+ * Whether this is a `membership` nemesis that is limited to one kind of change, `shape=wipe`, which
+ * removes a node and brings it back with an empty disk. The other shapes need `changeMembers`.
+ */
+function onlyWipes({ system: { actions } }: SystemConfig, { name, options }: NemesisSpec): boolean {
   const canReplace = name === 'membership' && actions?.removeMember !== undefined;
   return canReplace && (actions.changeMembers === undefined || options['shape'] === 'wipe');
 }
@@ -48,7 +54,10 @@ function claimedFaults({ system, options }: SystemConfig): readonly NemesisSpec[
   return listed.filter(({ name }) => name !== 'upgrade' || upgradeImageOf(system, options) !== undefined);
 }
 
-/** Adds the `action` nemesis if the system defines actions, which implies that they are safe. */
+/**
+ * Adds the `action` nemesis if the system defines actions, because defining an action counts as a
+ * claim to survive it.
+ */
 function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig): readonly NemesisSpec[] {
   const isMissing = nodeActionsOf(system).size > 0 && !claimed.some(({ name }) => name === 'action');
   return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
@@ -59,11 +68,12 @@ export function allowedActions(context: ScenarioContext): readonly NemesisSpec[]
   return allowedFaults(context).filter((spec) => spec.name === 'action' && isSchedulable(spec));
 }
 
-/** Whether a scenario may use this kind of fault with any options. */
+/** Whether a scenario may use this kind of fault with whatever options it likes. */
 export function allows(context: ScenarioContext, nemesis: string): boolean {
   return allowedFaults(context).some(({ name, options }) => name === nemesis && Object.keys(options).length === 0);
 }
 
+/** Whether a scenario may use `pause:method=thread`, and choose all other options freely. */
 export function allowsThreadPauses(context: ScenarioContext): boolean {
   const isUnrestricted = (spec: NemesisSpec) => pausesThread(spec) && Object.keys(spec.options).length === 1;
   return allows(context, 'pause') || allowedFaults(context).some(isUnrestricted);
@@ -71,7 +81,8 @@ export function allowsThreadPauses(context: ScenarioContext): boolean {
 
 /** Whether the cluster's platform and size make a fault possible. */
 export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
-  if (config.nodeCount < 3 && (onlyReplaces(config, spec) || damagesFiles(spec))) {
+  // These faults destroy a node's data, so the remaining nodes must form a majority.
+  if (config.nodeCount < 3 && (onlyWipes(config, spec) || damagesFiles(spec))) {
     return false;
   }
   return fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
@@ -83,8 +94,9 @@ export function isSchedulable({ name, options }: NemesisSpec): boolean {
 }
 
 /**
- * Whether a system claims to survive a kill of all nodes. A system without `survives` may keep its
- * data in memory, so the nemeses that the user has `chosen`, if any, stand in for its claims.
+ * Whether a system claims to survive a kill of all nodes. If it has no `survives` and the user has
+ * `chosen` the nemeses, those count as its claims. The user may have left out `kill` because the
+ * system keeps its data only in memory.
  */
 export function survivesFullRestart(
   { system, options }: SystemConfig,
@@ -94,7 +106,10 @@ export function survivesFullRestart(
   return claimed.some((spec) => (spec.name === 'kill' || spec.name === 'power') && mayCrashAll(spec));
 }
 
-/** A run with power faults ends by cutting the power of all nodes, if the system survives that. */
+/**
+ * A run with power faults ends by cutting the power of all nodes, if the system survives that.
+ * Returns which files then lose their unsynced writes, or `{}` if there is no such cut.
+ */
 export function finalPowerCutOf(
   { system, options }: SystemConfig,
   nemeses: readonly NemesisSpec[],
@@ -107,13 +122,21 @@ export function finalPowerCutOf(
   return { finalPowerCut: cuts.some((cut) => cut.options['files'] === 'all') ? 'all' : 'data' };
 }
 
+/**
+ * Whether a `kill` or `power` claim covers an abrupt crash of all nodes. It does if its options
+ * restrict only timing and files, or if it targets all nodes, other than with a graceful SIGTERM.
+ */
 function mayCrashAll({ options }: NemesisSpec): boolean {
-  const hasAnyTarget = Object.keys(options).every((name) => ['every', 'for', 'from', 'until', 'files'].includes(name));
-  return hasAnyTarget || (options['target'] === 'all' && options['signal'] !== 'term');
+  const isTargetFree = Object.keys(options).every((name) => ['every', 'for', 'from', 'until', 'files'].includes(name));
+  return isTargetFree || (options['target'] === 'all' && options['signal'] !== 'term');
 }
 
-/** The faults that a system supports in both backends, if it does not list what it survives. */
+/**
+ * The default claims of a system without `survives`. They work in containers and in simulations.
+ */
 function portableFaults(system: SystemDefinition, options: SystemOptions): readonly string[] {
+  // Add the nemeses that need a field of the definition, such as `actions.changeMembers`, if the
+  // system has that field. Only nemeses that swarms use (those with `randomOptions`) qualify.
   const adminFaults = nemesisKinds.filter(
     ({ missingField, randomOptions }) => randomOptions && missingField?.(system, options) === null,
   );
@@ -121,8 +144,11 @@ function portableFaults(system: SystemDefinition, options: SystemOptions): reado
 }
 
 /**
- * The faults that a swarm draws from: those that the system lists, or else all that it supports.
- * `disk` then requires `observer.corruption`, because many programs store nothing on disk.
+ * The faults that a swarm draws from: those in `survives`, or by default all that the system
+ * supports. The default has three exceptions. It omits `lateWrites`, which provokes races between
+ * SQL statements. It has HTTP errors only if there are stubs of outside services to return them.
+ * And since many programs store nothing, it has `disk` only if the system's observer knows how to
+ * corrupt a node's data.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const listed = listedFaults(system, options);

@@ -1,18 +1,25 @@
-// Builds the nemesis specs for the hard cases of nemesis/paced/repair-cases.ts, called *repairs*
-// here. Each needs several nemeses, all of which must name it in their `case=` option.
+// Builds the nemesis specs for *repairs*: the hard cases in which a deposed leader's log is brought
+// up to date (nemesis/paced/repair-cases.ts). A repair combines partitions with other faults, and
+// has one *variant* for each combination. Every nemesis that takes part must name the repair in its
+// `case=` option, as in `partition:case=a+b` and `kill:case=b`.
 
 import { hardCases } from '../../nemesis/paced/agenda.ts';
 import { participantsOf } from '../../nemesis/paced/hard-case.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 
-/** After nemeses were removed from a plan, drops the repairs that cannot run without them. */
+/**
+ * Takes the nemeses that remain after some were removed from a plan. Returns them without the
+ * repairs that need a removed nemesis.
+ */
 export function withPlayableRepairs(nemeses: readonly NemesisSpec[]): readonly NemesisSpec[] {
   const named = nemeses.flatMap(({ options }) => options['case']?.split('+') ?? []);
   const hasRepairs = hardCases.some(({ name, isRepair }) => isRepair && named.includes(name));
   return hasRepairs ? caseNemeses(named, (name) => nemeses.some((spec) => spec.name === name)) : nemeses;
 }
 
-/** Returns the specs for those variants of the named repairs that need only allowed nemeses. */
+/**
+ * Returns the specs that play the named repairs, except variants that need a disallowed nemesis.
+ */
 export function caseNemeses(names: readonly string[], isAllowed: (nemesis: string) => boolean): readonly NemesisSpec[] {
   const playable = hardCases.filter(
     ({ name, needs = [] }) => names.includes(name) && ['partition', ...needs].every(isAllowed),

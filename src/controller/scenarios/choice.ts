@@ -1,5 +1,6 @@
-// Maps seeds to scenarios. A random choice could miss a scenario for dozens of runs, so they form a
-// repeating queue: any stretch of consecutive seeds has each about as often as its weight says.
+// Maps seeds to scenarios. A random choice could miss a scenario for dozens of runs, so the
+// scenarios form a repeating queue. In any range of consecutive seeds, each scenario occurs roughly
+// in proportion to its weight.
 
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
@@ -14,6 +15,7 @@ import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaul
 export interface ScenarioChoice {
   readonly scenario: Scenario;
   readonly seed: number;
+  /** How many times the seeds have cycled through the queue. Plans use it to vary their faults. */
   readonly repetition: number;
 }
 
@@ -24,15 +26,16 @@ export interface NamedPlan extends Plan {
 
 /** Returns the scenarios of the seeds 1, 2 and so on, until they repeat. */
 export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
+  // A swarm also uses the system's own scenarios, which replace built-in ones of the same name.
   const own = context.mode === 'swarm' ? systemScenarios(context) : [];
   const byName = new Map([...scenarios, ...own].map((scenario) => [scenario.name, scenario]));
-  const rows = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
+  const applicable = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
 
   // Interleave the scenarios. Each gets `weight` evenly spaced positions between 0 and 1, shifted
   // by its index. For example, A with weight 2 and B with weight 1 give the queue A, A, B.
-  const entries = rows.flatMap((scenario, index) => {
+  const entries = applicable.flatMap((scenario, index) => {
     const length = scenario.weight;
-    return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / rows.length) / length }));
+    return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / applicable.length) / length }));
   });
   return entries.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
 }
@@ -44,15 +47,18 @@ export function chooseScenario(context: ScenarioContext, seed: number): Scenario
 }
 
 /**
- * Chooses the scenario that applies to every system. Its odd `repetition` makes `separateDamage`
- * prefer the other faults to file damage.
+ * Chooses the *fallback*, the scenario that applies to every system. `repetition` is odd, so that a
+ * plan that mixes file damage with other faults keeps the other faults (see `separateDamage`).
  */
 export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
   const scenario = present(findScenario(fallbackNames[context.mode]), 'the fallback is a scenario');
   return { scenario, seed, repetition: 1 };
 }
 
-/** Returns the plan of the chosen scenario, or that of the fallback if it has none. */
+/**
+ * Returns the plan of the chosen scenario, or the fallback's plan if the chosen scenario returns
+ * none.
+ */
 export function planRun({ scenario, seed, repetition }: ScenarioChoice, context: ScenarioContext): NamedPlan {
   const run = { ...context, repetition, random: seededRandom(seed).fork('scenario') };
   const plan = scenario.plan(run);
@@ -76,6 +82,7 @@ export function planAvailable(
     return wanted;
   }
 
+  // If no fault would be left, use the plan's substitute nemeses, or else the fallback scenario.
   let plan = wanted;
   if (!injectsFaults(availableFaults(wanted.nemeses, system, missing))) {
     plan = wanted.substitutes
@@ -91,7 +98,8 @@ export function planAvailable(
 
 /**
  * If a plan has both file damage and other faults, keeps only the damage in even repetitions, and
- * only the other faults in odd ones. A system that survives each need not survive both at once.
+ * only the other faults in odd ones. A system that survives each need not survive both at once. If
+ * the user has chosen the nemeses (`given`), all are kept.
  */
 function separateDamage(plan: Plan, { given, repetition }: ScenarioRun): Plan {
   const { nemeses } = plan;

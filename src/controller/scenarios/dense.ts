@@ -1,13 +1,19 @@
 // The plans of the swarm scenarios with *dense* faults: many short faults that overlap (see
 // nemesis/dense.ts). Their runs are short and lightly loaded, so that the CPU time goes to
 // elections, log repairs and restarts.
+//
+// Durations and rates scale with the election timeout. A `rate` is in operations per second, so
+// `8000 / electionMs` means eight operations per election timeout.
 
 import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
-/** The option sets of each nemesis. A run draws one, so a repeated set is more likely. */
+/**
+ * The alternative options of each nemesis. A run picks one entry at random. Here and in the lists
+ * below, an entry is repeated to make it more likely.
+ */
 const variants: Readonly<Record<string, readonly NemesisSpec['options'][]>> = {
   partition: [{ shape: 'isolate-one' }, { shape: 'isolate-one' }, {}],
   kill: [{}, {}, { signal: 'term' }],
@@ -56,6 +62,7 @@ export function dense(run: ScenarioRun): Plan {
   return densePlan(run, [main, ...others]);
 }
 
+/** Plans membership changes or leadership transfers, without other faults. */
 export function plannedChanges(run: ScenarioRun): Plan {
   return busyPlan(run, run.random.pick(candidates(run, changeKinds)));
 }
@@ -100,7 +107,8 @@ export function stalledLinks(run: ScenarioRun): Plan {
   const fromMs = Math.floor((given.timeLimitMs ?? timeLimitMs) / 10);
   const stall = nemesisSpec('network', { target, fault: 'delay', delay: `${delayMs}ms`, from: `${fromMs}ms` });
 
-  // Limit the number of crashes. Each restart may trigger the next crash, and costs much CPU time.
+  // Limit the number of crashes, because restarts cost much CPU time. Dense faults are triggered by
+  // the nodes' own activity, so each restart could set off another crash.
   const [crash] = random.shuffle(['kill', 'power'].filter((name) => allows(run, name)));
   const restarts = crash === undefined ? [] : [nemesisSpec(crash, { target: 'one', for: '10ms', times: 30 })];
   return { ...densePlan(run, [stall, ...restarts]), rate: Math.ceil(5000 / electionMs) };
@@ -136,14 +144,16 @@ export function longOutage(run: ScenarioRun): Plan | null {
   };
 }
 
+/** Returns the specs of these nemeses that the system and the user allow as dense faults. */
 function candidates(context: ScenarioContext, kinds: readonly string[]): readonly NemesisSpec[] {
   const allowed = allowedFaults(context).filter((spec) => isSchedulable(spec) && !isLimitedCrash(spec));
   return kinds.flatMap((kind) => allowed.filter(({ name }) => name === kind));
 }
 
 /**
- * Whether a spec lets only some nodes crash, as `kill:target=one` does. Dense faults overlap and
- * leave no time to catch up, so they would erase every copy of a system that lives in memory.
+ * Whether a spec lets only some nodes crash, as `kill:target=one` does. A system with this limit
+ * may keep its data only in memory. Such crashes must not be dense: they would hit one node after
+ * another, with no time to catch up, and so erase every copy of the data.
  */
 export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
   return (name === 'kill' || name === 'power') && target !== 'all';

@@ -1,5 +1,7 @@
 // Helpers for scenarios with paced faults and hard cases (nemesis/paced/). A scenario requests them
 // in the same way as a user: by naming a nemesis without a schedule.
+//
+// Only `partition`, `pause` and `kill` have hard cases. These are the keys of `faultVerbs`.
 
 import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
 import { minPacedMs } from '../../nemesis/schedule.ts';
@@ -17,16 +19,23 @@ export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, tim
   return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
 }
 
+/**
+ * Whether a run with these nemeses includes hard cases. A nemesis runs its hard cases if it is
+ * given without options, or with a `case` option that selects some.
+ */
 export function playsHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'>, specs: readonly NemesisSpec[]) {
   const hasCases = ({ name, options }: NemesisSpec): boolean =>
     name in faultVerbs && (Object.keys(options).length === 0 || 'case' in options);
   return hasSpareReplica(config) && specs.some(hasCases);
 }
 
-/** The time limit of a run with a single nemesis, which is enough to cover all of its variants. */
+/** The time limit of a run with a single nemesis, long enough for each of its kinds of fault. */
 const minSoloMs = 20_000;
 
-/** Returns the spec fields that let a run without a time limit go on until its hard cases end. */
+/**
+ * Returns the `RunSpec` fields for a run that has hard cases, and for which no time limit was
+ * given. With `finishesCases`, it may exceed its default time limit until the hard cases end.
+ */
 export function openEndOf(
   config: Pick<SystemConfig, 'system' | 'nodeCount'>,
   specs: readonly NemesisSpec[],
@@ -40,16 +49,17 @@ export function openEndOf(
 }
 
 export function allowsHardCases(context: ScenarioContext): boolean {
-  return setsPace(context, context.given.timeLimitMs) && caseNemeses(context).length > 0;
+  return setsPace(context, context.given.timeLimitMs) && hardCaseNemeses(context).length > 0;
 }
 
 export function hardCases(run: ScenarioRun): Plan {
-  // Allow more time if the system states no timeouts, because a failover must be measured first.
+  // If the system does not state its election timeout, the run must first measure how long a
+  // failover takes, so it needs more time.
   const timeLimitMs = run.system.tuning?.timing === undefined ? 40_000 : minPacedMs;
   // A low rate saves CPU time. Many clients ensure that some are free while others are blocked.
-  return { nemeses: caseNemeses(run), timeLimitMs, rate: 25, concurrency: { perNode: 6 } };
+  return { nemeses: hardCaseNemeses(run), timeLimitMs, rate: 25, concurrency: { perNode: 6 } };
 }
 
-function caseNemeses(context: ScenarioContext): readonly NemesisSpec[] {
+function hardCaseNemeses(context: ScenarioContext): readonly NemesisSpec[] {
   return allowedFaults(context).filter(({ name }) => name in faultVerbs && allows(context, name));
 }

@@ -1,4 +1,5 @@
-// The plans of the swarm scenarios whose faults come on a timer, and last for up to seconds.
+// Plans the swarm scenarios `mixed`, `heavyLoad` and `calm`. Their faults come on a timer, and may
+// last for several seconds. `run.given` holds the settings that the user has specified.
 
 import type { Random } from '../../base/random.ts';
 import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
@@ -9,11 +10,13 @@ import { isLimitedCrash } from './dense.ts';
 import { hasSpareReplica, machineCountOf, type Plan, type ScenarioRun } from './scenario.ts';
 import { plainActions } from './single-runs.ts';
 
+/** Plans several kinds of faults, which may overlap. */
 export function mixed(run: ScenarioRun): Plan {
   const { timeLimitMs = 10_000 } = run.given;
   return { nemeses: overlappingFaults(run, timeLimitMs), timeLimitMs };
 }
 
+/** Like `mixed`, but under a high load. Returns null if the user has set the rate. */
 export function heavyLoad(run: ScenarioRun): Plan | null {
   if (run.given.rate !== undefined) {
     return null;
@@ -36,21 +39,22 @@ export function calm(run: ScenarioRun): Plan {
   const faults = chosen === undefined ? [] : [schedule(run, chosen, [6000, 10_000, 14_000], timeLimitMs)];
   const load = { timeLimitMs, rate: run.random.pick([10, 30]) };
 
+  // `plainActions` plans actions without faults of their own, here at intervals of 0.25 seconds.
   const actions = run.given.timeLimitMs === undefined ? plainActions(run, 0.25) : [];
   if (chosen === undefined || chosen.name === 'action' || !isSchedulable(chosen) || actions.length === 0) {
     return { nemeses: faults, ...load };
   }
-  const switchS = 3;
+  const faultsBeginS = 3;
   const nemeses = [
-    ...actions.map((spec) => withNemesisOptions(spec, { until: switchS })),
-    ...faults.map((spec) => withNemesisOptions(spec, { from: switchS })),
+    ...actions.map((spec) => withNemesisOptions(spec, { until: faultsBeginS })),
+    ...faults.map((spec) => withNemesisOptions(spec, { from: faultsBeginS })),
   ];
   return { nemeses, ...load };
 }
 
 /**
  * Chooses the operations per second of a run whose scenario leaves that open. Node.js programs get
- * fewer, because each costs them about a millisecond of CPU time.
+ * fewer, because each operation costs them about a millisecond of CPU time.
  */
 export function drawRate(random: Random, { program }: SystemDefinition): number {
   return random.fork('rate').pick(program === undefined ? [10, 50, 100] : [5, 10, 30, 100]);
@@ -62,9 +66,10 @@ export function overlappingFaults(run: ScenarioRun, timeLimitMs: number): readon
   const count = Math.max(1, candidates.filter(() => run.random.integer(1, 3) === 1).length);
   const drawn = candidates.slice(0, toleratesNoFailure(run) ? Math.min(2, count) : count);
   // Always include a crash of only some nodes, such as `kill:target=one`, if the user asked for it.
-  // Most other scenarios for replicated systems cannot use such a nemesis.
-  const owed = run.given.nemeses !== undefined && hasSpareReplica(run) ? candidates.filter(isLimitedCrash) : [];
-  const chosen = [...new Set([...drawn, ...owed])];
+  // Most other scenarios must leave it out: they would crash one node after another with no time to
+  // catch up, which erases all data of a system that keeps it only in memory.
+  const required = run.given.nemeses !== undefined && hasSpareReplica(run) ? candidates.filter(isLimitedCrash) : [];
+  const chosen = [...new Set([...drawn, ...required])];
 
   // A system that does not state its timeouts may take a second or more to elect a leader. Under
   // frequent faults it would never serve clients.
@@ -90,7 +95,10 @@ function shuffledFaults(run: ScenarioRun): readonly NemesisSpec[] {
   return run.random.shuffle(specs);
 }
 
-/** Schedules a nemesis: `every` is drawn from `periodsMs`, and `for` is a random share of it. */
+/**
+ * Gives a nemesis a schedule, unless it has one. The interval between faults (`every`) is drawn
+ * from `periodsMs`, and the duration of a fault (`for`) is a random share of that interval.
+ */
 function schedule(run: ScenarioRun, spec: NemesisSpec, periodsMs: readonly number[], timeLimitMs: number): NemesisSpec {
   if (hasSchedule(spec)) {
     return spec;

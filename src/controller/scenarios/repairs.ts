@@ -1,5 +1,8 @@
-// The plans of the scenarios that name their hard cases: those in which a deposed leader is
-// repaired (nemesis/paced/repair-cases.ts), and those that depend on the size of the cluster.
+// The plans of two kinds of scenarios, each with a fixed list of hard cases. In the first kind, a
+// deposed leader is *repaired*: its successor replaces its outdated log, by sending entries or a
+// snapshot (nemesis/paced/repair-cases.ts). The second kind changes the size of the cluster.
+//
+// `given` holds the options that the user set, and `setsPace` tells whether faults can be paced.
 
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { existingNodesOf } from '../../system/image.ts';
@@ -9,6 +12,10 @@ import { setsPace } from './pace.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
 export const requestCases = ['pending-request'];
+/**
+ * The *tail* is the deposed leader's uncommitted entries. The snapshot that it receives ends
+ * before, inside or beyond them.
+ */
 export const snapshotCases = ['snapshot-before-tail', 'snapshot-inside-tail', 'snapshot-beyond-tail'];
 export const interruptionCases = ['interrupted-snapshot'];
 

@@ -1,4 +1,4 @@
-// The type of a row in the table of scenarios (table.ts), and of its inputs.
+// Defines what a scenario is, and when it applies to a system. table.ts lists the scenarios.
 
 import type { ValuesOf } from '../../base/options.ts';
 import type { Random } from '../../base/random.ts';
@@ -15,11 +15,14 @@ export interface Scenario {
   readonly name: string;
   /** Describes the scenario in one line. Absent if a system has defined the scenario. */
   readonly summary?: string;
-  /** `swarm` scenarios are for swarms. `single` ones are for single runs and series in Docker. */
+  /**
+   * `swarm` scenarios are for swarms. `single` scenarios are for individual runs, and for repeated
+   * runs in Docker.
+   */
   readonly mode: 'single' | 'swarm';
-  /** The capabilities without which it does not apply to a system. */
+  /** The scenario applies only if all of these `capabilities` (see below) are present. */
   readonly needs?: readonly (keyof typeof capabilities)[];
-  /** A further condition, usually that its faults are allowed. */
+  /** A further condition for the scenario to apply, usually that the run may use its faults. */
   readonly applies?: (context: ScenarioContext) => boolean;
   /** How often seeds select this scenario, relative to the others (see choice.ts). */
   readonly weight: number;
@@ -42,8 +45,11 @@ export interface SystemConfig {
 export interface ScenarioContext extends SystemConfig {
   readonly mode: Scenario['mode'];
   readonly backend: 'docker' | 'sim';
+  /** The planted bug that the user has selected, with the default settings that expose it. */
   readonly bug: BugPreset | undefined;
-  /** The user's own settings. A plan's faults must be among these nemeses, and fit this time. */
+  /**
+   * The user's own settings. A plan's faults must be among `nemeses`, and fit into `timeLimitMs`.
+   */
   readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'recoveryTimeoutMs'> & {
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
@@ -53,7 +59,10 @@ export interface ScenarioContext extends SystemConfig {
 /** The inputs from which a scenario plans one run. */
 export interface ScenarioRun extends ScenarioContext {
   readonly random: Random;
-  /** How often the seeds have cycled through all scenarios. Plans use it to vary their faults. */
+  /**
+   * Consecutive seeds cycle through the scenarios, and this is the number of the seed's cycle. A
+   * scenario uses it to plan different faults each time that it comes up.
+   */
   readonly repetition: number;
 }
 
@@ -65,7 +74,10 @@ type Settings = ValuesOf<
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
   readonly nemeses: readonly NemesisSpec[];
-  /** Used if this machine can inject none of `nemeses`. If absent, a default scenario is used. */
+  /**
+   * The nemeses to fall back on if this machine can inject none of `nemeses`. Without substitutes,
+   * such a run falls back on a default scenario.
+   */
   readonly substitutes?: readonly NemesisSpec[] | undefined;
   /** Replaces the system's number of nodes. Only outside swarms. */
   readonly nodeCount?: number;

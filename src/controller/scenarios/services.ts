@@ -1,6 +1,10 @@
 // The plans of the scenarios for swarms of services: race conditions, and faults that test database
 // drivers and connection pools. One run with the right fault shows most such bugs. Each time that a
 // scenario recurs, its `repetition` selects another strength or target.
+//
+// A plan is made from a `ScenarioRun`. Its `repetition` counts how often the seeds have cycled
+// through all scenarios, and `given` holds the user's own settings. The nemesis options `at`,
+// `every` and `for` are in seconds.
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
@@ -15,7 +19,7 @@ import { overlappingFaults } from './random-faults.ts';
 import { hasDependencies, type Plan, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 
 const resetRunMs = 10_000;
-/** The reset rates to cycle through. Leaks need many resets, and other bugs need few. */
+/** The reset rates to cycle through. A connection leak shows only after many resets. */
 const resetPercents = [20, 50, 10];
 /**
  * The outage durations to cycle through, in seconds. Client libraries typically give up after 6 to
@@ -28,7 +32,10 @@ export function hasConnections(config: SystemConfig): boolean {
   return hasDependencies(config) || (config.system.program !== undefined && config.nodeCount > 1);
 }
 
-/** Whether the acknowledgements of some dependency's commits can be recognized. */
+/**
+ * Whether some dependency defines how to recognize its response to a commit. The fault
+ * `drop-commits` needs that, because it resets the connection instead of delivering this response.
+ */
 export function hasCommits({ system }: SystemConfig): boolean {
   return [...dependenciesOf(system).values()].some(({ acknowledgesCommit }) => acknowledgesCommit !== undefined);
 }
@@ -42,6 +49,10 @@ export function mayRace(context: ScenarioContext): boolean {
   return hasDatabase && (context.given.nemeses === undefined || allows(context, lateWrites.name));
 }
 
+/**
+ * Plans a load that provokes race conditions: up to four operations start in the same instant. If
+ * possible, the `late-writes` nemesis also delays SQL writes, so that more transactions overlap.
+ */
 export function races(run: ScenarioRun): Plan {
   const { timeLimitMs = 3000 } = run.given;
   const isAllowed = maySurvive(run.system, run.options, lateWrites.name) || allows(run, lateWrites.name);
@@ -55,9 +66,10 @@ export function allResets(run: ScenarioRun): Plan {
   return resets(run, shuffledResets(run));
 }
 
+/** Plans two kinds of connection reset, together with other random faults. */
 export function mixedResets(run: ScenarioRun): Plan {
-  // Without dependencies, use every kind of reset. Some kinds may have no effect between nodes,
-  // whose connections may be one-way or never idle.
+  // Without dependencies, the resets hit connections between nodes. These may be one-way or never
+  // idle, so two random kinds might both have no effect. Use every kind in that case.
   const plan = hasDependencies(run) ? resets(run, shuffledResets(run).slice(0, 2)) : allResets(run);
   return { ...plan, nemeses: [...plan.nemeses, ...overlappingFaults(run, run.given.timeLimitMs ?? resetRunMs)] };
 }
@@ -86,6 +98,7 @@ export function resets({ system, given, random, repetition }: ScenarioRun, fault
   };
 }
 
+/** Plans HTTP errors from the stubs that stand in for outside services. */
 export function stubErrors({ random, given: { timeLimitMs = 15_000 } }: ScenarioRun): Plan {
   // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own
   // code.
@@ -125,9 +138,10 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
     rate: Math.ceil(80 / atS),
     // Use low latencies, so that the outage finds connections idle. Other scenarios hit busy ones.
     latencyUs: { link: [50, 500], sync: [50, 200] },
-    // The load ends before a client that is still backing off could miss `failoverMs`.
+    // `failoverMs` is the time within which a system under load must serve requests again. After so
+    // long an outage, a database driver may rightly back off for longer, so end the load first.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, system.failoverMs ?? 4000),
-    // A client that triples its delay after each attempt may sleep for twice as long as the outage
+    // A driver that triples its delay after each attempt may sleep for twice as long as the outage
     // has lasted.
     recoveryTimeoutMs: (system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 2 * forS * 1000,
   };

@@ -1,5 +1,9 @@
-// The plans of the scenarios for single runs, and for series in Docker. Real time is scarce there,
-// so their faults have fixed schedules, or follow the cluster's pace.
+// The plans of the scenarios outside swarms: for a single run, or a series of runs in Docker. So
+// few runs cannot rely on lucky timing, so their faults have fixed schedules or are paced.
+//
+// A plan is null if its scenario does not fit the run. `run.given` holds the options that the user
+// set. A plan's `substitutes` replace its nemeses if this machine can inject none of them. The
+// nemesis options `at`, `every`, `for`, `from` and `until` are in seconds unless they name a unit.
 
 import { nodeNames } from '../../base/node-names.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
@@ -50,9 +54,10 @@ export function pauses(run: ScenarioRun): Plan | null {
   const { status, failoverMs = defaultFailoverMs } = run.system;
   const pause = nemesisSpec('pause', { target: 'leader', ...repeatSchedule(run, 8, 6) });
 
-  // The partitions suit the same clients: many of them give a deposed leader many uncommitted
-  // entries, and long timeouts show whether it acknowledges them. Without `status`, each node is
-  // cut off in turn. With it, the duration allows for four hard cases and one failover timeout.
+  // These clients also suit the partitions: their number gives a deposed leader many uncommitted
+  // entries, and their long timeouts show whether it acknowledges those entries. If the system has
+  // no `status` function to find the leader, each node is cut off in turn. Otherwise the four hard
+  // cases of `divergedLogCases` get 45 s, plus the time for one failover.
   const isolateEach = nemesisSpec('partition', { shape: 'isolate-one', every: 7.5, for: 6 });
   const consensus =
     status === undefined
@@ -80,8 +85,8 @@ export function crashes(run: ScenarioRun): Plan | null {
 }
 
 /**
- * Plans six partitions, which cover every shape. Each key gets many writes, so that it stays in use
- * from before a partition until after it.
+ * Plans six partitions, enough for every shape (way of splitting the nodes). Each key gets many
+ * writes, so that it stays in use from before a partition until after it.
  */
 export function partitions(run: ScenarioRun): Plan | null {
   const { status } = run.system;
@@ -140,6 +145,8 @@ function maintenance(run: ScenarioRun, node: string, from: number): readonly Nem
 
 /** Plans crashes of the smallest allowed cluster, where replicas are least able to mask a loss. */
 export function smallestCluster(run: ScenarioRun): Plan | null {
+  // Each crash comes once all nodes have acknowledged a new write. With `call: 1`, the first power
+  // cut precedes the next disk call, the second cut precedes the second disk call, and so on.
   const crashes = [
     nemesisSpec('power', { target: 'all', call: 1, every: 'write', for: '10ms' }),
     nemesisSpec('kill', { target: 'all', every: 'write', for: '10ms' }),
@@ -177,7 +184,10 @@ export function interruptedActions(run: ScenarioRun): Plan {
   return { nemeses, timeLimitMs, ...load };
 }
 
-/** Returns actions to run beside other faults, such as a compaction while a replica is behind. */
+/**
+ * Returns actions that do not trigger a fault of their own, and so lack the options that would time
+ * it. They run beside other nemeses, which gives, say, a compaction while a replica is behind.
+ */
 export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
   return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
     nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(run, everyS, 0.1) }),
@@ -203,7 +213,7 @@ function inPhases(run: ScenarioRun, first: Phase, consensus: Phase | null): Plan
   const fullMs = ownMs + (second?.durationMs ?? 0);
   const { timeLimitMs = fullMs } = run.given;
 
-  // A longer run stretches both phases. A shorter one has no time for the second.
+  // A run longer than `fullMs` stretches both phases. A shorter one has no time for the second.
   const switchS = Math.floor((timeLimitMs * ownMs) / fullMs / 1000);
   const nemeses =
     second && timeLimitMs >= fullMs
@@ -217,6 +227,7 @@ function inPhases(run: ScenarioRun, first: Phase, consensus: Phase | null): Plan
     : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, run, timeLimitMs), ...plainActions(run, 4)] };
 }
 
+/** Plans the default mix of the allowed faults: paced if possible, and otherwise on timers. */
 export function standard(run: ScenarioRun): Plan {
   return setsPace(run, run.given.timeLimitMs) ? pacedStandard(run) : timedStandard(run);
 }
@@ -269,20 +280,22 @@ function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
 }
 
 /**
- * When the standard scenario injects faults into clocks, disks and power, in seconds. Beside other
- * nemeses each gets one short fault, or the cluster would hardly ever be healthy enough to be
- * checked. They come at different times, because each hits the leader, and a dead node shows no
- * effect.
+ * The second at which the standard scenario injects a clock, disk or power fault. If the run has
+ * other nemeses, each of these kinds gets only one short fault, or the cluster would hardly ever be
+ * healthy enough to be checked. The times differ because all three hit the leader, and a clock or
+ * disk fault has no effect on a node without power.
  */
 const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
 
 /**
- * Adds faults of a system's dependencies: dropped responses, delays, errors from stubs, and a kill.
+ * Adds faults of a system's dependencies: dropped responses, delays, errors from stubs (stand-ins
+ * for outside APIs), and a kill.
  *
- * The order matters, because the first nemesis injects its first fault alone, while requests still
- * reach the database. Dropped responses need such requests, so they go first, unless the system
- * states a `failoverMs`, which takes a partition to test. Dependencies that survive a kill are
- * killed right after that first fault, unless `specs` is empty.
+ * The order of the result matters, because the first nemesis injects one fault before the others
+ * start. Dropped responses normally go first, since other faults could keep requests from reaching
+ * the database. But if the system promises a failover time (`failoverMs`), `specs` go first,
+ * because testing that promise takes a partition. Dependencies that survive a kill are killed right
+ * after that first fault, unless `specs` is empty.
  */
 function withDependencyFaults(
   specs: readonly NemesisSpec[],

@@ -1,4 +1,6 @@
-// Turns the scenarios that a system defines as data into rows like those of table.ts.
+// Converts the `scenarios` in a system's definition into `Scenario` objects, so that a swarm can
+// select them like the built-in scenarios of table.ts. They are *dense*: unless a nemesis has its
+// own schedule, it injects many short faults in quick succession.
 
 import { UsageError } from '../../base/errors.ts';
 import { type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
@@ -10,7 +12,11 @@ import { densePlan, hasStartTimes } from './dense.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun, SystemConfig } from './scenario.ts';
 import { fallbackNames, findScenario } from './table.ts';
 
-/** Throws a UsageError if a scenario has a name that it cannot take. */
+/**
+ * Returns the system's own scenarios. Throws a UsageError if a name is used twice or is reserved.
+ * The reserved names are those of the swarm's default scenario and of the built-in scenarios for
+ * single runs.
+ */
 export function systemScenarios({ system, options }: SystemConfig): readonly Scenario[] {
   return listedScenarios(system, options).map((definition, index, all) => {
     const { name, weight } = definition;
@@ -37,6 +43,10 @@ export function systemScenarios({ system, options }: SystemConfig): readonly Sce
   });
 }
 
+/**
+ * Handles a definition without `faults`. It may only change the weight of the built-in scenario
+ * with the same name, that is, how often seeds select that scenario.
+ */
 function reweighted({ name, weight, ...others }: ScenarioDefinition, systemName: string): Scenario {
   const builtIn = findScenario(name);
   if (builtIn === undefined || Object.values(others).some((value) => value !== undefined)) {
@@ -47,7 +57,11 @@ function reweighted({ name, weight, ...others }: ScenarioDefinition, systemName:
   return { ...builtIn, weight };
 }
 
-/** Returns the alternatives that the cluster and the user allow, or null if a list has none. */
+/**
+ * A scenario's `faults` are lists of alternatives, such as `[['kill', 'pause'], ['transfer']]`, and
+ * a run gets one nemesis from each list. Returns these lists without the nemeses that the cluster
+ * or the user's options rule out, or null if that leaves a list empty.
+ */
 function usableFaults(
   { faults = [] }: ScenarioDefinition,
   context: ScenarioContext,
@@ -56,13 +70,15 @@ function usableFaults(
   const isUsable = (spec: NemesisSpec): boolean =>
     fitsCluster(context, spec) &&
     (nemeses === undefined || allows(context, spec.name)) &&
+    // A nemesis with its own schedule might not fit into a time limit that the user has set.
     (timeLimitMs === undefined || !hasStartTimes(spec));
   const choices = faults.map((alternatives) => alternatives.map(parseNemesis).filter(isUsable));
   return choices.every((specs) => specs.length > 0) ? choices : null;
 }
 
 function planScenario(name: string, run: ScenarioRun): Plan | null {
-  // The definition may depend on options that the swarm has drawn since it chose the scenario.
+  // Look the definition up again. It may depend on the system's options, which the swarm randomizes
+  // after it has chosen the scenario.
   const definition = listedScenarios(run.system, run.options).find((candidate) => candidate.name === name);
   const choices = definition && usableFaults(definition, run);
   if (!choices) {

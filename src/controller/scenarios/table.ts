@@ -1,11 +1,17 @@
-// The table of scenarios, from which every run gets the faults and load that the user left open.
-// Consecutive seeds go through the rows that apply, by weight (choice.ts). Seed 1 gets the
-// first. To add a scenario, add a row here and in docs/reference/faults.md. A system may add rows
-// of its own (system-scenarios.ts).
+// The table of scenarios, from which every run gets the faults and load that the user did not
+// specify. Consecutive seeds cycle through the rows that apply, starting with the first row at seed
+// 1 (choice.ts). To add a scenario, add a row here and in docs/reference/faults.md. A system may
+// add rows of its own (system-scenarios.ts).
 //
-// Weights count runs, whose costs differ. A system with a leader spends about four fifths of its
-// CPU time on dense faults, and the rest on long faults and heavy loads. After a change, measure
-// with `npm run mutants`.
+// - `needs` and `applies` say when a row can be used. `replicas` requires a replicated system with
+//   at least three nodes, and `status` a system that reports its nodes' roles.
+// - `isDense` rows get a small cluster and short timeouts, to fit many faults into a run.
+// - `combining` plans a dense run with one nemesis from each list.
+// - `repairs` plans the given hard cases, in which a deposed leader's log is repaired.
+//
+// `weight` sets a row's share of the runs, not of the CPU time. With these weights, a swarm of a
+// system with a leader spends about four fifths of its CPU time on dense runs. After changing them,
+// run `npm run mutants`, which measures how well deliberately inserted bugs are found.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
 import { optionalDependenciesOf } from '../../system/dependencies.ts';
@@ -56,7 +62,8 @@ import {
 } from './single-runs.ts';
 
 export const scenarios: readonly Scenario[] = [
-  // Single runs, and series in Docker, from general to specialized. Nightly runs use that order.
+  // Runs outside a swarm: a single run, or several in a row in Docker. The rows go from general to
+  // specialized, and nightly runs try them in this order.
   {
     name: 'standard',
     summary: "the default faults and, for a replicated system, Raft's hard cases",
@@ -370,7 +377,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'optional-outage',
     summary: 'an optional dependency is down, returns empty, and is cut off, while the nodes must keep serving',
     mode: 'swarm',
-    applies: (context) => optionalDependenciesOf(context.system).length > 0 && isLoadOpen(context),
+    applies: (context) => optionalDependenciesOf(context.system).length > 0 && maySetLoad(context),
     weight: 1,
     plan: optionalOutage,
   },
@@ -379,7 +386,7 @@ export const scenarios: readonly Scenario[] = [
     summary: 'a dependency refuses connections for 20 to 120 s',
     mode: 'swarm',
     needs: ['dependencies'],
-    applies: isLoadOpen,
+    applies: maySetLoad,
     weight: 1,
     plan: (run) => outage(run, 'refusing'),
   },
@@ -430,7 +437,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'dependency-restart',
     summary: 'databases restart with their data, but without connections, scripts and subscriptions',
     mode: 'swarm',
-    applies: (context) => restartableDependencies(context).length > 0 && allows(context, 'kill') && isLoadOpen(context),
+    applies: (context) => restartableDependencies(context).length > 0 && allows(context, 'kill') && maySetLoad(context),
     weight: 1,
     plan: dependencyRestart,
   },
@@ -438,7 +445,7 @@ export const scenarios: readonly Scenario[] = [
     name: 'silent-outage',
     summary: 'a dependency, or else a node, does not respond for 20 to 120 s',
     mode: 'swarm',
-    applies: (context) => hasConnections(context) && isLoadOpen(context),
+    applies: (context) => hasConnections(context) && maySetLoad(context),
     weight: 1,
     plan: (run) => outage(run, 'silent'),
   },
@@ -479,7 +486,7 @@ export const scenarios: readonly Scenario[] = [
 /** The scenarios to use when the selected one returns no plan. They apply to every system. */
 export const fallbackNames = { single: 'standard', swarm: 'mixed' } as const;
 
-/** Undefined for an unknown name, which a run of another version may have. */
+/** Returns undefined for an unknown name, as in a run stored by another version of raft-chaos. */
 export function findScenario(name: string | undefined): Scenario | undefined {
   return scenarios.find((scenario) => scenario.name === name);
 }
@@ -490,7 +497,10 @@ export function describeScenario(name: string): string {
   return summary === undefined ? name : `${name}: ${summary}`;
 }
 
-/** Pausing a thread needs the harness's launcher, so the harness must start the nodes in Docker. */
+/**
+ * To pause a thread, the harness wraps the node's program and intercepts its system calls. That is
+ * possible only in Docker containers that the harness starts itself.
+ */
 function mayPauseThreads(context: ScenarioContext): boolean {
   return allowsThreadPauses(context) && !context.onKubernetes && existingNodesOf(context.system) === null;
 }
@@ -499,7 +509,7 @@ function mayShrinkCluster({ system, nodeCount }: ScenarioContext): boolean {
   return (system.minNodes ?? nodeCount) < nodeCount && existingNodesOf(system) === null;
 }
 
-/** The requests of a service cost too much CPU time for a high rate. */
+/** Whether the system is a Node.js program or has dependencies, and so is slow to simulate. */
 function hasCostlyRequests(context: ScenarioContext): boolean {
   return context.system.program !== undefined || hasDependencies(context);
 }
@@ -509,6 +519,6 @@ function mayReset(context: ScenarioContext): boolean {
 }
 
 /** Whether the user has left the time limit and the rate unset, so that a scenario can set them. */
-function isLoadOpen({ given }: ScenarioContext): boolean {
+function maySetLoad({ given }: ScenarioContext): boolean {
   return given.timeLimitMs === undefined && given.rate === undefined;
 }

@@ -1,5 +1,6 @@
-// A scenario's fault that the machine cannot inject is left out, and reported as not tested. Only
-// a cluster's start shows what is missing, so `api/run.ts` then plans the run again.
+// A scenario's fault that the machine cannot inject is left out, and reported as not tested. Such a
+// fault needs a *feature* that the machine lacks, such as a packet filter. That is discovered only
+// when the cluster starts, so `api/run.ts` then plans the run again without the fault.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
@@ -9,16 +10,20 @@ import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../n
 import type { SystemDefinition } from '../../system/definition.ts';
 import { withPlayableRepairs } from './case-nemeses.ts';
 
-/** The default faults that a run left out for lack of one feature. */
+/** The scenario's faults that a run left out for lack of one feature. */
 export interface UnavailableFaults extends MissingFeature {
   /** The names of the faults, such as `power` or `network:fault=delay`. */
   readonly faults: readonly string[];
 }
 
-/** The features that a nemesis needs in containers. */
+/**
+ * The features that a nemesis needs in containers. The `launcher` is the entrypoint wrapper that
+ * intercepts a node's system calls, and the `freezer` is the cgroup feature behind `docker pause`.
+ */
 export function featuresOf(spec: NemesisSpec, system: SystemDefinition, userNemeses?: UserNemeses): Feature[] {
   const kind = getNemesisKind(spec.name, userNemeses);
-  // The fault at a breakpoint may be a power cut or a pause.
+  // A breakpoint stops a node at a chosen file operation or log line, to inject a fault there. That
+  // fault may be a power cut or a pause, so the features for both are needed.
   const forBreakpoints = ['launcher', 'packet-filter', 'freezer'] as const;
   return [
     ...(kind.needsDiskFaults ? (['launcher'] as const) : []),
@@ -27,7 +32,11 @@ export function featuresOf(spec: NemesisSpec, system: SystemDefinition, userNeme
   ];
 }
 
-/** The nemeses that need no missing feature. Actions still run, without faults inside them. */
+/**
+ * Returns the nemeses that need no missing feature. The `action` nemesis normally injects faults in
+ * the middle of an operator's actions. It is kept without these faults (*strikes*), unless its
+ * options explicitly ask for them.
+ */
 export function availableFaults(
   nemeses: readonly NemesisSpec[],
   system: SystemDefinition,
@@ -40,10 +49,14 @@ export function availableFaults(
     const canRunPlain = spec.name === action.name && !demandsStrikes(spec.options);
     return canRunPlain ? nemesisSpec(spec.name, { ...spec.options, fault: 'none' }) : [];
   });
+  // The hard cases called repairs combine several nemeses. Drop those that need a removed nemesis.
   return withPlayableRepairs(available);
 }
 
-/** Whether any nemesis injects faults, as opposed to only running an operator's actions. */
+/**
+ * Whether any nemesis injects faults, as opposed to only running an operator's actions. A nemesis
+ * from a user's module is assumed to inject faults.
+ */
 export function injectsFaults(nemeses: readonly NemesisSpec[]): boolean {
   return nemeses.some(({ name, options }) => isModule(name) || (getNemesisKind(name).injectsFaults?.(options) ?? true));
 }

@@ -75,7 +75,10 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
   checkField('nodes', () => checkNodeCount(system, run));
 }
 
-/** If the nodes are existing services or pods, `nodes` must agree with their number. */
+/**
+ * If the system uses Compose services or Kubernetes pods that are already running, checks that
+ * `system.nodes` equals their number, not counting dependencies.
+ */
 function checkNodeCount(system: SystemDefinition, run: RunContext): void {
   if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
     return;
@@ -86,14 +89,21 @@ function checkNodeCount(system: SystemDefinition, run: RunContext): void {
   }
 }
 
+/**
+ * Checks a nemesis that the system claims to survive: its options must be valid, and the definition
+ * must have the fields that it needs.
+ */
 function checkSurvives(spec: NemesisSpec, system: SystemDefinition, { nodes, options }: RunContext): void {
   if (fitsClusterSize(spec, nodes.length)) {
-    // Creating the nemesis validates its options. A second, empty host lets `shape=hosts` pass.
+    // Creating the nemesis validates its options. Pretend that there is a second machine, because
+    // `partition:shape=hosts` is rejected if there is only one.
     createNemesis(spec, { random: seededRandom(0), nodes, hosts: [nodes, []] });
   }
 
   const { name, missingField } = getNemesisKind(spec.name);
   const field = missingField?.(system, options);
+  // `upgradeTo` may be a function that returns no image for this run's options. That is not a
+  // mistake in the definition.
   const dependsOnOptions = field === 'upgradeTo' && system.upgradeTo !== undefined;
   if (field && !dependsOnOptions) {
     throw badSystem(`the nemesis ${name} needs ${field}`, `Add it, or remove ${name}.`);
@@ -108,7 +118,8 @@ function checkScenario(
   if (!canBeSimulated(system)) {
     throw badSystem('it is for swarms, but the system cannot be simulated', 'Pass its faults with --nemesis instead.');
   }
-  // A swarm looks for a cluster that is large enough, so the size of this one must not matter.
+  // A swarm runs a scenario only on a cluster that is large enough for it. This run's cluster may
+  // be smaller, so add nodes before validating the faults.
   const nodes = [...new Set([...run.nodes, ...nodeNames(system.nodes ?? 5)])];
   for (const fault of faults.flat()) {
     checkSurvives(parseNemesis(fault), system, { ...run, nodes });

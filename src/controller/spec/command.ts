@@ -20,7 +20,8 @@ export function valuesOfSpec({
   const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
   return {
     ...others,
-    // Omit the time limit if the run had none, since it would cut the hard cases short.
+    // `finishesCases` means that nobody chose a time limit, so the run went on until its hard cases
+    // were done. An explicit limit would cut them short.
     ...(!others.finishesCases && { timeLimitMs }),
     system: system.module ?? system.name,
     systemOptions: Object.fromEntries(Object.entries(system.options).filter(([name]) => isSet(name))),
@@ -53,9 +54,10 @@ export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), { ignoresC
 }
 
 /**
- * Rebuilds a stored command, which may be untrusted, from the run's spec. The stored text only
- * decides which options appear, because their defaults are unknown without the system's module. If
- * the rebuilt command differs from the stored text, returns a command with all options instead.
+ * Returns a safe version of the command that is stored with a run. The stored text may be
+ * untrusted, so the command is rebuilt with the values in the run's spec. The text only decides
+ * which options appear: the spec cannot tell which values are defaults without the system's module.
+ * If the rebuilt command differs from the text, returns a command with all options instead.
  */
 export function restoreCommand(spec: RunSpec, stored: string): string {
   const words = shellSplit(stored);

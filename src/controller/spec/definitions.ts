@@ -32,7 +32,8 @@ function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefin
 
 /**
  * Returns the definition of a run's system, without its observer if the run's options turn traces
- * off. Throws a UsageError if it has not been loaded, or if another one has.
+ * off. Throws a UsageError if the run tested a user's system that has not been loaded, or if the
+ * loaded system is not the one that the run tested.
  */
 export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
   const { name, module } = spec.system;
@@ -69,8 +70,10 @@ export function workloadOf({ workload: { name, module } }: RunSpec, { workload }
 }
 
 /**
- * Returns the observer that reads a run's traces. A simulated system without one gets an observer
- * of the messages between its nodes.
+ * Returns the observer that reads a run's traces. A system may define its own (`traces`).
+ * Otherwise, if its nodes write a trace file, a Raft observer reads that file; `isComplete` says
+ * that it records every kind of event. Any other simulated system gets an observer of the messages
+ * between its nodes.
  */
 export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefined): TraceObserver | undefined {
   const observer = loaded ?? findSystem(spec)?.observer;

@@ -40,6 +40,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
 
   let loaded: object;
   try {
+    // Apply the path aliases of tsconfig.json only to the user's code, not to installed packages.
     const tsconfigPaths = /\.[cm]?tsx?$/.test(file) && !isInPackage(file);
     const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths });
     loaded = await withWatchdog(() => loader.import<object>(file));

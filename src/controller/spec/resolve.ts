@@ -2,6 +2,9 @@
 // `RunSpec`). An option that the user omitted comes from the planted bug's preset or the seed's
 // scenario, then from the system's tuning, and last from the harness's defaults.
 //
+// A *planted bug* is a deliberate bug that `--bug` turns on, and its *preset* holds the settings
+// that expose it. A system's *tuning* holds the timeouts and defaults that its definition suggests.
+//
 // A spec must equal its copy in `test.json`, so an optional field is absent, never undefined.
 
 import { UsageError, unknownNameError } from '../../base/errors.ts';
@@ -69,14 +72,17 @@ const minDefaultClients = 10;
 const minDefaultRecoveryMs = 30_000;
 const defaultNodeCount = 5;
 
-/** Returns a random seed among those that select the first of `period` scenarios. */
+/**
+ * Returns a random seed that selects the first scenario. Consecutive seeds cycle through `period`
+ * scenarios, so this is one of the seeds 1, 1 + `period`, 1 + 2 * `period`, and so on.
+ */
 export function randomSeed(period = 1): number {
   return 1 + period * Math.floor((Math.random() * 2 ** 31) / period);
 }
 
 /**
- * Fills in the defaults of omitted options, except for faults that need a `missing` feature. Throws
- * a UsageError if options conflict.
+ * Fills in the defaults of omitted options. `missing` lists the features that the cluster lacks,
+ * and faults that need one are left out of the defaults. Throws a UsageError if options conflict.
  */
 export function resolveSpec(request: RunRequest, seed: number, missing: readonly MissingFeature[] = []): RunSpec {
   const { backend, system: loaded } = request;
@@ -93,7 +99,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
   const plan =
-    chosenNemeses === undefined ? planAvailable(choiceOfRun(request, context, seed), context, missing) : undefined;
+    chosenNemeses === undefined ? planAvailable(scenarioOfRun(request, context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -131,6 +137,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     seed,
     bug: bug?.name ?? null,
     latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...plan?.latencyUs, ...request.latencyUs } : null,
+    // Whether the system's observer checks the nodes after each step.
     watched: backend === 'sim' && observerHooksOf(system).createMonitor !== undefined,
     script: null,
   };
@@ -138,7 +145,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   return spec;
 }
 
-function choiceOfRun({ isSeries }: RunRequest, context: ScenarioContext, seed: number): ScenarioChoice {
+function scenarioOfRun({ isSeries }: RunRequest, context: ScenarioContext, seed: number): ScenarioChoice {
   return isSeries ? chooseScenario(context, seed) : chooseFallback(context, seed);
 }
 
@@ -162,7 +169,10 @@ function clientCounts(
   return { concurrency, readers };
 }
 
-/** What decides the scenarios of a request. Throws a UsageError for an invalid system option. */
+/**
+ * Collects the facts that determine which scenarios apply to a request, and what they plan. Throws
+ * a UsageError for an invalid system option.
+ */
 export function scenarioContext(request: RunRequest, mode: Scenario['mode']): ScenarioContext {
   const { bug, overrides } = systemOverrides(request);
   return {
@@ -249,8 +259,8 @@ function labelOf({ module, definition }: LoadedSystem): string {
 }
 
 /**
- * Throws the UsageError `wrong-backend` if the backend supports neither the system nor one of the
- * options.
+ * Throws the UsageError `wrong-backend` if the system cannot run on `backend`, or if `values` sets
+ * an option that `table` reserves for the other backend.
  */
 export function requireBackend(
   backend: RunSpec['backend'],
@@ -311,17 +321,20 @@ function systemSpec(
   const claimedFor = (name: string, known: readonly string[]) =>
     known.filter((guarantee) => [claims[name]].flat().includes(guarantee));
 
-  // Without a claim of its own, a workload uses that of the workload whose client it shares.
+  // A workload may borrow the client of another workload, which `workload.client` names. If the
+  // system claims nothing for the borrowing workload, its claim for that other workload applies.
   const claimant = workload.name in claims ? workload.name : (workload.client ?? workload.name);
   const optionalGuarantees = claimedFor(claimant, workload.optionalGuarantees ?? []);
+  // The consistency models that the workload can check. The first is the default.
   const models = workload.guarantees ?? [];
   const [ownModel] = claimedFor(workload.name, models);
   const [sharedModel] = claimedFor(workload.client ?? workload.name, models);
 
   const timing = definition.tuning?.timing?.(options) ?? null;
 
-  // Many Node.js services rely on a single instance or database, and cannot serve clients while
-  // that is down.
+  // `failoverMs` limits how long the system may take to serve clients again after a fault. A
+  // Node.js service (one with a `program`) gets no default limit, because it may rely on a single
+  // instance or database. Nor does the default apply to a system that states its own `timing`.
   const failsOver = kindOf(definition) === 'replicated' || definition.program === undefined;
   const assumedFailoverMs = failsOver && timing === null ? defaultFailoverMs : null;
   const { failoverMs = assumedFailoverMs, expectedErrors = [] } = definition;
@@ -336,8 +349,8 @@ function systemSpec(
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
     ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
-    // Note the nemeses that `survives` omits, but only for a user's system, where they can be
-    // added.
+    // Record which nemeses are absent from the system's `survives` list, so that the user can add
+    // them. The built-in system, which has no module, is not the user's to edit.
     ...(module !== null && unlistedNemesesOf(definition, options)),
     expectedErrors: expectedErrors.map(({ source, flags }) => ({ source, flags })),
     optionalDependencies: optionalDependenciesOf(definition),
@@ -355,7 +368,10 @@ function unlistedNemesesOf(system: SystemDefinition, options: SystemOptions): Pi
   return unlistedNemeses.length > 0 ? { unlistedNemeses } : {};
 }
 
-/** The nodes that serve clients. `--nodes` cannot change existing services or pods. */
+/**
+ * Returns the nodes that serve clients. If the system names its own Compose services or Kubernetes
+ * pods, those are the nodes, and `--nodes` cannot change their number.
+ */
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
   const existing = existingNodesOf(system);
   if (backend === 'sim' || existing === null) {

@@ -1,6 +1,10 @@
-// The options of a run. The flags, the API's and the configuration's types, `test.json` and
-// docs/reference/options.md all follow from the tables at the end. Before them are the types of the
-// options that have a syntax of their own (see base/options.ts).
+// The options of a run. The tables at the end of this file determine the command-line flags, the
+// TypeScript types of the API and the configuration file, `test.json` and
+// docs/reference/options.md.
+//
+// The file begins with an `OptionType` for each option that has a syntax of its own. Its `input`
+// schema validates what the user gives, `parse` converts that, and its `value` schema validates the
+// result (see base/options.ts).
 
 import * as v from 'valibot';
 import { parseDurationRangeUs, type Range } from '../../base/duration.ts';
@@ -87,7 +91,7 @@ function parseNemesisObject(item: Exclude<NemesisInput, string>, label: string):
   if (!isRecord(fault['nemesis'])) {
     return parseFault(fault, label);
   }
-  // `loadCode` validates the definition later.
+  // The definition is validated later, when `loadCode` loads the run's modules.
   const definition = fault['nemesis'] as unknown as NemesisDefinition;
   return { ...parseFault({ ...fault, nemesis: String(definition.name) }, label), definition };
 }
@@ -204,7 +208,10 @@ export const codeOptions = {
   },
 } as const satisfies OptionTable;
 
-/** The options that `resolveSpec` converts, or whose defaults depend on other options. */
+/**
+ * The options that are not simply copied into the `RunSpec`: resolve.ts converts their values, or
+ * derives their defaults from other options.
+ */
 export const derivedOptions = {
   backend: {
     name: 'backend',

@@ -26,18 +26,23 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
   readonly nemeses: readonly NemesisSpec[];
   /** The name of the scenario that chose the faults and load. Absent if the user chose them. */
   readonly scenario?: string;
-  /** The scenario's faults that the machine could not inject. They are not among `nemeses`. */
+  /** The scenario's faults that the host could not inject. They are not among `nemeses`. */
   readonly unavailableFaults?: readonly UnavailableFaults[];
-  /** Set if nobody chose `timeLimitMs`, so that the load goes on until its hard cases are done. */
+  /**
+   * Set if `timeLimitMs` is only the default. Clients and nemeses then continue beyond it until the
+   * run's hard cases are done (see `maxLoadMs`).
+   */
   readonly finishesCases?: true;
   /**
-   * If this is set, a final restart begins with a power cut of these files instead of a kill. It
-   * stays when shrinking removes the run's other power cuts.
+   * If set, the restart of all nodes at the end of the run begins with a power cut instead of a
+   * kill. The value says which files lose their unsynced writes: the nodes' data, or all files. It
+   * is stored apart from `nemeses`, so that it remains when shrinking removes their power cuts.
    */
   readonly finalPowerCut?: PowerCutFiles;
   readonly concurrency: number;
+  /** The number of read-only clients, in addition to the `concurrency` ordinary clients. */
   readonly readers: number;
-  /** The operation timeouts. Every other client of a node has the longer one. */
+  /** The operation timeouts. Half of each node's clients use the longer one. */
   readonly opTimeoutMs: readonly [short: number, long: number];
   readonly recoveryTimeoutMs: number;
   readonly seed: number;
@@ -74,7 +79,10 @@ export interface SystemSpec {
    * models.
    */
   readonly guarantee: string | null;
-  /** The workload's optional guarantees that the system claims. Absent if it claims none. */
+  /**
+   * Further properties that the workload checks only if a system claims them, such as
+   * `global-versions`. Absent if the system claims none.
+   */
   readonly optionalGuarantees?: readonly string[];
   /**
    * The maximum time for a healthy majority to resume serving clients after a fault. Null if the
@@ -86,23 +94,33 @@ export interface SystemSpec {
    * limit.
    */
   readonly convergenceMs?: number;
-  /** Set if the system has final checks, so that a run that ends before them is not valid. */
+  /**
+   * Set if the system defines invariants of its final state (`finalChecks`). A run that ends before
+   * they are checked cannot be valid.
+   */
   readonly hasFinalChecks?: true;
-  /** The nemeses that the `survives` of a module leaves out. Absent if there are none. */
+  /**
+   * The nemeses that a user-defined system does not claim to survive, because they are missing from
+   * its `survives` list. Absent if there are none.
+   */
   readonly unlistedNemeses?: readonly string[];
   readonly kind: SystemKind;
+  /** Patterns for the errors that the system may return even without a fault. */
   readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
   readonly optionalDependencies: readonly string[];
   /** How long requests may fail after an optional dependency goes down or comes back. */
   readonly fallbackMs: number;
-  /** Whether `raftLibrary` compares the replicas by the bytes of their snapshots. */
+  /**
+   * Set if the system is built on this project's Raft library, and its replicas are compared by the
+   * raw bytes of their snapshots because it defines no digest function.
+   */
   readonly comparesBytes?: true;
   readonly timing: ElectionTiming | null;
   /** The names of the programs that the nodes depend on. */
   readonly dependencies: readonly string[];
   /**
-   * The kind of server that simulates each dependency, such as `{ db: 'installed' }`. Absent if
-   * none has a choice.
+   * For each dependency that can be simulated in several ways, the way that this run uses. For
+   * example, `{ db: 'installed' }` means a locally installed PostgreSQL server.
    */
   readonly servers?: Readonly<Record<string, string>>;
 }
@@ -120,6 +138,7 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
   return [...nodes, ...system.dependencies];
 }
 
+/** Returns what the nemeses need to know about a run to schedule their faults. */
 export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
   return { timeLimitMs, hasSpareReplica: system.kind === 'replicated' && nodes.length > 2 };
 }
@@ -166,7 +185,10 @@ const pattern = v.pipe(
   }),
 );
 
-/** The schemas of the plain options. Those that have a default are always stored. */
+/**
+ * The schemas of the options that are copied into the spec unchanged. Those that have a default are
+ * always stored.
+ */
 const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, option]) => [
   key,
   option.default === undefined ? v.exactOptional(option.type.value) : option.type.value,

@@ -1,6 +1,7 @@
-// Stored specs and commands have `[redacted]` in place of the value of a secret system option. On
-// replay, the value is read from an environment variable, such as RAFT_CHAOS_OPTION_PASSWORD. The
-// variable's name follows from the option's, so an untrusted run cannot read arbitrary variables.
+// A stored `RunSpec` or command line has `[redacted]` in place of the value of a secret system
+// option. On replay, the value is read from an environment variable, such as
+// RAFT_CHAOS_OPTION_PASSWORD. The variable's name is derived from the option's name, so replaying a
+// run from an untrusted source cannot read arbitrary variables.
 
 import { UsageError } from '../../base/errors.ts';
 import { isSecretSetting } from '../../base/secrets/names.ts';
@@ -16,7 +17,10 @@ export function variableOfOption(name: string): string {
   return `RAFT_CHAOS_OPTION_${name.replaceAll(/\W|(?<=[a-z])(?=[A-Z])/g, '_').toUpperCase()}`;
 }
 
-/** Whether an option is declared secret, or looks like a secret and has no fixed `values`. */
+/**
+ * Whether the system declares an option secret, or its name suggests a secret, as `password` does.
+ * The name is disregarded if the option is a choice among fixed `values`.
+ */
 function hasSecretName({ options, secrets = [] }: SystemDefinition, name: string, value: string): boolean {
   const isChoice = options?.[name]?.values !== undefined;
   return isDeclaredSecret(name, secrets) || (!isChoice && isSecretSetting(name, value));
@@ -27,7 +31,10 @@ export function isSecretOption(system: SystemDefinition, name: string, value: st
   return value !== '' && (hasSecretName(system, name, value) || redact(value) !== value);
 }
 
-/** Notes the secrets that the user has given: in options, and in this process's environment. */
+/**
+ * Registers the secrets in the options and in this process's environment, so that `redact` removes
+ * them from any text from now on.
+ */
 export function noteGivenSecrets(system: SystemDefinition, options: SystemOptions): void {
   noteEnvironment(system.secrets ?? []);
   for (const [name, value] of Object.entries(options)) {
@@ -51,7 +58,10 @@ export function redactSpec(spec: RunSpec, system: SystemDefinition): RunSpec {
   return { ...spec, system: { ...spec.system, options: Object.fromEntries(options) } };
 }
 
-/** Gives redacted options their values. Throws a UsageError that names the variables it lacks. */
+/**
+ * Replaces each `[redacted]` with the value of the option's environment variable. Throws a
+ * UsageError if any of these variables is not set.
+ */
 export function revealOptions(options: SystemOptions): SystemOptions {
   const names = Object.keys(options).filter((name) => options[name] === redacted);
   const lacking = names.filter((name) => !process.env[variableOfOption(name)]);
@@ -64,7 +74,8 @@ export function revealOptions(options: SystemOptions): SystemOptions {
 }
 
 /**
- * Returns a stored run's options, without redacted defaults, which the system's module supplies.
+ * Returns the system options of a stored run. A redacted option that had its default value is left
+ * out, because the system's module supplies the default again and no variable is needed.
  */
 export function storedOptionsOf({ system: { options, overridden } }: RunSpec): SystemOptions {
   const entries = Object.entries(options);

@@ -9,15 +9,17 @@ import type { SystemSpec } from './run-spec.ts';
 /**
  * Chooses a kind of server, such as an installed PostgreSQL, for each dependency that a simulation
  * can run in several ways. In a replay, `recorded` has the original run's choices. Throws a
- * UsageError if a dependency refuses the faults or the recorded kind, or if this platform cannot
- * simulate the system.
+ * UsageError if a dependency cannot provide the recorded kind of server or does not support the
+ * faults aimed at it, or if this platform cannot simulate the system.
  */
 export function chooseServers(
   system: SystemDefinition,
   nemeses: readonly NemesisSpec[],
   recorded: SystemSpec['servers'] = {},
 ): Pick<SystemSpec, 'servers'> {
-  // Simulated programs have POSIX paths. Refuse before asking anyone to install a server.
+  // Every simulated system but the built-in node has simulated clients. Such systems need POSIX
+  // paths, so they cannot run on Windows. Check that first, or `chooseServer` might ask the user to
+  // install a server in vain.
   if (hasSimulatedClients(system)) {
     refuseOnWindows(`simulating ${system.name}`, suggestBackend('docker', system));
   }

@@ -15,20 +15,21 @@ type Values = ValuesOf<typeof runOptions>;
 
 /**
  * The command that repeats a run, without the options that equal their defaults. `configured` has
- * the options that the current folder's configuration file gives to `run`. If they are unknown, the
- * command ignores that file.
+ * the options that the current folder's configuration file gives to `run`. If it is omitted, or if
+ * those options might change the run, the command gets a flag to ignore that file.
  */
 export function shortCommandOf(spec: RunSpec, definitions: Definitions, configured?: Fields): string {
   let values = valuesOfSpec(spec);
-  // Defaults depend on other options, on the scenario and on the system, so only resolving
-  // tells what can be omitted.
+  // Defaults depend on other options, on the scenario and on the system. So to learn whether an
+  // option can be omitted, build a `RunSpec` without it, and compare that with the original.
   const tryValues = (fewer: Values): void => {
     if (resolvesTo(spec, fewer, definitions)) {
       values = fewer;
     }
   };
 
-  // Try omitting the nemeses first, because only then does a scenario supply other defaults.
+  // Try omitting the nemeses first, because a scenario applies only if no nemeses are named. Its
+  // defaults may then make further options unnecessary.
   for (const [key, { name }] of [['nemeses', runOptions.nemeses] as const, ...Object.entries(runOptions)]) {
     // A flag must stay if an environment variable would take its place.
     if (!process.env[envNameOf(name)]) {
@@ -36,7 +37,7 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
     }
   }
 
-  // These options are lists of pairs, of which some may be omitted.
+  // These options consist of `name=value` pairs. Try omitting each pair separately.
   for (const key of ['systemOptions', 'latencyUs'] as const) {
     if (process.env[envNameOf(runOptions[key].name)]) {
       continue;
@@ -48,6 +49,7 @@ export function shortCommandOf(spec: RunSpec, definitions: Definitions, configur
 
   const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
   const ignoresConfig = hasConfig && (configured === undefined || changesRun(configured, spec, values));
+  // Hide the values of system options that are secrets.
   const { options } = redactSpec(spec, systemOf(spec, definitions)).system;
   const shown = Object.keys(values.systemOptions ?? {}).map((name) => [name, options[name]]);
   const shownValues = shown.length === 0 ? values : { ...values, systemOptions: Object.fromEntries(shown) };
@@ -60,7 +62,7 @@ function omit<Value extends object>(value: Value, key: string): Partial<Value> {
 
 /** Whether a command with only these options would have the same spec. */
 function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, definitions: Definitions): boolean {
-  // The default backend depends on the machine, and the default seed is random.
+  // The default backend depends on the machine, and the default seed is random, so both must stay.
   if (values.backend === undefined || values.seed === undefined) {
     return false;
   }
@@ -75,9 +77,10 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
       workload: workload && { ...spec.workload, definition: workloadOf(spec, definitions) },
       userNemeses: definitions.userNemeses,
     };
-    // A command can imply only the standard scenario, so it must list the faults of any other. It
-    // must also list them if some were unavailable, or another machine would inject those too. Such
-    // a command resolves to a spec without `scenario`.
+    // The command may leave the choice of faults to the scenario only if that is the one named
+    // `standard` (`fallbackNames.single`). Otherwise it must list the nemeses. It must also list
+    // them if this machine could not inject some of the scenario's faults, since another machine
+    // would inject those too. Listing the nemeses gives a spec without these two fields.
     const { scenario, unavailableFaults, ...spelledOut } = spec;
     const isSpelledOut = scenario !== fallbackNames.single || (unavailableFaults && spec.nemeses.length > 0);
     return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
@@ -89,7 +92,7 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
   }
 }
 
-/** Whether a configured option that the command does not override may lead to another run. */
+/** Whether the configuration file may make the command run something other than `spec`. */
 function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean {
   const given: Fields = formatOptions(runOptions, values);
   const resolved: Fields = formatOptions(runOptions, valuesOfSpec(spec));
@@ -97,14 +100,16 @@ function changesRun(configured: Fields, spec: RunSpec, values: Values): boolean 
     if (value === undefined) {
       return false;
     }
-    // A configured `seeds` would start several runs, and `keep` does not work in a simulation.
+    // `seeds` asks for several runs. It is harmless only if it is 1 and the run is simulated.
     if (name === 'seeds') {
       return Number(value) !== 1 || spec.backend === 'docker';
     }
+    // `keep` leaves the containers in place after a run, which a simulation cannot do.
     if (name === 'keep') {
       return value !== false && spec.backend === 'sim';
     }
-    // The system's options are merged with those of the command line.
+    // `option` holds the system's options. They are merged with those of the command line, so each
+    // one that the command does not set takes effect.
     if (name === 'option' && isRecord(value)) {
       return Object.keys(value).some((key) => !values.systemOptions?.[key]);
     }

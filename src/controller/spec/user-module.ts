@@ -26,7 +26,7 @@ import { harnessModules, loadModule } from './load-module.ts';
 import type { codeOptions, NemesisChoice, WorkloadChoice } from './run-options.ts';
 
 export interface LoadedSystem {
-  /** The path of the module. Null if the system is known by its name. */
+  /** The path of the module, or `<name>` for an inline definition. Null for a built-in system. */
   readonly module: string | null;
   readonly definition: SystemDefinition;
 }
@@ -59,8 +59,9 @@ export async function loadCode({ system, workload, nemeses }: ValuesOf<typeof co
 }
 
 export function definitionsOf({ system, workload, userNemeses }: LoadedCode): Definitions {
-  // Omit a built-in system, which `systemOf` finds by the name in the run's spec. It may be here
-  // only as the default of `--system`, and must not replace the system that a stored run tested.
+  // A definition returned here takes precedence over the system that a `RunSpec` names. So omit the
+  // built-in system: it is also loaded when `--system` is not given, and would then replace the
+  // system that a stored run tested. A run that does test it looks it up by name.
   return {
     system: system.module === null ? undefined : system.definition,
     workload: workload?.definition,
@@ -83,6 +84,7 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
   if (!isModule(system)) {
     throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
   }
+  // Load the module, and record which environment variables it reads.
   const loaded = await recordEnvironment(resolve(system), () => loadModule('--system', system));
   return prepareSystem(loaded as SystemDefinition, system, resolve(system));
 }
@@ -94,6 +96,7 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
  * current directory.
  */
 export async function prepareSystem(input: SystemDefinition, name: string, file: string | null): Promise<LoadedSystem> {
+  // If the system declares `raftLibrary`, add the fields that follow from using that library.
   const definition = withRaftLibrary(defineSystem(input));
   const folder = file === null ? process.cwd() : dirname(file);
   const resolved = { ...definition, ...resolveFiles(definition, folder, name) };
@@ -112,11 +115,15 @@ export async function prepareSystem(input: SystemDefinition, name: string, file:
     return { module: name, definition: resolved };
   }
   const { simulatedSystem } = await import('../../simulator/nodejs/simulated-system.ts');
+  // In the simulation, the user's module must get this process's instances of raft-chaos's modules.
   const module = file === null ? null : { file, harnessModules: await harnessModules() };
   return { module: name, definition: simulatedSystem(resolved, module) };
 }
 
-/** The program and image of a system or dependency, with paths made absolute. */
+/**
+ * The program and image of a system or dependency, with paths made absolute. Its `prepare` hook is
+ * given `folder`, so that the hook can resolve paths too.
+ */
 function resolveFiles(
   { program, image, prepare }: Omit<Dependency, 'survives'>,
   folder: string,
@@ -138,7 +145,7 @@ function requireProgram(file: string, module: string): string {
   });
 }
 
-/** Loads the user-defined nemeses among the choices. */
+/** Returns the specs of all nemeses that the options list, and loads the user-defined ones. */
 async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<LoadedCode, 'nemeses' | 'userNemeses'>> {
   const nemeses: NemesisSpec[] = [];
   const userNemeses = new Map<string, NemesisKind>();

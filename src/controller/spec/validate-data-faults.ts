@@ -8,6 +8,7 @@ import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
 
+/** With the option `files=PATTERN`, the disk nemesis permanently damages the matching files. */
 export function damagesFiles({ name, options }: NemesisSpec): boolean {
   return name === 'disk' && 'files' in options;
 }
@@ -29,12 +30,18 @@ function problemsOf(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinitio
   return damagesFiles(nemesis) ? damageProblems(nemesis, spec, system) : [];
 }
 
+/**
+ * The option `shape` selects the kind of membership change. The shape `wipe` removes a node and
+ * brings it back with an empty disk. All other shapes need the action `changeMembers`.
+ */
 function* membershipProblems({ options }: NemesisSpec, spec: RunSpec, { actions }: SystemDefinition) {
   const { shape } = options;
   const needed = shape === 'wipe' ? 'removeMember' : 'changeMembers';
   if (shape !== undefined && actions?.[needed] === undefined) {
     yield `needs actions.${needed}`;
   }
+  // The remaining checks apply only if every change is a wipe: either the user has asked for that,
+  // or the system supports no other shape.
   if (shape !== 'wipe' && actions?.changeMembers !== undefined) {
     return;
   }
@@ -47,6 +54,7 @@ function* membershipProblems({ options }: NemesisSpec, spec: RunSpec, { actions 
 }
 
 function* damageProblems({ options }: NemesisSpec, spec: RunSpec, system: SystemDefinition) {
+  // `nodes=n1+n2` names the nodes to damage. Without that option, at least one node is damaged.
   const named = options['nodes']?.split('+');
   if (2 * (named?.length ?? 1) >= spec.nodes.length || named?.some((node) => !spec.nodes.includes(node))) {
     yield 'may damage only a minority of three or more nodes';

@@ -63,12 +63,14 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   const { backend, kubernetes } = spec;
   const label = systemFlag(spec);
   const nodes = machinesOf(spec);
-  // The machines of pods are known only after the start, which checks the nemeses again.
-  // Until then, a second, empty host lets `shape=hosts` pass.
+  // `hosts` groups the nodes by machine, and a partition with `shape=hosts` needs two groups. On
+  // Kubernetes, the placement is not known yet, so add an empty group to let that option pass. The
+  // nemeses are validated again once the pods have started.
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
 
-  // Creating a nemesis validates its options. The faults of a script have fixed targets and times.
+  // Creating a nemesis validates its options. Skip this for a run with a `script`, such as a shrunk
+  // run, because the script already fixes the target and time of every fault.
   if (spec.script === null) {
     const schedules = spec.nemeses.map((nemesis) => createNemesis(nemesis, context, runFactsOf(spec)).schedule);
     validatePace(schedules, spec);
@@ -113,6 +115,10 @@ function requireCaseNemeses(schedules: readonly Schedule[], spec: RunSpec): void
     const others = paced.filter((other) => (other.fromMs ?? 0) === fromMs);
     for (const name of cases) {
       const variants = hardCases.filter((each) => each.name === name && participantsOf(each).includes(nemesis));
+      // A case may have several variants, and one playable variant is enough. For each, list what
+      // is missing: a nemesis to play it (`nemeses`), and those whose faults it also uses
+      // (`needs`). Cases marked `isRepair` are off by default, so the suggestion must name them
+      // with `case=`.
       const lacks = variants.map(({ nemeses, needs = [], isRepair }) => {
         const isPlayed = others.some(
           (other) => nemeses.some((kind) => kind === other.nemesis) && other.cases.includes(name),
@@ -128,6 +134,7 @@ function requireCaseNemeses(schedules: readonly Schedule[], spec: RunSpec): void
   }
 }
 
+/** Checks that the paced nemeses can work together. A *period* is a [from, until] pair. */
 function validatePace(schedules: readonly Schedule[], spec: RunSpec): void {
   const paced = schedules.filter((schedule) => schedule.kind === 'paced');
   requireCaseNemeses(schedules, spec);
@@ -143,6 +150,7 @@ function validatePace(schedules: readonly Schedule[], spec: RunSpec): void {
 
 /** Throws a UsageError if a real cluster is given an option that only the simulator can honor. */
 function requireSimulator({ name, options }: NemesisSpec, { backend }: RunSpec, system: SystemDefinition): void {
+  // A disk fault that targets particular files (`files=`) also works in containers.
   const simulated = damagesFiles({ name, options }) ? [] : ['power:call=tear', 'disk:fault=rollback'];
   const option = formatPairs(options).find((pair) => pair === 'every=dense' || simulated.includes(`${name}:${pair}`));
   if (option !== undefined && backend !== 'sim') {
@@ -161,7 +169,9 @@ function validateThreadPause(nemesis: NemesisSpec, { backend, nemeses }: RunSpec
     });
   }
 
-  // The kernel cannot stop a process while one of its threads is held in a system call.
+  // A thread is paused by holding it in a system call, and meanwhile the kernel cannot suspend its
+  // process. So reject nemeses that suspend processes: `pause`, `clock`, and `action` if it may
+  // interrupt an action with a pause.
   const stopsProcess = ({ name, options }: NemesisSpec): boolean =>
     name === 'action'
       ? !('case' in options) && (options['fault'] ?? 'pause') === 'pause'
@@ -175,6 +185,7 @@ function validateThreadPause(nemesis: NemesisSpec, { backend, nemeses }: RunSpec
   }
 }
 
+/** Rolling back a whole disk loses synced writes, so it must be the only fault of its run. */
 function requireLoneRollback({ name, options }: NemesisSpec, { nemeses }: RunSpec): void {
   const isWholeDisk = name === 'disk' && !('files' in options);
   if (isWholeDisk && options['fault'] === 'rollback' && (nemeses.length > 1 || !('at' in options))) {
@@ -194,6 +205,7 @@ function requireOptionalTargets({ name, options }: NemesisSpec, { system }: RunS
   }
 }
 
+/** Throws a UsageError if the system's definition lacks a usable field that a nemesis needs. */
 function requireFields(spec: RunSpec, system: SystemDefinition, { name, missingField }: NemesisKind): void {
   // An upgrade to the same image is a rolling restart, which can be simulated.
   const keepsImage = system.image !== undefined && system.upgradeTo === system.image;

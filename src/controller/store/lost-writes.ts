@@ -2,6 +2,9 @@
 //
 // The written data may contain secrets that redaction would miss, such as a secret that is split
 // between two writes. So a word of the data is stored only if the redacted history contains it too.
+//
+// A *word* is a sequence of letters and digits. The report uses the words to match a lost disk
+// write to the client operations whose keys and values it contained.
 
 import { join } from 'node:path';
 import * as v from 'valibot';
@@ -15,14 +18,17 @@ import { readLists } from './stored-logs.ts';
 
 const fileName = 'lost-writes.json';
 
-/** A lost write, with its timestamps converted to history time. */
+/** A lost write, with its timestamps converted to nanoseconds since the history began. */
 export interface StoredLostWrite extends Omit<LostWrite, 'data'> {
   readonly node: string;
   /** The words of the data that also occur in the keys and values of clients' writes. */
   readonly words: readonly string[];
   /** How many different numbers the data has, including those that are not in `words`. */
   readonly numberCount: number;
-  /** Whether all the data was searched, and is text. */
+  /**
+   * Whether the whole write is known to be ASCII text. False for a long write, of which only the
+   * last bytes are recorded.
+   */
   readonly isText: boolean;
 }
 
@@ -48,13 +54,15 @@ type LostWritesByNode = readonly (readonly [node: string, writes: readonly LostW
 
 /**
  * Fetches the writes that each node lost in power cuts. Call this before the nodes' files are
- * copied, because copying would be mistaken for the node reading them.
+ * copied, because each lost write says whether the node has read its file since the cut
+ * (`isReadBack`), and copying would count as such a read.
  */
 export function fetchLostWrites({ nodes, power }: Cluster): Promise<LostWritesByNode> {
   // Ignore errors, such as a dead agent. The list only helps the report to explain a failure.
   return Promise.all(nodes.map(async (node) => [node, (await power?.lostWrites(node).catch(() => [])) ?? []] as const));
 }
 
+/** `originNs` is the time on the cluster's clock at which the history began. */
 export function storeLostWrites(
   folder: string,
   lost: LostWritesByNode,

@@ -8,10 +8,13 @@ import { listFilesRecursive } from '../../base/real/folder-files.ts';
 import { overwriteSecrets, redact, redactData } from '../../base/secrets/secrets.ts';
 import { formatJson, parseJson } from '../../history/formats/json.ts';
 
-/** A file may have no line breaks at all, so longer lines are split. */
+/** Lines longer than this are split, to limit memory use: a file may have no line breaks at all. */
 const maxLineBytes = 1 << 24;
 
-/** Logs keep their line numbers, traces stay JSON, and the files in `data/` keep their size. */
+/**
+ * Moves all files to `toFolder`, replacing the secrets in them. Logs keep their line numbers,
+ * traces stay JSON, and the files in `data/` keep their size.
+ */
 export async function moveRedacted(fromFolder: string, toFolder: string): Promise<void> {
   try {
     for (const { path } of listFilesRecursive(fromFolder)) {

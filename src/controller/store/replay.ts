@@ -19,6 +19,7 @@ import type { StoredRun } from './stored-run.ts';
 export interface OriginalRun {
   readonly test: TestRecord;
   readonly results: Results;
+  /** The failure that a replay should reproduce. Null unless the verdict was invalid. */
   readonly failure: TargetFailure | null;
   readonly historySha256: string;
   /** The run's faults, with their targets and times. */
@@ -79,11 +80,15 @@ export interface SimulatedOriginal {
   readonly test: TestRecord;
   /** The run's results. Null if the history was lost before the run was checked. */
   readonly results: OriginalResults | null;
-  /** This is null if the run was not invalid, or if its history is lost. */
+  /** The failure to reproduce. Null if the run found none, or if its history is lost. */
   readonly failure: TargetFailure | null;
   /** The hash of the original history. Null if unknown. */
   readonly historySha256: string | null;
-  /** Whether the history can be compared line by line, or the error from reading it. */
+  /**
+   * The state of the original history file. If it is `readable`, the replay can be compared with it
+   * line by line. It is `absent` if the run was read from a report. An error says why the file in
+   * the run's folder is unusable.
+   */
   readonly history: 'readable' | 'absent' | UsageError;
 }
 
@@ -141,6 +146,7 @@ export interface ReplaySummary {
   readonly reproduced: number;
   /** The fraction of replays that reproduced the original result. Null if there were no replays. */
   readonly rate: number | null;
+  /** The 95% confidence interval of `rate`. */
   readonly interval: readonly [low: number, high: number] | null;
 }
 

@@ -19,7 +19,7 @@ export interface EmbeddedRun {
    * them fully.
    */
   readonly faults: readonly PlannedFault[] | null;
-  /** The step that caused the first finding. Null if it is not known. */
+  /** Describes the event that caused the first reported anomaly. Null if it is not known. */
   readonly cause: string | null;
 }
 
@@ -29,7 +29,10 @@ export interface EmbeddedRun {
  */
 export const embeddedRunTag = '<script type="application/json" id="embedded-run">';
 
-/** Whether a path that the user gave for a run names a file, and so should be its report. */
+/**
+ * Users name a run by its folder or by its report file. Returns true for a file. A path that cannot
+ * be examined is judged by its extension.
+ */
 export function isReportPath(path: string): boolean {
   try {
     return !statSync(path).isDirectory();
@@ -57,6 +60,7 @@ export function readEmbeddedRun(path: string): EmbeddedRun {
 
   const json = page.slice(start + embeddedRunTag.length, page.indexOf('</script>', start));
   const run = parseDocument(`the run in ${path}`, json, embeddedRunSchema, 'Ask for a new copy.') as EmbeddedRun;
+  // Rebuild the command that repeats the run, because users paste it into a shell.
   return { ...run, test: withSafeCommand(run.test, path) };
 }
 

@@ -59,7 +59,10 @@ export interface TestRecord {
     readonly options: RunSpec;
     readonly failure: TargetFailure;
   };
-  /** The variables that the system's module has read; in Docker, only the names of secret ones. */
+  /**
+   * The environment variables that the system's module has read. A run in Docker stores no values,
+   * only the names of the variables that may be secrets.
+   */
   readonly environment?: StoredEnvironment;
   /** How the run ended. Absent if the controller died before the run finished. */
   readonly ending?: RunEnding;
@@ -173,11 +176,12 @@ export function readTestRecord(folder: string): TestRecord {
  * and the stored one may be untrusted.
  */
 export function withSafeCommand(test: TestRecord, path: string): TestRecord {
-  // Repeat a replayed or scripted run with `raft-chaos replay`, because its faults cannot be
-  // expressed as options.
+  // A replayed or shrunk run follows a fixed list of faults, which flags cannot express. So it is
+  // repeated with `raft-chaos replay`.
   const isReplay = test.options.script !== null || test.command.startsWith('raft-chaos replay ');
   const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(test.options, test.command);
-  // The offset of a wall clock is so large that it is parsed as a bigint.
+  // Also convert the trace offsets to numbers. If a trace counts nanoseconds since 1970, its offset
+  // is so large that `parseJson` has returned a bigint.
   const traceOffsetsNs = Object.fromEntries(Object.entries(test.traceOffsetsNs).map(([id, ns]) => [id, Number(ns)]));
   // If the command is a JavaScript API call, comment it out, because it is not safe to paste into a
   // shell.
@@ -194,7 +198,10 @@ export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Reco
   };
 }
 
-/** The command that replays a run, or the API call if some of its code was defined inline. */
+/**
+ * Returns the command that replays a run. If a system, workload or nemesis was passed to the API as
+ * an object (*inline*), it has no path to put in a flag, so this returns an API call instead.
+ */
 export function replayCommandOf(folder: string, spec: RunSpec): string {
   const modules = Object.entries(modulesOf(spec)).flatMap(([option, path]) => (path === null ? [] : { option, path }));
   if (modules.some(({ path }) => isInline(path))) {

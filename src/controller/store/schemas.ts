@@ -24,11 +24,16 @@ const number = v.pipe(v.number(), v.finite());
 const strings = v.array(v.string());
 const validity = v.union([v.boolean(), v.literal('unknown')]);
 const anomalies = v.array(anomalySchema);
+/**
+ * The failure that a replay should reproduce. `signature` identifies it across runs. For a crash,
+ * `crashedAt` says how far the run had got.
+ */
 const targetFailure = v.object({
   signature: v.string(),
   crashedAt: v.nullable(v.object({ timeNs: number, succeeded: number })),
 });
 
+/** A run's `test.json`: its options and environment. `TestRecord` documents the fields. */
 export const testRecordSchema = v.object({
   name: v.string(),
   command: v.string(),
@@ -38,6 +43,7 @@ export const testRecordSchema = v.object({
   versions: v.record(v.string(), v.string()),
   cluster: v.looseObject({}),
   traceOffsetsNs: v.record(v.string(), v.union([number, v.bigint()])),
+  // A variable is null if it was not set, and true if its value is withheld as a possible secret.
   environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
   shrunkFrom: v.optional(
     v.object({
@@ -53,6 +59,7 @@ export const testRecordSchema = v.object({
   ending: v.optional(v.object({ historySha256: v.string(), interrupted: v.boolean() })),
 });
 
+/** The data that `report.html` embeds, so that the run can be replayed from that file alone. */
 export const embeddedRunSchema = v.object({
   test: testRecordSchema,
   results: v.object({ valid: validity }),
@@ -63,6 +70,7 @@ export const embeddedRunSchema = v.object({
 
 const outcomeCounts = v.object({ ok: number, fail: number, info: number });
 
+/** A run's `results.json`. `Results` in checker/verdict.ts documents the fields. */
 export const resultsSchema = v.object({
   valid: validity,
   summary: v.string(),

@@ -6,8 +6,8 @@ import { formatDuration, plural } from '../../base/format.ts';
 export interface RunSize {
   readonly faults: number;
   /**
-   * The number of client operations, including the final reads. Repetitions during recovery or
-   * convergence count as one operation.
+   * The number of client operations, including the final reads. An operation that the harness
+   * repeats while it waits for nodes to recover or catch up counts only once.
    */
   readonly operations: number;
   readonly clients: number;

@@ -1,6 +1,7 @@
-// A run with a folder: executes it, collects the nodes' files, removes the cluster, checks the
-// history and stores the results. Any step may fail or be interrupted. The later steps still run,
-// so that the cluster does not leak and a failure of the harness never hides one of the system.
+// Executes a run that is stored in a folder. Afterwards it collects the nodes' files, removes the
+// cluster, checks the history and stores the results. Any step may fail or be interrupted. The
+// later steps still run, so that the cluster does not leak and a failure of the harness never hides
+// a failure of the system under test.
 
 import { createHash, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, realpathSync } from 'node:fs';
@@ -57,10 +58,14 @@ export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
   /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
   readonly scriptedFaults?: readonly PlannedFault[];
-  /** The run that was shrunk to this one. The path of its report is absolute here. */
+  /**
+   * The larger failing run from which shrinking derived this run. The path of its report is
+   * absolute here, and is made relative for `test.json`.
+   */
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
+  /** The command line that repeats the run. */
   readonly command: string;
-  /** Whether the run replays an earlier one. A replay does not update `latest`. */
+  /** Whether the run replays an earlier one. A replay does not update the link `runs/latest`. */
   readonly isReplay?: boolean;
   readonly runsDirectory: string;
   readonly interrupt: Interrupt;
@@ -86,7 +91,10 @@ export interface RunProgress {
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
-  /** The faults that ended since the last update. With `every=dense`, all come at the run's end. */
+  /**
+   * The faults and hard cases that have ended since the last update. If a nemesis injects faults in
+   * quick succession (`every=dense`), they are all reported at the end of the run instead.
+   */
   readonly episodes: readonly EndedEpisode[];
 }
 
@@ -122,7 +130,8 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const runId = randomUUID();
   const folder = createRunFolder(request.runsDirectory, folderName(request.options), new Date());
   const system = systemOf(options, request);
-  // Drivers report errors only once the run has begun, and by then `recorder` exists.
+  // Record the error events of the database drivers that the clients use. The callback is not
+  // called before the run has begun, and by then `recorder` exists.
   const instrumented =
     options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
@@ -138,7 +147,10 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
 
   // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
   // the first error, because later ones are often consequences of it.
-  // Files with secrets wait outside the run's folder, which CI uploads even if this process dies.
+  //
+  // Node files that may contain secrets are collected in a temporary folder, and are redacted as
+  // they are moved to the run's folder. CI uploads the run's folder even if this process dies, so
+  // it must never hold unredacted files.
   const collected = mayHaveSecrets(options) ? join(tmpdir(), `raft-chaos-nodes-${runId}`) : folder;
   const collectFailure = lacksFeature(recorder, runFailure)
     ? runFailure
@@ -154,8 +166,9 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   unsubscribe();
   recorder.close();
 
-  // The caller retries a run that failed for lack of a feature. A failure to remove the cluster
-  // therefore takes priority, or the retry would hide it.
+  // If this machine lacks a feature that a fault needs, the caller retries the run instead of
+  // reporting the error. A failure to remove the cluster therefore takes priority over that error,
+  // or it would never be reported.
   const priorityFailure = lacksFeature(recorder, runFailure) ? stopFailure : null;
   const firstFailure =
     [recorder.failure, priorityFailure, runFailure, collectFailure, searchFailure, moveFailure, stopFailure].find(
@@ -358,7 +371,10 @@ function folderName({ system, workload, bug }: RunSpec): string {
   return [system.name, workload.name, ...(bug === null ? [] : [bug])].join('-');
 }
 
-/** Names the test in `junit.xml`. CI services merge equal names, so this one lists the faults. */
+/**
+ * Names the test in `junit.xml`. Unlike the folder's name, it lists the faults, because CI services
+ * merge tests that have the same name.
+ */
 function testName({ options: { system, workload, nemeses, bug }, userNemeses }: StoredRunRequest): string {
   const kinds = new Set(nemeses.map(({ name }) => getNemesisKind(name, userNemeses).name));
   return [system.name, workload.name, ...kinds, ...(bug === null ? [] : [bug])].join('-');
@@ -369,8 +385,9 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   if (system.module === null) {
     return {};
   }
-  // In Docker, store only the names of secret variables (marked `true`). The values of the others
-  // may be specific to this machine.
+  // A secret variable is recorded with `true` in place of its value. A simulation stores all the
+  // variables. A run in Docker stores only the secret ones, because the values of the others may be
+  // specific to this machine.
   const entries = Object.entries(recordedEnvironment()).filter(([, value]) => backend === 'sim' || value === true);
   return { environment: Object.fromEntries(entries) };
 }
@@ -409,7 +426,8 @@ class Recorder {
     this.#originNs = cluster.clock.nowNs();
 
     const { options, shrunkFrom } = request;
-    // A script cannot be passed on the command line, so a scripted run is replayed from its folder.
+    // `script` fixes the run's operations and faults. It cannot be passed on the command line, so
+    // such a run is replayed from its folder.
     const command =
       options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
     const startedAt = new Date().toISOString();
@@ -461,7 +479,8 @@ class Recorder {
 
   /** Begins the history, once the cluster is up. Earlier operations are not recorded. */
   begin({ metadata, originNs, traceOffsetsNs }: RunStart): void {
-    // A simulation starts at once, and `Date` may show its virtual time here.
+    // Update the start time, because containers take a while to start. A simulation keeps the
+    // earlier time: it starts at once, and `Date` may return virtual time at this point.
     const startedAt = this.#cluster.backend === 'sim' ? this.test.startedAt : new Date().toISOString();
     this.test = {
       ...this.test,
@@ -504,6 +523,7 @@ class Recorder {
     }
   }
 
+  /** The nodes whose stored data a fault may have damaged. */
   get damagedNodes(): ReadonlySet<string> {
     return this.#counters.damagedNodes;
   }
@@ -556,7 +576,7 @@ class Recorder {
     this.#requireHistory();
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
-    const hasNews = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
+    const reportsEpisodes = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
     const { system, workload, seed } = options;
     const facts = [
       system.name,
@@ -575,7 +595,7 @@ class Recorder {
       counts: this.#counters.counts,
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
-      episodes: hasNews ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
+      episodes: reportsEpisodes ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
     });
   }
 }

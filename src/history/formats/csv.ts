@@ -14,7 +14,7 @@ export class CsvParser {
     this.history = new HistoryBuilder(file, { ...options, remedy });
   }
 
-  /** Only collects the text: reading is synchronous, and csv-parse then needs the whole input. */
+  /** Buffers a chunk until `end`, because csv-parse's synchronous API needs the whole input. */
   push(text: string): void {
     this.#chunks.push(Buffer.from(text));
   }
@@ -26,8 +26,8 @@ export class CsvParser {
         // The first separator in the file is the header's.
         delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
         record_delimiter: ['\r\n', '\n'],
-        // Name any unnamed column, such as the index that pandas writes, so that `--rename` can
-        // drop it.
+        // Name any unnamed column, such as the index that pandas writes, so that the user can refer
+        // to it in `--rename`, the flag that renames or drops fields.
         columns: (header: string[]) => header.map((name, index) => name.trim() || `column${index + 1}`),
         skip_empty_lines: true,
         // Tables with tabs often have JSON in cells that are not quoted.

@@ -51,7 +51,7 @@ export function parseCharacter(name: string): string {
   return code === undefined ? (characters.get(name) ?? name) : String.fromCharCode(Number.parseInt(code, 16));
 }
 
-/** EDN's symbolic numbers, such as `##Inf`. */
+/** EDN's symbolic numbers, such as `##Inf`. The keys omit the first `#`. */
 export const symbolicNumbers: ReadonlyMap<string, number> = new Map([
   ['#Inf', Number.POSITIVE_INFINITY],
   ['#-Inf', Number.NEGATIVE_INFINITY],
@@ -133,8 +133,8 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /**
- * The value of a tagged form. The tag is dropped, and Jepsen `independent` tuples are converted to
- * pairs.
+ * The value of a tagged form, `#tag form`. The tag is dropped. Jepsen's tests of independent keys
+ * wrap a key and its value in a `Tuple` or `MapEntry` record, which becomes `[key, value]`.
  */
 export function taggedValue(tag: string, form: EdnValue): EdnValue {
   if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) {
@@ -189,7 +189,7 @@ export function unescapeString(raw: string): string {
 
 /** Sorts the elements of a set, so that equal sets become equal arrays. */
 export function buildSet(items: readonly EdnValue[]): EdnValue {
-  // The common case, a large set of integers, needs no strings.
+  // Sets of numbers are common and can be large, so sort them without converting them to text.
   if (items.every(Number.isFinite)) {
     return items.toSorted((a, b) => Number(a) - Number(b));
   }

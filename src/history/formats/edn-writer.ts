@@ -1,9 +1,9 @@
 import type { Operation } from '../operation.ts';
 
 /**
- * Writes a history for Jepsen's tools, one map per line. If every client operation has a key, the
- * key is folded into the value as `[k v]`, as in Jepsen's `independent`. Otherwise the key remains
- * a separate field.
+ * Writes a history for Jepsen's tools, one map per line. If `isKeyed` is true (see
+ * `isIndependent`), each operation's key is folded into the value as `[k v]`, as in Jepsen's
+ * `independent`. Otherwise the key remains a separate field.
  */
 export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Generator<string> {
   for (const operation of operations) {

@@ -307,6 +307,7 @@ export class EdnReader {
       throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
     }
     this.#offset = end;
+    // `##Inf`, `##-Inf` and `##NaN` look like tags, but are numbers.
     const symbolicNumber = symbolicNumbers.get(tag);
     if (symbolicNumber === undefined) {
       this.#pushFrame({ kind: 'tag', location, items: [], tag });
@@ -351,7 +352,7 @@ export class EdnReader {
       return;
     }
 
-    // A tag on the collection that holds the operations is dropped.
+    // Drop any tags on the top-level collection, because only its elements are emitted.
     this.#stack.length = 0;
     this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
   }

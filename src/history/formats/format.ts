@@ -35,6 +35,7 @@ const truncatedFirstField = /^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/;
 export function detectFormat(head: string, path: string): HistoryFormat {
   const log = jepsenLogLine.exec(head);
   if (log !== null) {
+    // Porcupine's test logs have the older separator, ` -`.
     return log[1] === ':' ? 'txt' : 'porcupine';
   }
   if (historyTxtLine.test(head)) {
@@ -69,7 +70,8 @@ export function detectFormat(head: string, path: string): HistoryFormat {
 }
 
 /**
- * Whether the text begins like EDN. Porcupine's test files are either that or Jepsen's log lines.
+ * Whether the text begins like EDN. This also tells apart the two kinds of files in the `porcupine`
+ * format: EDN maps, and lines of Jepsen's log.
  */
 export function isEdn(head: string): boolean {
   return /^\s*[[({#]/.test(head);

@@ -4,7 +4,8 @@ import { NestingDepthError, parseJson } from './json.ts';
 
 /**
  * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. An incomplete
- * last line is dropped with a warning. `HistoryBuilder` handles everything else.
+ * last line is dropped with a warning. The parsed objects go to `history`, which validates them and
+ * turns them into operations.
  */
 export class JsonlParser {
   readonly #file: string;
@@ -37,8 +38,8 @@ export class JsonlParser {
   }
 
   /**
-   * Finishes parsing and returns any operations not yet drained from `history`. Call this after the
-   * last line.
+   * Finishes parsing and returns any operations that the caller has not yet taken from `history`.
+   * Call this after the last line.
    */
   end(): ParsedHistory {
     const { operations, warnings } = this.history.end(null);

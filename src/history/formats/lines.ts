@@ -1,9 +1,9 @@
 import { binarySearch } from '../../base/binary-search.ts';
 
 /**
- * Stores each operation's line number. Uses little memory when most lines contain exactly one
- * operation: lines 1, 2, 3, 7 and 8 are two ranges, one from index 0 with the offset 1, and one
- * from index 3 with the offset 4.
+ * Maps each operation's index to its line number in the history file. Consecutive lines are stored
+ * as one range, to save memory. For example, if operations 0 to 4 are on lines 1, 2, 3, 7 and 8,
+ * there are two ranges: the line is `index + 1` from index 0, and `index + 4` from index 3.
  */
 export class LineMap {
   /**

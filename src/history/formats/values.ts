@@ -3,8 +3,9 @@ import type { OperationError } from '../operation.ts';
 import { bigintReplacer } from './json.ts';
 
 /**
- * Converts an error to the native format. Accepts `:timeout`,
- * `[:not-found "requested lease not found"]`, Maelstrom's `[14 "abort"]` or any other value.
+ * Converts an error from another tool's history to `{ code, message }`. Accepts Jepsen's
+ * `:timeout`, `[:not-found "requested lease not found"]`, Maelstrom's `[14 "abort"]` or any other
+ * value.
  */
 export function normalizeError(error: unknown): OperationError {
   if (isError(error)) {

@@ -1,9 +1,13 @@
 // Turns a system of actors (`actor.ts`) into a `Model` that the searches can explore.
 //
-// A state is a short array of integers, called *words* (see `SystemState`). Its parts, such as an
-// actor's local state or a message in its *envelope*, are stored once in a `ComponentStore`, and
-// the words hold their IDs. So a step copies the array and replaces a few IDs; `ActorTransitions`
-// computes and caches the new IDs.
+// A state is a short array of integers, called *words*. In order, they hold the number of crashes,
+// a bitmask of the delivered inputs, the history, each actor's local state, and an *envelope* (a
+// message with its sender and receiver) for each message in flight. Here, the *history* is not a
+// Jepsen history, but the facts that actors have recorded so that properties can refer to the past.
+//
+// Histories, local states and envelopes are stored once in a `ComponentStore`, and the words hold
+// their IDs. So a step copies the array and replaces a few IDs; `ActorTransitions` computes and
+// caches the new IDs. Actors are also called nodes, and are identified by their index.
 //
 // States are never modified once they are returned.
 
@@ -24,11 +28,13 @@ const maxInputs = 30;
 
 /**
  * The model of an `ActorSystem`. Its actions are the deliveries and losses of messages, and each
- * actor's timeouts, inputs, choices, crashes and restarts.
+ * actor's timeouts, inputs, choices, crashes and restarts. An input comes from outside, like a
+ * client's request. A choice is a spontaneous step, such as the actor's disk finishing a write.
  */
 export class ActorModel<Local, Message, Input, History> implements Model<SystemState, ActorAction> {
   readonly name: string;
   readonly properties: readonly Property<SystemState>[];
+  /** The actors' names, which label the columns of a sequence diagram. */
   readonly lifelines: readonly string[];
   readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #store: ComponentStore;
@@ -61,6 +67,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     this.#messagesStart = stateLayout.nodes + system.names.length;
 
     const channelOf = system.network === 'ordered' ? (envelope: number) => this.#channelOf(envelope) : null;
+    // With symmetry, states that differ only by a renaming of the actors get the same hash.
     const permutations = system.symmetry === null ? null : new Permutations(system, system.symmetry, this.#store);
     this.#hash = new StateHasher(this.#store, permutations, this.#messagesStart, channelOf);
 
@@ -137,6 +144,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     }
   }
 
+  /** Returns the state after an action, or null if the action has no effect. */
   next(state: SystemState, action: ActorAction): SystemState | null {
     if (action.kind === 'deliver') {
       return this.#deliver(state, action.envelope);
@@ -209,6 +217,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return after === null || (deliveredInputs & (1 << after)) !== 0;
   }
 
+  /** Whether a state is within the bounds that the system sets for the search. */
   withinBoundary(state: SystemState): boolean {
     return this.#system.withinBoundary === undefined || this.#system.withinBoundary(this.view(state));
   }
@@ -284,6 +293,7 @@ export class ActorModel<Local, Message, Input, History> implements Model<SystemS
     return state[stateLayout.nodes + id]!;
   }
 
+  /** Returns the number of a message's channel. Each pair of sender and receiver has its own. */
   #channelOf(envelope: number): number {
     const { from, to } = this.#transitions.envelope(envelope);
     return from * this.#system.names.length + to;

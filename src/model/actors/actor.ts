@@ -107,6 +107,7 @@ export interface ActorSystem<Local, Message, Input, History> {
   readonly recovers: boolean;
   readonly history: HistoryRecorder<History>;
   readonly properties: readonly ActorProperty<Local, History>[];
+  /** Keeps the state space finite: the search skips the states for which this returns false. */
   withinBoundary?(system: SystemView<Local, History>): boolean;
   /**
    * Defines how to rename the actors in a state. If set, the search visits only one of the states

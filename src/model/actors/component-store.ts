@@ -6,9 +6,10 @@ import { hashPlain } from '../plain-hash.ts';
 import { decodePlain, encodePlain } from '../plain-values.ts';
 
 /**
- * Stores the parts that make up states: local states, in-flight messages and histories. Each part
- * is stored once under a one-based ID, and a state is a list of these IDs (Holzmann's collapse
- * compression in SPIN).
+ * Stores the *parts* (components) that make up the model checker's states. A part is one node's
+ * local state, an in-flight message, or a *history*, which here means the facts about the past that
+ * properties need. Each part is stored once under a one-based ID, and a state is a list of these
+ * IDs (Holzmann's collapse compression in SPIN).
  *
  * All threads share the store and its IDs. Reads are lock-free. Inserts take a lock, but they are
  * rare because states outnumber parts by thousands to one.
@@ -66,10 +67,7 @@ export class ComponentStore {
     return Atomics.load(this.#control, control.count);
   }
 
-  /**
-   * Interns an actor state, message or history and returns its ID. A new value is assigned the next
-   * free ID.
-   */
+  /** Returns the ID of a part. A new part is stored under the next free ID. */
   idOf(value: unknown): number {
     hashPlain(value, this.#hash);
     const high = this.#hash[0]!;
@@ -95,7 +93,7 @@ export class ComponentStore {
     }
   }
 
-  /** Returns the interned value with the given ID. Callers must not modify it. */
+  /** Returns the part with the given ID. Callers must not modify it. */
   value(id: number): unknown {
     const cached = this.#values[id];
     if (cached !== undefined) {
@@ -111,7 +109,7 @@ export class ComponentStore {
     return value;
   }
 
-  /** Returns the high 32 bits of an interned value's content hash, which is stable across runs. */
+  /** Returns the high 32 bits of a part's content hash, which is stable across runs. */
   high(id: number): number {
     return this.#records[recordWords * id + record.high]!;
   }
@@ -227,7 +225,7 @@ const maxBytes = 2 ** 30;
  */
 const maxCachedParts = 300_000;
 /**
- * The maximum number of interned values that a store keeps private to one thread. It is small
+ * The maximum number of parts that a store keeps private to one thread. It is small
  * enough that moving them all to shared memory takes less than a second.
  */
 const maxUnpublishedParts = 10_000;

@@ -4,7 +4,12 @@ import type { InFlightMessage, StateView } from '../state-view.ts';
 import type { ActorSystem, SystemView } from './actor.ts';
 import type { ActorAction, ActorTransitions, Envelope } from './transitions.ts';
 
-/** Produces human-readable descriptions of an actor system's states and actions. */
+/**
+ * Produces human-readable descriptions of the model checker's states and actions. Here an *actor*
+ * is a node of the model, and an *action* is a transition between states, such as a delivery or a
+ * crash. An *envelope* is a message with its sender and receiver. The *history* is the part of a
+ * state that remembers past events for the invariants.
+ */
 export class SystemFormatter<Local, Message, Input, History> {
   readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #transitions: ActorTransitions<Local, Message, Input, History>;
@@ -56,7 +61,8 @@ export class SystemFormatter<Local, Message, Input, History> {
   }
 
   /**
-   * Returns the explorer's view of a state, or null if the system defines no cards for its actors.
+   * Returns a state as the model explorer's web page shows it, with a summary (a *card*) for each
+   * actor. Returns null if the system's formatter has no `card` function.
    */
   view({ nodes, history }: SystemView<Local, History>, envelopes: readonly Envelope<Message>[]): StateView | null {
     const { card, timer, history: formatHistory } = this.#system.formatter;

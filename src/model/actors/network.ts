@@ -1,9 +1,12 @@
 import type { NetworkKind } from './actor.ts';
 
 /**
- * The in-flight messages, stored as IDs at the end of a state array. Unordered networks keep the
- * IDs sorted. An ordered network sorts them by channel (a sender-receiver pair) and preserves send
- * order within each channel.
+ * The model checker's network. A state of the model is encoded as an array of numbers, which ends
+ * with the IDs of the in-flight messages. An ID, called `envelope` below, stands for a message
+ * together with its sender and receiver.
+ *
+ * Unordered networks keep the IDs sorted. An ordered network sorts them by channel (a
+ * sender-receiver pair) and preserves send order within each channel.
  *
  * Keeping the messages sorted puts identical messages, or those of one channel, side by side.
  */

@@ -6,15 +6,18 @@ import type { Permutations } from './symmetry.ts';
 /**
  * The state of an actor system, encoded as `[crashes, inputs, history, ...actors, ...messages]`.
  * `crashes` counts the crashes so far, and `inputs` is a bitmask of the external inputs delivered
- * so far. The remaining elements are IDs of values in the component store (component-store.ts).
+ * so far. The remaining elements are IDs of values in the component store, which holds each
+ * distinct value once, along with its hash.
  */
 export type SystemState = readonly number[];
+/** The index of each element in a `SystemState`. `nodes` is the index of the first actor. */
 export const stateLayout = { crashes: 0, inputs: 1, history: 2, nodes: 3 } as const;
 
 /**
  * Computes a state's fingerprint from the content hashes of its parts, so fingerprints are stable
- * across runs. The hashes are summed, so message order does not matter. With symmetry reduction,
- * the fingerprint is the minimum over all permutations of the actors.
+ * across runs. The hashes are summed, so the order of the parts does not matter. If the network
+ * delivers in order, each message's position in its channel is first mixed into its hash. With
+ * symmetry reduction, the fingerprint is the minimum over all permutations of the actors.
  */
 export class StateHasher<Local, Message, Input, History> {
   readonly #store: ComponentStore;

@@ -8,11 +8,11 @@ import type { Envelope } from './transitions.ts';
  * Symmetry reduction: the search visits only one of the states that differ by a permutation of the
  * actors.
  *
- * A permutation renames the actors everywhere: in local states, in messages and in the history. If
- * the actors behave identically, the successors of a renamed state are the renamed successors of
- * the original. A property that refers to no specific actor holds in both states or in neither, so
- * one state can represent all of its renamings. (Clarke, Emerson, Jha, Sistla: Symmetry Reductions
- * in Model Checking, 1998.)
+ * A permutation renames the actors everywhere: in local states, in messages and in the history (the
+ * model's record of past events). If the actors behave identically, the successors of a renamed
+ * state are the renamed successors of the original. A property that refers to no specific actor
+ * holds in both states or in neither, so one state can represent all of its renamings. (Clarke,
+ * Emerson, Jha, Sistla: Symmetry Reductions in Model Checking, 1998.)
  *
  * The search never rewrites states. Instead, it defines a state's fingerprint as the minimum over
  * all permutations, so all renamings share one fingerprint. The paths it finds are therefore real
@@ -56,9 +56,10 @@ export class Permutations<Local, Message, Input, History> {
   }
 
   /**
-   * Returns the bitmask of delivered inputs as it would be under each permutation of the actors.
-   * For example, swapping actors 0 and 1 turns "actor 0's input was delivered" into "actor 1's
-   * input was delivered".
+   * An input is an external event, such as a client request, and bit `i` of `delivered` says
+   * whether input `i` has been delivered. Returns this bitmask as it would be under each
+   * permutation. For example, swapping actors 0 and 1 turns "actor 0's input was delivered" into
+   * "actor 1's input was delivered".
    */
   inputs(delivered: number): readonly number[] {
     const cached = this.#inputs.get(delivered);
@@ -71,9 +72,9 @@ export class Permutations<Local, Message, Input, History> {
   }
 
   /**
-   * Hashes a part of a state, such as a message, under every permutation of the actors. Returns the
-   * offset at which the results start in `hashes`. Each 64-bit hash occupies two consecutive
-   * elements.
+   * Hashes a part of a state, such as a message, under every permutation of the actors. `part` is
+   * its ID in the `ComponentStore`. Returns the offset at which the results start in `hashes`. Each
+   * 64-bit hash occupies two consecutive elements.
    */
   hashesOf(part: number): number {
     const offset = 2 * this.count * part;
@@ -141,8 +142,8 @@ function permuteBits(bits: number, mapping: readonly number[]): number {
 /**
  * Maps each input's index to the index of its counterpart under a permutation of the actors. For
  * example, if actors 0 and 1 are swapped, an input for actor 0 maps to the equivalent input for
- * actor 1. An input addressed to any actor maps to itself. Among identical inputs, the nth maps to
- * the nth counterpart, so the mapping is one-to-one.
+ * actor 1. An input without a fixed receiver (`to: 'any'`) maps to itself. Among identical inputs,
+ * the nth maps to the nth counterpart, so the mapping is one-to-one.
  */
 function permuteInputs<Local, Message, Input, History>(
   { inputs }: ActorSystem<Local, Message, Input, History>,

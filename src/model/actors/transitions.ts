@@ -1,16 +1,17 @@
-// Runs the actors' code, once for each combination of local state and event.
+// Computes the transitions of the model checker's *actors*: state machines, such as Raft nodes,
+// that exchange messages. An actor's code runs once for each combination of local state and event.
 //
-// In `ActorTransitions`, `id` is the index of an actor. `stateId`, `envelope` and `history` are IDs
-// in the component store: of an actor's state (with its timers), of a message, and of a history.
-// The store gives equal values the same ID. A history holds the facts that actors have reported so
-// far, for the properties to check.
+// In `ActorTransitions`, `id` is the index of an actor. The *component store* interns values,
+// giving equal ones the same ID. `stateId` is the ID of an actor's state with its timers,
+// `envelope` is the ID of a message, and `history` is the ID of a history. A history holds the
+// facts that actors have reported so far, for the properties to check.
 
 import { assert, present } from '../../base/assert.ts';
 import { PairTable } from '../../base/pair-table.ts';
 import type { ActorSystem, ActorView, Command, Reaction } from './actor.ts';
 import type { ComponentStore } from './component-store.ts';
 
-/** No part in the component store has this ID, because IDs start at 1. */
+/** No value in the component store has this ID, because IDs start at 1. */
 export const noId = 0;
 /** What a `PairTable` returns for an unknown pair. */
 const cacheMiss = 0;
@@ -50,7 +51,10 @@ export interface EnabledEvents {
   readonly crashes: readonly ActorEvent[];
 }
 
-/** The kinds of non-message events. */
+/**
+ * The kinds of non-message events. An `input` comes from outside, like a client's request. A
+ * `choice` is a spontaneous step of the actor, and `recover` is a restart after a crash.
+ */
 const eventKinds = ['timeout', 'crash', 'input', 'choice', 'recover'] as const;
 type EventKind = (typeof eventKinds)[number];
 

@@ -1,5 +1,9 @@
-// The JSON that the explorer's server (`server.ts`) sends to its page. The server keeps no
-// sessions: the page names a state by the fingerprints along the path to it.
+// The explorer is a web page for stepping through a model's states. This file defines the JSON that
+// its server (`server.ts`) sends to the page. The server keeps no sessions: the page names a state
+// by the *fingerprints* (hashes) of the states along the path to it.
+//
+// Here an *action* is a transition of the model. A *lifeline* is a participant in the sequence
+// diagram, such as a node. The model's *boundary* is the limit that keeps its state space finite.
 
 import type { DiagramStep, Expectation } from '../model.ts';
 import type { DisplayState } from './display-state.ts';
@@ -86,6 +90,7 @@ export type SearchStatus = 'searching' | 'done' | 'depth' | 'time' | 'memory' | 
 export interface SearchResponse {
   readonly status: SearchStatus;
   readonly description: string;
+  /** The number of generated states, including duplicates. `unique` counts each state once. */
   readonly states: number;
   readonly unique: number;
   readonly depth: number;

@@ -1,3 +1,6 @@
+// The search behind the explorer, a web page on which the user steps through a model's states.
+// Meanwhile, this search looks for an example or counterexample of each of the model's properties.
+
 import { asChaosError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Clock, Timer } from '../../base/ports/clock.ts';
@@ -157,6 +160,7 @@ export class BackgroundSearch<State, Action> {
       return null;
     }
 
+    // `high` and `low` are the two halves of the key that identifies the path's last state.
     const key = `${discovery.high}/${discovery.low}`;
     const cached = this.#pathCache.get(index);
     if (cached?.key === key) {

@@ -1,3 +1,5 @@
+// Prepares states for the explorer, the web page on which a user steps through a model.
+
 import type { Model } from '../model.ts';
 import type { LogBox, NodeCard, StateView } from '../state-view.ts';
 
@@ -14,7 +16,10 @@ export function toDisplayState<State, Action>(model: Model<State, Action>, state
   return view === null ? { kind: 'lines', lines: model.describeState(state) } : { kind: 'view', ...view };
 }
 
-/** Describes the differences between two states as text for screen readers. */
+/**
+ * Describes the differences between two states as text for screen readers. `lifelines` has the
+ * names of the senders and receivers, to which messages refer by index.
+ */
 export function describeChanges(before: DisplayState, after: DisplayState, lifelines: readonly string[]): string[] {
   if (before.kind === 'lines' || after.kind === 'lines') {
     return newLines(linesOf(before), linesOf(after));

@@ -1,3 +1,9 @@
+// Builds the responses for the model explorer, a web page on which a user steps through a model.
+//
+// An *action* here is a transition of the model, and a *fingerprint* is the hash of a state. A
+// *lifeline* is one actor's column in a sequence diagram. The model's *boundary* is the limit
+// beyond which the model checker does not search.
+
 import { ChaosError } from '../../base/errors.ts';
 import type { DiagramStep, Model, Property } from '../model.ts';
 import { fingerprintsOf, type Path, pathOfFingerprints, stateFingerprint, statesAlong } from '../path.ts';
@@ -84,8 +90,8 @@ function propertyStatus<State>(property: Property<State>, states: readonly State
 }
 
 /**
- * Lists the actions enabled in a state, one for each state that they lead to. `fingerprints` is the
- * path to the state.
+ * Lists the actions enabled in a state, merging those that lead to the same next state. Actions
+ * that change nothing are only counted. `fingerprints` is the path to the state.
  */
 function actionsOf<State, Action>(
   model: Model<State, Action>,

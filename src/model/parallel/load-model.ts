@@ -3,8 +3,9 @@ import type { Model } from '../model.ts';
 import type { ModelSource } from './messages.ts';
 
 /**
- * Creates a model from parameters. On a worker thread, `memory` is the `memory` property of the
- * main thread's model, and the new copy must share it.
+ * Creates a model from parameters. In a parallel search, each thread creates its own copy of the
+ * model. A worker thread passes `memory`, the shared memory of the main thread's copy, which the
+ * new copy must use too.
  */
 export type ModelFactory<Parameters, State, Action> = (
   parameters: Parameters,

@@ -1,6 +1,6 @@
-// What the main thread of a parallel search (`search-in-parallel.ts`) and its worker threads
-// (`thread.ts`) send each other. A *block* is a shared buffer of states that have yet to be
-// expanded.
+// What the main thread of the model checker's parallel search (`search-in-parallel.ts`) and its
+// worker threads (`thread.ts`) send each other. A *block* is a shared buffer of states that have
+// yet to be *expanded*, which means computing their successors.
 
 import type { Discovery, SearchCounts } from '../expander.ts';
 import type { WalkPaths } from '../simulation.ts';
@@ -36,9 +36,10 @@ export interface ThreadData {
  */
 export type Task =
   /**
-   * Expand the states in `block`, starting at position `from`. The thread packs the successor
-   * states into new blocks, and its reply includes only the blocks that are full. It keeps filling
-   * the last block in later tasks, until a `flush` task asks for it.
+   * Expand the states in `block`, starting at position `from`, or at the beginning if it is null.
+   * The thread packs the successor states into new blocks, and its reply includes only the blocks
+   * that are full. It keeps filling the last block in later tasks, until a `flush` task asks for
+   * it.
    */
   | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
   | { readonly type: 'flush' }
@@ -55,8 +56,9 @@ export type Task =
 export interface Reply {
   /** The thread's cumulative counters, such as the number of visited states. */
   readonly counts: SearchCounts;
-  /** The last state of the best example or counterexample so far, by property index. */
+  /** For each property, by index, the state that ends the best example or counterexample so far. */
   readonly discoveries: ReadonlyMap<number, Discovery>;
+  /** For each property, the shortest example or counterexample that a random walk has found. */
   readonly walkPaths: WalkPaths;
   /** Buffers of newly discovered states that have yet to be expanded. */
   readonly blocks: readonly SharedArrayBuffer[];

@@ -4,6 +4,11 @@
 // The threads insert into the shared visited set without locks, but it can grow only while none of
 // them uses it. So when it is full, no more tasks are handed out. Once the running ones have
 // replied, the set grows, and the search continues.
+//
+// The *frontier* holds the states that have yet to be *expanded*, which generates their successors.
+// A *level* is all states at one depth, and `completeDepth` is the depth up to which no state was
+// missed. A *discovery* is a state that ends an example or a counterexample of a property. The
+// strategy `simulation` takes random walks through the model, and is unrelated to the simulator.
 
 import { LevelSearch } from '../breadth-first.ts';
 import { type Discovery, mergeCounts } from '../expander.ts';
@@ -87,6 +92,7 @@ class ParallelSearch<State, Action> {
     this.#source = source;
     this.#local = new LevelSearch(model, this.#visited, options.depth);
     if (options.strategy !== 'simulation') {
+      // Put the model's initial states into the frontier.
       this.#local.expander.seed();
     }
   }

@@ -1,5 +1,10 @@
 // The entry point of a search thread. Each thread has its own copy of the model and shares the
 // visited set with the other threads. It does one task at a time, and replies to each.
+//
+// To *expand* a state is to generate its successors. The *frontier* holds the states that are not
+// expanded yet, and passes between threads in *blocks* of shared memory. The visited set consists
+// of shared *segments*. When it is full, the main thread grows it and sends the new segments. A
+// *walk* is a random path through the model.
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { present, unreachable } from '../../base/assert.ts';
@@ -48,6 +53,7 @@ port.on('message', (task: Task) => port.postMessage(handleTask(task)));
 
 function handleTask(task: Task): Reply {
   let result: Partial<Reply> = {};
+  // Set if the model's table of distinct local states and messages overflows.
   let tooLarge = false;
   try {
     result = runTask(task);

@@ -5,9 +5,13 @@ import { type Discovery, mergeCounts, recordDiscovery, type SearchCounts } from 
 import type { WalkPaths } from '../simulation.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
-/** A search's worker threads and their findings so far. */
+/** The worker threads of a model checker's search, and their merged results so far. */
 export class ThreadPool {
+  /** The example or counterexample that was found for each property, by the property's index. */
   readonly discoveries: Map<number, Discovery>;
+  /**
+   * For each property, the shortest example or counterexample from random walks, as state hashes.
+   */
   readonly walkPaths: WalkPaths = new Map();
   /**
    * Whether any thread found that the model's table of distinct actor states and messages
@@ -69,10 +73,10 @@ export class ThreadPool {
     for (const discovery of reply.discoveries.values()) {
       recordDiscovery(this.discoveries, discovery);
     }
-    for (const [property, keys] of reply.walkPaths) {
+    for (const [property, path] of reply.walkPaths) {
       const shortest = this.walkPaths.get(property);
-      if (shortest === undefined || keys.length < shortest.length) {
-        this.walkPaths.set(property, keys);
+      if (shortest === undefined || path.length < shortest.length) {
+        this.walkPaths.set(property, path);
       }
     }
     return reply;

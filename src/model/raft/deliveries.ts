@@ -1,6 +1,9 @@
 // The state machine (the *application*) of a node in the Raft model. It remembers the messages
 // delivered to it, and the first thing that was wrong with a delivery, which the property
 // "Delivered In Order" reports.
+//
+// A message's *position* is its place in the order of delivery, starting at 1. Unlike a log index,
+// it counts only the entries that hold messages.
 
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';
@@ -38,7 +41,7 @@ export function recordDeliveries(
   return { delivered, deliveryError };
 }
 
-/** Returns a message's number, which is stored as its payload. */
+/** Returns the number that identifies a message in the model, which is its payload. */
 export function messageNumberOf(payload: Uint8Array): number {
   return payload[0] ?? 0;
 }

@@ -33,7 +33,10 @@ export const emptyDisk: DiskContent = {
   snapshots: [],
 };
 
-/** Returns the disk contents after a write. `restartAfter` resets the log to follow a snapshot. */
+/**
+ * Returns the disk contents after a write. If `restartAfter` is set, it is a snapshot's last index
+ * and term: the old log is discarded, and the new log starts after that entry.
+ */
 export function applyWrite(
   disk: DiskContent,
   { term, votedFor, restartAfter, truncateFrom, entries }: Omit<Write, 'write'>,
@@ -68,7 +71,8 @@ export function recoverDisk(disk: DiskContent): DiskContent {
   if (disk.logStart.index === index && disk.logStart.term === term) {
     return disk;
   }
-  // The log does not continue the snapshot, as after a crash while installing one from the leader.
+  // The log does not start where the snapshot ends, so discard it. This happens if a node crashes
+  // after storing the leader's snapshot, but before resetting its log.
   return { ...disk, logStart: { index, term }, entries: [] };
 }
 

@@ -118,6 +118,7 @@ function formatPayload(payload: Uint8Array): string {
   return `m${messageNumberOf(payload)}`;
 }
 
+/** A leader numbers its rounds of heartbeats, and followers echo the number. */
 function formatRound(round: number): string[] {
   return round === 0 ? [] : [`round ${round}`];
 }

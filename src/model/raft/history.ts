@@ -1,7 +1,8 @@
-// What the Raft model remembers about the past. Some properties cannot be read from the nodes'
-// current states: Election Safety, for example, is violated even if a term's first leader has
-// crashed before the second is elected. So nodes report *observations*, and this file adds each to
-// the history, with the name of any property that it violates.
+// What the Raft model remembers about the past. This *history* is a history variable as in TLA+,
+// not a Jepsen history. Some properties cannot be read from the nodes' current states: Election
+// Safety, for example, is violated even if a term's first leader has crashed before the second is
+// elected. So nodes report *observations*, and this file adds each to the history, with the name of
+// any property that it violates.
 //
 // The history is part of every state. Its sets are therefore kept sorted, so that the same facts in
 // another order do not make a new state.
@@ -29,6 +30,7 @@ export type Observation =
   | { readonly type: 'elected'; readonly term: number }
   /** While leading this term, the node modified its log other than by appending. */
   | { readonly type: 'rewrote-log'; readonly term: number }
+  /** The node committed `entries`, of which the first has the index `from`. */
   | { readonly type: 'commits'; readonly from: number; readonly entries: readonly Entry[]; readonly term: number }
   | { readonly type: 'read-started'; readonly requestId: number }
   /** A client learns that its request succeeded. */
@@ -53,13 +55,13 @@ export interface RaftHistory {
   /** The number of answered reads. */
   readonly servedReads: number;
   /**
-   * The broadcasts and membership changes that were reported to their clients as having definitely
-   * failed.
+   * The request IDs of the broadcasts and membership changes that were reported to their clients as
+   * having definitely failed.
    */
   readonly rejected: readonly number[];
   /**
-   * The membership changes and leadership transfers that were reported to their clients as
-   * complete.
+   * The request IDs of the membership changes and leadership transfers that were reported to their
+   * clients as complete.
    */
   readonly completed: readonly number[];
   readonly violations: readonly HistoryProperty[];
@@ -175,7 +177,8 @@ function checkNewCommits(history: RaftHistory, before: number, scope: RaftScope)
     if (requestId === null) {
       continue;
     }
-    // One membership change may take several entries.
+    // A request's ID encodes its kind. A membership change may take several entries, so those are
+    // not duplicates.
     const isChange = purposeOf(requestId).kind === 'change';
     if (!isChange && requests.indexOf(requestId) < offset) {
       checked = withViolation(checked, 'No Duplicates');
@@ -208,6 +211,8 @@ function recordRejection(history: RaftHistory, requestId: number, scope: RaftSco
  */
 function requestOf(entry: Entry, { changes }: RaftScope): number | null {
   if (entry.kind === 'message') {
+    // Only a message in a client session has a stamp, and may be retried. The payload of any other
+    // message is a number that is also its request ID.
     return entry.stamp === null ? messageNumberOf(entry.payload) : null;
   }
   if (entry.kind !== 'configuration') {

@@ -13,20 +13,25 @@ export type RaftInput =
   | { readonly kind: 'snapshot' };
 
 /**
- * Each kind of request has its own range of request IDs, which starts at the given number. A
- * message's payload is the ID of its original request, so a retry has a new ID but the same
- * payload.
+ * Each kind of request has its own range of request IDs, which starts at the given number.
+ * `stamped` is a broadcast in a client session, which carries a *stamp* (the session ID and a
+ * sequence number). `retry` is the second attempt at such a broadcast.
+ *
+ * A message's payload is a single byte, called its *number*. It equals the ID of the original
+ * request, so the requests 30 and 50 both send message number 30.
  */
 const firstRequestId = { broadcast: 1, stamped: 30, retry: 50, change: 70, transfer: 80, read: 100 } as const;
 
 type Inputs = ActorSystem<unknown, unknown, RaftInput, unknown>['inputs'];
 
 /**
- * Returns the inputs that clients may send to nodes. Inputs of the same kind are ordered: for
- * example, the second broadcast cannot be submitted before the first.
+ * Returns the inputs that clients may send to nodes. In each, `to` is the node that may receive it,
+ * and `after` is the index of an input that must be submitted first.
  */
 export function inputsOf(scope: RaftScope): Inputs {
   const { broadcasts, reads, retries, snapshots, changes, compat } = scope;
+  // This mode imitates the model of raft-lite, another Raft library: each node gets one broadcast,
+  // in any order.
   if (compat === 'raft-lite') {
     return times(broadcasts, (index) => ({
       to: index,
@@ -35,6 +40,8 @@ export function inputsOf(scope: RaftScope): Inputs {
     }));
   }
 
+  // Any node may receive these inputs, but each sequence is submitted in order. For example, the
+  // second broadcast cannot precede the first, and a retry cannot precede its original.
   const inputs: Inputs[number][] = [];
   const addInOrder = (sequence: readonly RaftInput[]): void => {
     for (const [index, input] of sequence.entries()) {
@@ -57,8 +64,8 @@ function broadcast(requestId: number, number = requestId, stamp: SessionStamp | 
 }
 
 /**
- * A client request to broadcast a message with a stamp (a session ID and a sequence number). The
- * retry carries the same stamp, so that the protocol can recognize it as a duplicate.
+ * A client request to broadcast a message in a session. The retry carries the same stamp, so that
+ * the protocol can recognize it as a duplicate.
  */
 function sessionBroadcast(index: number, firstId: number): RaftInput {
   const stamp = { session: sessionId, sequence: index + 1, acknowledged: 0 };
@@ -66,8 +73,9 @@ function sessionBroadcast(index: number, firstId: number): RaftInput {
 }
 
 function change(requestId: number, members: Configuration): RaftInput {
-  // Skip the compare-and-set check (`readIndex`) and the check for a live majority (`force`). Both
-  // only prevent some changes, so the protocol must be safe without them.
+  // The leader normally rejects a change if the membership has changed since the client read it, or
+  // if no majority of the future voters responds. `readIndex: null` turns off the first check, and
+  // `force` the second. The protocol must be safe without them.
   return { kind: 'request', requestId, request: { type: 'change-membership', members, readIndex: null, force: true } };
 }
 

@@ -1,8 +1,8 @@
 // The state of one node in the Raft model, and its conversion to and from the protocol's `State`.
 //
-// The search tells states apart by their content. So this form is canonical: it has no times, sorts
-// sets such as votes, and numbers writes from the last sync. Any needless difference would multiply
-// the number of states.
+// The model checker tells states apart by their content. So this form is canonical: it has no
+// times, sorts sets such as votes, and renumbers the unsynced writes from 1 after each sync. Any
+// needless difference would multiply the number of states.
 
 import type { DeferredEffect } from '../../raft/protocol/effect-queue.ts';
 import type { Write } from '../../raft/protocol/events.ts';
@@ -25,6 +25,7 @@ export interface RaftLocal extends DeliveryRecord {
   readonly disk: DiskContent;
   /** Unsynced writes, which a crash may lose. */
   readonly writes: readonly Write[];
+  /** The snapshots that are being written, and are not stored yet. */
   readonly snapshotWrites: readonly SnapshotWrite[];
   /** The chunks received so far of a snapshot that the leader is sending. */
   readonly receiving: StoredSnapshot | null;
@@ -194,7 +195,8 @@ export function lastIndexOf({ log, logStart }: PlainState): number {
 
 /**
  * Rebuilds a node's state from its disk after a crash. The application retains only the messages in
- * the newest snapshot.
+ * the newest snapshot. `configurations` stays empty until the node restarts, when the protocol's
+ * `recover` fills it.
  */
 export function stateAfterCrash(crashed: DiskContent): RaftLocal {
   const disk = recoverDisk(crashed);

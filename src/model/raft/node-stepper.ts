@@ -1,8 +1,14 @@
-// The model's counterpart of the library's driver (raft/driver/driver.ts). A stepper serves one
-// action of the model: `RaftActor` creates it from a node's state, gives it an event or completes a
-// disk write, and calls `finish` for the new state and the commands to the actor system.
+// The model's counterpart of the library's driver (raft/driver/driver.ts). A stepper computes one
+// transition of the model: `RaftActor` creates it from a node's state, gives it an event or
+// completes a disk write, and calls `finish` for the new state and the *commands*, which tell the
+// model checker to send messages and set timers, for example.
 //
 // The *scope* holds the model's bounds, such as the maximum term (see scope.ts).
+//
+// The model's *history* is not a history of client operations. It is a part of the model's state
+// that remembers past facts, such as elections and commits, so that properties can refer to them.
+//
+// `State` is a node's protocol state. `RaftLocal` is the whole node, including its disk.
 
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';
 import { EffectQueue } from '../../raft/protocol/effect-queue.ts';
@@ -169,8 +175,8 @@ export class NodeStepper {
     }
 
     this.#boundTimers();
-    // Record this step's facts in the history variable, except when mimicking the model from the
-    // raft-lite library (`compat`). That model's properties do not use the history.
+    // If `compat` is set, the model mimics that of raft-lite, another Raft library. Its properties
+    // do not use the history, so nothing is recorded.
     if (this.#scope.compat === null) {
       for (const observation of this.observations) {
         this.#commands.push({ type: 'observe', observation });
@@ -182,7 +188,8 @@ export class NodeStepper {
       return { local: this.#before.local, commands: this.#commands };
     }
 
-    // Number the pending writes from 1 again (see `RaftLocal`).
+    // Number the pending writes from 1 again. Otherwise two equivalent nodes would count as
+    // different states just because one had performed more writes in the past.
     const { durableWrite } = this.#state;
     local.state = toPlainState(this.#state);
     local.writes = local.writes.map((write, index) => ({ ...write, write: index + 1 }));
@@ -194,8 +201,9 @@ export class NodeStepper {
   }
 
   /**
-   * Whether the event left the node unchanged, as half of all messages do. In that case the caller
-   * returns the original object, which avoids a comparison with the old state.
+   * Whether the event left the node unchanged, which is true of about half of all messages.
+   * `finish` then returns the original object, so the model checker need not compare its contents
+   * with the old state.
    */
   #isUnchanged(): boolean {
     const { state, local } = this.#before;

@@ -4,6 +4,9 @@
 // - `neverViolated`: a rule about the past, which history.ts checks as events happen.
 // - `sometimes`: a situation that some node must reach, or else the model's bounds (its *scope*)
 //   are too small to test it.
+//
+// `history` is not a Jepsen history here. It is the part of the model's state that remembers the
+// past, such as each term's leader and the committed entries. `local` is one node's own state.
 
 import type { Entry } from '../../raft/protocol/messages.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
@@ -30,6 +33,8 @@ export function raftProperties(scope: RaftScope): RaftProperty[] {
     liveness.push(sometimes('Log Liveness', hasDelivered));
   }
 
+  // raft-lite is another Raft library with a model checker. This mode imitates its smaller model,
+  // so that the results of the two can be compared.
   if (scope.compat === 'raft-lite') {
     return [
       ...liveness,
@@ -69,9 +74,10 @@ const noAssertionFailure = always('No Assertion Failure', ({ nodes }) =>
 );
 
 /**
- * A leader counts responses only for heartbeat rounds that it has begun. Otherwise a response from
- * before a read could confirm that read. Showing the stale read itself takes three terms and two
- * reads, which is too deep for a search.
+ * Before it serves a read, a leader confirms its leadership with a new, numbered round of
+ * heartbeats. No follower may be on record as having answered a round that has not begun yet, or
+ * that old response would later confirm a newer read. Showing the stale read itself takes three
+ * terms and two reads, which is too deep for a search.
  */
 const responsesFollowRequests = always('Responses Follow Requests', ({ nodes }) =>
   nodes.every(({ local: { state } }) => {
@@ -85,6 +91,7 @@ const responsesFollowRequests = always('Responses Follow Requests', ({ nodes }) 
  * committed again when the client retries, but each node delivers it at most once.
  */
 const noDuplicates = always('No Duplicates', ({ nodes, history }) => {
+  // In the model, each message is just a number.
   const deliversOnce = ({ local: { delivered } }: ActorView<RaftLocal>) =>
     delivered.every((number, index) => !isSessionMessage(number) || delivered.indexOf(number) === index);
   return !history.violations.includes('No Duplicates') && nodes.every(deliversOnce);
@@ -120,6 +127,7 @@ function hasCompleted(kind: 'change' | 'transfer') {
   return (_: unknown, { completed }: RaftHistory) => completed.some((id) => purposeOf(id).kind === kind);
 }
 
+/** Whether nodes may take snapshots, or start with committed entries that a snapshot may cover. */
 function hasSnapshots({ snapshots, initialCluster }: RaftScope): boolean {
   return snapshots > 0 || (initialCluster !== null && initialCluster.committed.length > 0);
 }

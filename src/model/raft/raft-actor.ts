@@ -1,3 +1,8 @@
+// In this file, `scope` holds the model's bounds and settings, such as the number of nodes and the
+// highest term. `local` is one node's part of a model state: its protocol state, disk and pending
+// writes. `local.failure` is set once the node has violated an invariant, after which it ignores
+// all events. A `Reaction` is the node's new `local`, with commands such as sending a message.
+
 import { present } from '../../base/assert.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { votersOf } from '../../raft/protocol/configuration.ts';
@@ -157,7 +162,10 @@ export class RaftActor implements Actor<RaftLocal, Message, RaftInput> {
     return stepper.takeSnapshot() ? this.#finish(stepper) : null;
   }
 
-  /** Ends a step. If the scope loses no writes, they become durable within the step. */
+  /**
+   * Ends a step. Unless the model explores the loss of unsynced writes (`scope.lostWrites`), all
+   * writes become durable at once.
+   */
   #finish(stepper: NodeStepper): Reaction<RaftLocal, Message> {
     if (!this.#scope.lostWrites) {
       stepper.flushDisk();
@@ -247,7 +255,7 @@ export function configsOf(scope: RaftScope): ProtocolConfig[] {
 
 /**
  * Raft settings that do not depend on the model's bounds. The limits are small so that even a short
- * path fills the replication window and every snapshot spans several chunks.
+ * execution reaches `maxInflightMessages`, and every snapshot spans several chunks.
  */
 const constants = {
   newLogId: null,

@@ -18,7 +18,8 @@ export type RaftModel = ActorModel<RaftLocal, Message, RaftInput, RaftHistory>;
 
 /**
  * Creates a model that runs the real Raft code in every event order within the bounds in `scope`.
- * Tests pass in versions with planted bugs.
+ * Tests pass a `protocol` with a planted bug. In a parallel search, the models of all threads share
+ * one `memory`, which stores the parts of their states.
  */
 export function raftModel(
   scope: RaftScope,

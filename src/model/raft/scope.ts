@@ -14,6 +14,7 @@ export interface RaftScope {
    */
   readonly members: number;
   readonly network: NetworkKind;
+  /** Whether the network may lose messages. */
   readonly lossy: boolean;
   /** The number of messages that clients broadcast. Each may be submitted to any node. */
   readonly broadcasts: number;
@@ -52,10 +53,11 @@ export interface RaftScope {
   readonly checkQuorum: boolean;
   /** The initial disks and committed entries. Null for empty disks. */
   readonly initialCluster: InitialCluster | null;
+  /** Whether the search treats states as equal if they differ only in the names of the nodes. */
   readonly symmetry: boolean;
   /**
-   * Set to `raft-lite` to use only the events and properties of the model in the raft-lite library
-   * (see `raftLiteScope`). Null selects the full model.
+   * Set to `raft-lite` to use only the events and properties of the model that comes with
+   * raft-lite, another Raft library (see `raftLiteScope`). Null selects the full model.
    */
   readonly compat: 'raft-lite' | null;
 }

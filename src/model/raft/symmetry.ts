@@ -10,10 +10,11 @@ import type { RaftScope } from './scope.ts';
 /**
  * Defines symmetry reduction for the Raft model: how to permute the node names in states, messages,
  * inputs and the history. This is sound because the protocol core treats all members identically,
- * and uses their order only for iteration. Use it only for scopes that satisfy `isSymmetric`.
+ * and uses their order only for iteration. Use it only for model settings (`scope`) that satisfy
+ * `isSymmetric`.
  *
- * When mimicking raft-lite's model (`compat`), each node has its own client request, so request IDs
- * are permuted along with the nodes.
+ * `scope.compat` can make the model mimic that of raft-lite, another Raft library. Each node then
+ * has its own client request, so request IDs are permuted along with the nodes.
  */
 export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, RaftHistory> {
   const permutations = new Map<readonly number[], NodePermutation>();

@@ -5,6 +5,9 @@
 // - With a *strike*: a fault that is injected when a node reaches a breakpoint at such an event.
 //
 // `checker/health/actions.ts` reads the `observed` field of the resulting evidence.
+//
+// Rehearsals teach the nemesis where later strikes can aim. `pointsOf` holds what has been learned
+// about an action, separately for running it on a leader and on a follower.
 
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
@@ -24,6 +27,7 @@ import { targetedNodes } from '../targets.ts';
 import { actionLogOf } from './action-log.ts';
 import { pointsOf, roles } from './action-points.ts';
 
+/** The faults that a strike can inject. */
 export const innerFaults = ['kill', 'power', 'pause'] as const;
 
 const strikeSchema = v.object({
@@ -46,8 +50,9 @@ export type ActionTarget = v.InferOutput<typeof targetSchema>;
 type Strike = v.InferOutput<typeof strikeSchema>;
 
 const minTimeoutMs = 10_000;
-/** Events are watched for this long before a rehearsed action, and after an action's response. */
+/** How long a rehearsal records before the action, to learn which events occur without it. */
 const baselineMs = 400;
+/** How long events are still watched after an action's response, since its work may continue. */
 const followUpMs = 700;
 const maxSubjectChars = 50;
 
@@ -57,6 +62,7 @@ export function createActionFault(stored: FaultTarget, cluster: Cluster): Fault 
     throw new UsageError('bad-plan', `${JSON.stringify(stored)} is not the target of an action`, { remedy });
   }
   const { action, node, recorded = [], strike } = stored;
+  // These two calls only validate: they throw if the action or a node is unknown.
   parseChoice(action, [...nodeActionsOf(cluster.system).keys()], 'action');
   targetedNodes({ nodes: [node, ...recorded] }, cluster);
   return strike === undefined ? plainAction(stored, cluster) : interruptedAction(stored, strike, cluster);
@@ -92,6 +98,7 @@ function evidenceOf({ action, node }: ActionTarget, error: string | null): Evide
   return { evidence: [`${node}: ${action} ${outcome}`], effective: error === null, observed: { error } };
 }
 
+/** Creates a `Fault` that only runs or rehearses the action, without a strike. */
 function plainAction(target: ActionTarget, cluster: Cluster): Fault {
   const description = `${target.action} on ${target.node}`;
   return {
@@ -136,11 +143,13 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
 
 /**
  * Creates a fault that runs the action and interrupts it at a breakpoint. If the node never reaches
- * the breakpoint, the fault is injected afterwards, because the history already lists it.
+ * the breakpoint, the strike is still injected after the action, because its start has already been
+ * recorded in the history.
  */
 function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
   const { clock, pauseMethods } = cluster;
-  // Prefer SIGSTOP, which stays pending while a thread is held. The cgroup freezer would fail.
+  // For a pause, prefer SIGSTOP. While a thread is suspended at a breakpoint, the signal just stays
+  // pending, whereas the cgroup freezer would fail.
   const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
   const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
   const { when, event, nth = 1 } = breakpoint;
@@ -159,7 +168,8 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
     const trigger = async (): Promise<void> => {
       pending = runAction(target, cluster);
       const error = await pending;
-      // A later failure may be due to the fault, and says nothing about the action.
+      // Record the outcome only if the action ended before the strike. After that, a failure may be
+      // due to the strike, and says nothing about the action.
       if (injection === undefined) {
         response = evidenceOf(target, error);
         pointsOf(cluster, target.action).recordOutcome(target.role, error === null);

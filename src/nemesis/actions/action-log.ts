@@ -13,8 +13,12 @@ export interface ActionCall {
 interface ActionLog {
   /** The calls of each single-node action, such as a snapshot, in order of completion. */
   readonly calls: Map<string, ActionCall[]>;
-  /** A membership change or a transfer counts as a success only if the nodes confirmed it. */
+  /**
+   * The attempted membership changes. `hasLearners` says whether the requested membership included
+   * learners. A change counts as a success only if the nodes confirmed it.
+   */
   readonly changes: { readonly hasLearners: boolean; readonly hasSucceeded: boolean }[];
+  /** Whether the nodes have confirmed at least one leadership transfer. */
   hasTransferred: boolean;
 }
 

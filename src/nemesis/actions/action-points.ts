@@ -1,15 +1,18 @@
-// Finds the points at which an action is worth interrupting, and goes through them.
+// Finds the *points* at which to crash or pause a node during an action, such as a snapshot, and
+// chooses which point to try next. A point lies before or after an *event*, which is a file
+// operation or a line that the node prints (`log ...`).
 //
 // A *rehearsal* runs the action without a fault, and records the events of its node and of a peer.
 // Events that differ only in numbers have one *pattern*. A pattern that also occurred just before
-// the action is *steady*, like the writes of a log. Say that a rehearsal records:
+// the action is *steady*, like the syncs of a write-ahead log. Say that a rehearsal records:
 //
 //   before:  sync /data/7.wal
 //   during:  sync /data/7.wal (40 times), write /data/db.tmp.91 (30 times), rename /data/db
 //
 // There are then six points instead of 71: before the first write, after the last, and after a
-// random one; before and after the rename; and after a random sync. Steady syncs count, because an
-// action may commit through a file that is always busy.
+// random one; before and after the rename; and after a random sync. Of the steady events, only
+// syncs get a point, because an action may make its result durable by syncing a file that is always
+// busy.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
@@ -31,17 +34,20 @@ interface Point {
   readonly isOnPeer: boolean;
   readonly when: Breakpoint['when'];
   readonly event: string;
+  /** Which occurrence of the event to stop at. Each try picks a number in this range. */
   readonly nthRange: readonly [number, number];
 }
 
 /** The fallback if a rehearsal finds no points: stop after one of the next few events. */
 const anyEvent: Point = { key: 'any', kind: 'steady', isOnPeer: false, when: 'after', event: '*', nthRange: [1, 3] };
 
-/** The kinds of points take turns, so that a verbose log does not crowd out the files. */
+/**
+ * The kinds of points take turns, so that many printed lines do not crowd out the file operations.
+ */
 const kindTurns: readonly Point['kind'][] = ['file', 'log', 'file', 'steady'];
-/** After this many missed breakpoints in a row, the action is rehearsed again. */
+/** The action is rehearsed again if the chosen point is not reached this many times in a row. */
 const maxMisses = 2;
-/** The number of steady syncs after the response that may still commit the action's work. */
+/** The number of steady syncs after the response that may still be part of the action's work. */
 const lateSyncs = 2;
 const maxPatternChars = 160;
 
@@ -74,6 +80,7 @@ export class ActionPoints {
     this.#misses[role] = 0;
   }
 
+  /** Records whether an attempt to interrupt the action reached the chosen point. */
   recordStrike(role: Role, isReached: boolean): void {
     this.#misses[role] = isReached ? 0 : this.#misses[role] + 1;
   }
@@ -114,8 +121,8 @@ export class ActionPoints {
 const pointsByCluster = new WeakMap<Cluster, Map<string, ActionPoints>>();
 
 /**
- * Returns what this run has learned about an action. A replay does not depend on it, because it is
- * only used to choose targets.
+ * Returns what this run has learned about an action. This knowledge is only used to choose the
+ * targets of faults. A replay does not need it, because the history records those targets.
  */
 export function pointsOf(cluster: Cluster, action: string): ActionPoints {
   const byAction = pointsByCluster.get(cluster) ?? new Map<string, ActionPoints>();

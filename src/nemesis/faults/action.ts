@@ -1,7 +1,8 @@
-// The `action` nemesis runs an operator's action, such as a compaction, on one node. The first run
-// is a *rehearsal*, which records the file operations and log lines that the action causes on that
-// node and on one other, the *peer*. Later runs set a breakpoint at one of these events, and inject
-// a fault there. Such a fault is called a *strike*.
+// The `action` nemesis runs an operator's action, such as a compaction, on one node. The action's
+// first execution is a *rehearsal*, which records the file operations and log lines that the action
+// causes on that node and on one other, the *peer*. These events are the action's *points*. Later
+// executions set a breakpoint at one of the points, and inject a fault there. Such a fault is
+// called a *strike*.
 
 import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
@@ -34,13 +35,16 @@ export const action: NemesisKind = {
       'the event that the fault precedes, such as "rename */db" or "log *compacted*" (default: each event that the action causes)',
     after: 'the event that the fault follows; use instead of before=',
     nth: 'which occurrence of that event triggers the fault, counted from the start of the action (default: 1)',
+    // The option `case`, which restricts this nemesis to the hard cases that it names.
     ...lentCaseOption,
   },
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
   isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
-  // Breakpoints need the harness's launcher program, which Compose services lack by default. So
-  // nodes that the harness does not create get breakpoints only if the options demand them.
+  // Breakpoints work only if a node's program is started through the harness's launcher. Nodes that
+  // the harness does not create, such as Compose services, lack the launcher by default, so they
+  // get breakpoints only if the options demand strikes. Other nodes also get them if neither
+  // `fault` nor `case` is given, and the system may survive strikes.
   usesBreakpoints: (options, system) =>
     demandsStrikes(options) ||
     (!('fault' in options || 'case' in options) && existingNodesOf(system) === null && maySurviveStrikes(system)),
@@ -49,7 +53,10 @@ export const action: NemesisKind = {
   randomOptions: () => ({}),
 };
 
-/** Whether the options ask for faults inside actions, which are otherwise injected if possible. */
+/**
+ * Whether the options explicitly ask for strikes. By default, strikes are injected only if the
+ * cluster supports breakpoints.
+ */
 export function demandsStrikes({ fault = 'none', before, after }: Readonly<Record<string, string>>): boolean {
   return fault !== 'none' || (before ?? after) !== undefined;
 }
@@ -74,11 +81,15 @@ function parseBreakpoint(options: NemesisOptions): Breakpoint | null {
 }
 
 /**
- * If an action seems to work only on the leader, this share of its runs may still go to any node,
- * because the followers' failures may have been transient.
+ * If an action seems to work only on the leader, this share of its executions may still go to any
+ * node, because the followers' failures may have been transient.
  */
 const followerRetryShare = 0.3;
 
+/**
+ * Returns the function that chooses each execution's action, node and strike. Its argument `first`
+ * is the node that the caller prefers, if any.
+ */
 function createChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
   const { random, knownLeader } = context;
   const namedNodes = parseNodesOption(options, 'action', context);
@@ -97,8 +108,9 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
         : [fixedFault],
       random,
     );
+    // `knownLeader` is set only if faults must come in quick succession, with no time to wait.
     if (lastHit !== undefined && knownLeader === undefined) {
-      await awaitReturn(cluster, lastHit);
+      await awaitRecovery(cluster, lastHit);
     }
     lastHit = undefined;
 
@@ -118,6 +130,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
     }
     const point = breakpoint === null ? points.next(role, random, fault !== 'pause') : { breakpoint, isOnPeer: false };
     if (point === null) {
+      // A rehearsal is due, so record the events of both nodes and inject no fault.
       return { action: name, node, role, recorded: [...new Set([node, peer])] };
     }
     lastHit = point.isOnPeer ? peer : node;
@@ -135,21 +148,24 @@ function maySurviveStrikes({ survives }: SystemDefinition): boolean {
 }
 
 /**
- * Returns the faults that the system claims to survive, with crashes repeated because they find the
- * most bugs. A limited claim such as `kill:target=one` does not count, because the `kill` nemesis
- * may already have another node down.
+ * Returns the faults that the system claims to survive, as a list to draw from. Kills and power
+ * cuts are listed several times, because they find the most bugs. A limited claim such as
+ * `kill:target=one` does not count, because the `kill` nemesis may already have another node down.
  */
 function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readonly FaultChoice[] {
-  const turns = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
-  return turns.filter((fault) => survives.includes(fault));
+  const weightedFaults = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
+  return weightedFaults.filter((fault) => survives.includes(fault));
 }
 
 const returnTimeoutMs = 15_000;
 const returnPollMs = 100;
 const statusTimeoutMs = 1000;
 
-/** Waits for a node that the last fault hit, because an action that cannot begin tests nothing. */
-async function awaitReturn(cluster: Cluster, node: string): Promise<void> {
+/**
+ * Waits until the node of the last strike responds again and, if the system reports a status, until
+ * there is a leader. Otherwise the next action might fail at once, and test nothing.
+ */
+async function awaitRecovery(cluster: Cluster, node: string): Promise<void> {
   const { clock, system, timeScale } = cluster;
   await pollUntil(clock, returnPollMs * timeScale, deadlineAfter(clock, returnTimeoutMs * timeScale), async () => {
     const { state, connection } = await cluster.observe(node);

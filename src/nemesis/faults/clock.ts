@@ -1,6 +1,7 @@
-// Clock faults. Their evidence is three readings of each node's clocks: `before` the change, at its
-// `start`, and at the `end` of a short wait. The first two show a jump, and the last two a drift.
-// Simulated clocks are read exactly and without a wait, so a drift shows when the fault is healed.
+// Clock faults. To show that a fault took effect, each node's clocks are read three times: just
+// before the change (`before`), just after it (`start`), and after a short wait (`end`). The first
+// two readings reveal a jump, and the last two a drift. A simulation skips the wait, so there a
+// drift is detected only when the clocks are read again to heal the fault.
 
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
@@ -64,6 +65,8 @@ export const clock: NemesisKind = {
       return { fault, ...chosen, changes };
     };
   },
+  // What the machine must support. `freezer` is the cgroup freezer behind `docker pause`, and
+  // `launcher` is the entrypoint wrapper that intercepts a node's system calls.
   features: (_, { image }) => ['clocks', isComposeProject(image) ? 'freezer' : 'launcher'],
   isInjectable: ({ clocks }) => clocks !== null,
   createFault: (target, cluster) => {
@@ -76,8 +79,8 @@ export const clock: NemesisKind = {
     ...randomTargetOption(random),
     ...randomChoiceOption(random, 'fault', faultTypes),
     rate: String(random.pick([1.05, 1.2, 1.5, 2])),
-    // A clock jump makes a node see the same timestamps twice only if the jump is shorter than the
-    // run.
+    // Favor short jumps. After a short jump back, a node sees timestamps that it has seen before,
+    // whereas a long one takes it to a time before the run began.
     jump: `${random.pick([1, 3, 3, 60, 3600])}s`,
   }),
 };
@@ -199,8 +202,10 @@ async function changeAndMeasure(
  * the cluster's clock fault injector.
  */
 interface Reading {
+  /** The node's monotonic clock. */
   readonly nowNs: number;
   readonly wallMs: number;
+  /** The node's boot count. Readings from before and after a restart cannot be compared. */
   readonly boot?: number | undefined;
   readonly trueNs: number;
 }

@@ -1,5 +1,8 @@
 // Disk faults. A faulty disk has an effect only once a node uses it, so the evidence is collected
 // when the fault is healed: from the disk's counters, and from what the node printed.
+//
+// A fault is `effective` if that evidence shows an effect, so `inject` always reports false. It is
+// `unnoticed` if it did not affect a single disk call.
 
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
@@ -15,7 +18,10 @@ import { hasExitedByItself } from './outage.ts';
 import { createRollback, followersOf } from './rollback.ts';
 
 const faultTypes = ['slow', 'full', 'eio', 'bitflip'] as const;
-/** A rollback is injected only on request, because few systems claim to survive one. */
+/**
+ * A rollback replaces a node's disk with an earlier copy. It is injected only on request, because
+ * few systems claim to survive one.
+ */
 const allFaultTypes = [...faultTypes, 'rollback'] as const;
 /** How much of a node's output the evidence quotes. */
 const maxOutputChars = 200;
@@ -46,6 +52,8 @@ export const disk: NemesisKind = {
     }
     const targets = new NodeTargets(options, 'disk', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '200ms', 'nemesis option delay');
+    // This function chooses the next fault's target, which `createFault` below receives. `first` is
+    // a node to prefer, if any.
     return async (cluster, first) => {
       const fault = cycle.next();
       if (fault === 'rollback') {
@@ -170,7 +178,8 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
       if (evidence.effective) {
         return evidence;
       }
-      // A sync that has hung throughout is counted only now that healing has released it.
+      // The disk counts a delayed sync only when the sync ends. A sync that was still waiting has
+      // just been released by `heal`, so let it end, and collect the evidence again.
       await sleep(cluster.clock, 0);
       return await collectEvidence(cluster, disks, fault, before);
     },
@@ -253,7 +262,8 @@ const corruptionPhrases = [
 const corruptionPattern = new RegExp(corruptionPhrases.join('|'), 'i');
 
 /**
- * Shortens a node's last output to 200 characters: its beginning, unless damage is mentioned later.
+ * Shortens a node's last output to its first 200 characters. If the first mention of damage comes
+ * later, returns the 200 characters that end with that mention.
  */
 function excerpt(output: string): string {
   const match = corruptionPattern.exec(output);

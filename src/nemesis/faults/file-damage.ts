@@ -1,9 +1,13 @@
 // The faults of `disk:files=PATTERN`: a node is killed, its files are damaged, and it is restarted.
-// It may refuse to work, but the cluster must not lose or invent data.
+// The node may refuse to work, but the cluster must not lose or invent data.
 //
-// The damage stays, because a system may notice it much later. So all faults of a run hit the same
-// minority, which never counts as healthy again. Only a node that has exited gets its files back,
-// if it has left them as they were, so that the next fault can try other damage.
+// Healing normally leaves the damage in place, because a system may notice it much later. To keep a
+// majority intact, all such faults of a run hit the same minority of nodes, which never count as
+// healthy again.
+//
+// There is one exception. If a damaged node has exited by itself, healing restores the damaged
+// files that the node has not changed since. The node can then run again, and the next fault can
+// try other damage.
 
 import { present } from '../../base/assert.ts';
 import { UsageError } from '../../base/errors.ts';
@@ -52,15 +56,16 @@ function minorityOf(cluster: Cluster): readonly string[] {
   return nodes.slice(0, Math.floor((nodes.length - 1) / 2)).sort();
 }
 
-/** Compiles globs such as `*.wal+snap/db`, which match the last parts of a path. */
+/** Compiles globs joined by `+`, such as `*.wal+snap/db`. Each must match the end of a path. */
 export function pathPattern(globs: string): RegExp {
   const escaped = globs.replace(/[^\w*+]/g, '\\$&');
   return new RegExp(`(^|/)(${escaped.replaceAll('*', '[^/]*').replaceAll('+', '|')})$`);
 }
 
 interface Damage {
-  /** The file as it was before. */
+  /** The file as it was before the damage. */
   readonly file: DataFile;
+  /** The damaged content. */
   readonly content: Uint8Array;
   readonly sentence: string;
 }
@@ -131,7 +136,10 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
   };
 }
 
-/** Kills a node, does the work, and restarts it. Resolves to the evidence. */
+/**
+ * Kills a node, runs `work`, and restarts the node. Resolves to the lines in which `work` describes
+ * what it did. While the node is in `heldDown`, other faults cannot restart it.
+ */
 async function whileDown(
   cluster: Cluster,
   { heldDown }: Maintenance,

@@ -1,3 +1,7 @@
+// A *stub* is a dependency that stands in for an outside HTTP service, such as a payment provider.
+// This nemesis makes stubs answer with an error status, either without handling the request
+// (`before`) or after they have handled it (`after`).
+
 import { plural } from '../../base/format.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { stubsOf } from '../../system/stubs.ts';
@@ -11,7 +15,8 @@ const moments = ['after', 'before'] as const;
 
 /**
  * The statuses to return before and after the stub has handled a request. A correct caller may take
- * 429 and 503 to mean that nothing was done, so by default they are only returned before.
+ * 429 and 503 to mean that nothing was done, so by default these two are returned only for
+ * unhandled requests.
  */
 const defaultStatuses = { before: [429, 500, 503], after: [500, 502, 504] };
 
@@ -42,7 +47,8 @@ export const httpErrors: NemesisKind = {
     return async ({ system }) => {
       const stubs = stubsOf(system);
       const when = cycle.next();
-      // Sometimes fail only one stub, so that a request gets past its calls to the other stubs.
+      // Sometimes fail only one stub, because if all fail, a handler that calls several never gets
+      // beyond the first.
       const nodes = named ?? random.pick([stubs, [random.pick(stubs)]]);
       return { nodes, when, status: status ?? random.pick(defaultStatuses[when]), percent };
     };
@@ -58,10 +64,12 @@ export const httpErrors: NemesisKind = {
       description: `${status} from ${nodes.join(' ')} ${when} it acts`,
       title: `make ${formatList(nodes)} respond with status ${status} ${when} handling a request`,
       effects: [{ kind: 'failing', nodes }],
+      // Any node may need the stub, so none is expected to serve clients during this fault.
       leavesQuorum: false,
       hit: cluster.nodes,
       inject: async (fault) => {
         await Promise.all(nodes.map((node) => cluster.stubs.inject(fault, node, { status, when, percent })));
+        // Whether the fault took effect is known only when `heal` has counted the failed requests.
         return { evidence: [], effective: false, observed: {} };
       },
       heal: async (fault) => {

@@ -9,7 +9,8 @@ const dataChoices = ['keep', 'erase'] as const;
 
 /**
  * The nemesis that kills nodes and restarts them. They lose their memory and connections, but keep
- * their files, unless an optional dependency is flushed with `data=erase`.
+ * their files. `data=erase` deletes the files too. It is allowed only for an optional dependency:
+ * one that the system can do without, such as a cache.
  */
 export const kill: NemesisKind = {
   name: 'kill',
@@ -26,8 +27,10 @@ export const kill: NemesisKind = {
     const signal = parseChoice(options.get('signal') ?? 'kill', signals, 'signal');
     const data = parseChoice(options.get('data') ?? 'keep', dataChoices, 'data');
     const erasure = data === 'erase' ? { data, note: 'data erased' } : {};
+    // `first` is the node to prefer as a target, if any.
     return async (cluster, first) => ({ ...(await choose(cluster, first)), signal, ...erasure });
   },
+  // `maintenance` is the cluster's interface for wiping disks. Not every cluster has it.
   isInjectable: ({ maintenance }, options) => maintenance !== null || options.get('data') !== 'erase',
   createFault: (target, cluster) => {
     const signal = parseChoice(target['signal'], signals, 'signal');
@@ -44,6 +47,10 @@ export const kill: NemesisKind = {
   },
 };
 
+/**
+ * Wraps `stop` so that it also wipes the node's disk. Meanwhile the node is in `heldDown`, which
+ * keeps the healing of another fault from restarting it.
+ */
 function erasing(stop: (node: string) => Promise<void>, cluster: Cluster): typeof stop {
   const maintenance = present(cluster.maintenance, 'the cluster cannot erase data');
   return async (node) => {

@@ -7,7 +7,10 @@ import type { NemesisKind } from '../nemesis.ts';
 import { counted } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 
-/** The nemesis that widens the windows of races between SQL statements. */
+/**
+ * The nemesis that delays SQL writes to make race conditions more likely. For example, if a request
+ * reads a row and then updates it, another request gets more time to read the old row.
+ */
 export const lateWrites: NemesisKind = {
   name: 'late-writes',
   summary: 'makes SQL writes wait before they run or before they commit',
@@ -25,6 +28,7 @@ export const lateWrites: NemesisKind = {
       hit: [],
       inject: async (fault) => {
         databases.delayWrites(fault, nodes);
+        // No write has been delayed yet. `heal` reports whether the fault had an effect.
         return { evidence: [], effective: false, observed: {} };
       },
       heal: async (fault) => {
@@ -37,7 +41,7 @@ export const lateWrites: NemesisKind = {
   randomOptions: () => ({}),
 };
 
-/** The names of the dependencies that declare this nemesis. */
+/** The names of the dependencies that list `late-writes` among the faults that they survive. */
 export function databasesWithLateWrites(system: SystemDefinition): readonly string[] {
   return [...dependenciesOf(system)]
     .filter(([, database]) => survives(database, lateWrites.name))

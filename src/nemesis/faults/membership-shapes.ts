@@ -10,17 +10,20 @@ import type { MemberNames } from '../../cluster/membership.ts';
  */
 export const membershipShapes = ['remove', 'demote', 'replace', 'churn', 'offline'] as const;
 /**
- * Adds two shapes that are used only on request, because many systems expect one change at a time,
- * on the leader. `concurrent` sends changes to all nodes at once. `absent` cuts nodes off during
- * several changes, and sends them the same, now outdated, requests as they return.
+ * Adds two shapes that are used only if the user asks for them, because many systems expect changes
+ * to be sent one at a time, and to the leader. `concurrent` sends changes to all nodes at once.
+ * `absent` cuts nodes off while the others make several changes. As those nodes return, they are
+ * sent the same change requests, which are outdated by then.
  */
 export const allMembershipShapes = [...membershipShapes, 'concurrent', 'absent'] as const;
 export type MembershipShape = (typeof allMembershipShapes)[number];
 
+/** The number of changes in the shapes `churn` and `absent`. */
 const churnStages = 5;
-const changesPerOperator = 2;
+/** The number of changes that `concurrent` requests for each node. */
+const changesPerNode = 2;
 
-/** Returns the sequence of memberships to request. Each has at least one voter. */
+/** Returns the *stages*: the memberships to request, in order. Each has at least one voter. */
 export function membershipStages(
   shape: MembershipShape,
   nodes: readonly string[],
@@ -46,7 +49,7 @@ export function membershipStages(
         without(nodes, [random.pick(nodes)]),
         randomMembership(nodes, random),
       ];
-      const others = Array.from({ length: changesPerOperator * nodes.length - 1 }, () => random.pick(choices));
+      const others = Array.from({ length: changesPerNode * nodes.length - 1 }, () => random.pick(choices));
       return random.shuffle([first, ...others]);
     }
     case 'absent': {

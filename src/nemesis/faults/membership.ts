@@ -1,7 +1,13 @@
 // Membership faults. A fault takes the cluster through a list of stages, each of which names the
-// voters and learners. The fault's shape decides which stages there are: see membership-shapes.ts.
-// The evidence is which nodes confirm a stage, by reporting that it is committed.
-// The shape `wipe` has no stages: see replacement.ts.
+// voters and learners. A node *confirms* a stage by reporting that membership as committed, which
+// is the evidence that the fault took effect. The fault's *shape* decides what happens:
+//
+// - `remove`, `demote` and `replace` do that to the targeted nodes.
+// - `churn` changes the entire membership several times.
+// - `offline` removes and kills nodes, and adds them back while they are still down.
+// - `concurrent` sends changes to all nodes at once.
+// - `absent` cuts nodes off during several changes.
+// - `wipe` brings one node back with an empty disk. It has no stages: see replacement.ts.
 
 import { nowMs } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
@@ -74,6 +80,7 @@ export const membership: NemesisKind = {
     target: `which nodes to target: ${targets.join(', ')} (default: each of these, in random order); at least one voter always remains`,
     ...nodesOption,
     shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
+    // The option `case=`, which names the hard cases that may use this nemesis.
     ...lentCaseOption,
   },
   create: (options, context) => {
@@ -114,7 +121,7 @@ export const membership: NemesisKind = {
   }),
 };
 
-/** Whether the options let a fault hit a single node, as a replacement does. */
+/** Whether the options let a fault hit a single node, which the shape `wipe` requires. */
 export function allowsOneTarget(options: NemesisOptions): boolean {
   return !options.get('nodes')?.includes('+') && ['one', 'leader'].includes(options.get('target') ?? 'one');
 }
@@ -132,6 +139,7 @@ interface Confirmation {
   readonly confirmedBy: readonly string[];
   /** Why the request for this stage failed, if it did. */
   readonly error?: string | undefined;
+  /** Whether that failure is a refusal that the system declares to be normal. */
   readonly isDeclined?: boolean;
 }
 
@@ -212,8 +220,9 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
 
 /**
  * Creates a fault that sends the node `via` a single request to remove nodes. If another node leads
- * by the time of healing, and the removal has not taken effect, healing requests no change. A new
- * membership entry would hide a bug in which `via` keeps its uncommitted membership.
+ * by the time of healing, and the removal has not taken effect, healing does not ask to restore the
+ * voters. `via` should then discard its uncommitted removal by itself, and a new membership entry
+ * would hide a bug in which it fails to do so.
  */
 function createSingleRemoval(removed: readonly string[], via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
@@ -234,6 +243,7 @@ function createSingleRemoval(removed: readonly string[], via: string, cluster: C
   };
 }
 
+/** A way to request the stages. Shapes that `operators` does not list use `changeInTurn`. */
 type Operator = (cluster: Cluster, stages: readonly MemberNames[], fault: string) => Promise<Confirmation[]>;
 
 const operators: Readonly<Record<string, Operator>> = { concurrent: changeConcurrently, absent: changeInAbsence };
@@ -255,7 +265,10 @@ export async function changeInTurn(cluster: Cluster, stages: readonly MemberName
   return confirmations;
 }
 
-/** As in `changeInTurn`, a request that may have timed out gets time to take effect. */
+/**
+ * Asks `node` for a membership, without retrying. If the request fails only after a long time, it
+ * may have timed out and may still take effect, so this waits a while for that to happen.
+ */
 async function requestOnce(cluster: Cluster, node: string, stage: MemberNames) {
   const waitMs = confirmTimeoutMs * cluster.timeScale;
   const startMs = nowMs(cluster.clock);
@@ -283,8 +296,8 @@ async function changeConcurrently(cluster: Cluster, stages: readonly MemberNames
 }
 
 /**
- * Goes through the stages while their learners are cut off. As the partition heals, sends each of
- * those learners the requests for all stages again.
+ * Cuts off the learners of the first stage, and goes through all stages without them. As the
+ * partition heals, sends each of those nodes the requests for all stages, which are now outdated.
  */
 async function changeInAbsence(
   cluster: Cluster,

@@ -42,7 +42,7 @@ const verbs: Readonly<Record<FaultType, string>> = {
 
 const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
 
-/** What some faults need in containers, besides the features that all need. */
+/** The kernel features that some faults need in containers, besides packet filters and queues. */
 const extraFeatures: Readonly<Record<string, Feature>> = {
   duplicate: 'duplication',
   ...Object.fromEntries(resetFaults.map((fault) => [fault, 'raw-sockets'] as const)),
@@ -61,14 +61,13 @@ const minAffected = 10;
  * The nemesis that degrades all links to and from some nodes without cutting them. Its
  * `resetFaults` break connections, so a client cannot tell whether its request took effect.
  *
- * A reset, or any fault in a simulation, had an effect if the counters show one affected message.
- *
- * Between containers, the nemesis pings one link before and during the fault. It
- * looks for new loss, duplication or reordering, or for a median round-trip time that is more than
- * 1.5 times as long.
- *
- * The pings may show nothing, because the fault is mild or no link was reachable. In that case, the
- * network's counters of affected messages decide, and the evidence says so.
+ * It has two ways to tell whether a fault had an effect:
+ * - `withCounters` is for connection resets, and for all faults in a simulation. The network counts
+ *   the affected messages on each link, and one such message is enough.
+ * - `withPings` is for the other faults between containers. It pings one link before and during the
+ *   fault, and looks for new loss, duplication or reordering, or for a median round-trip time that
+ *   is more than 1.5 times as long. The pings may show nothing, because the fault is mild or no
+ *   link was reachable. The counters must then show `minAffected` messages.
  */
 export const network: NemesisKind = {
   name: 'network',
@@ -151,7 +150,8 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
     // If a target is a service that the nodes depend on, such as a database, the fault affects
     // every node.
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
-    // Pings have no connection, so they cannot show a reset, and would only delay it.
+    // `echo` sends pings, and is undefined in a simulation. Pings use no connection, so they cannot
+    // show a reset, and would only delay the fault.
     ...(injector.echo === undefined || isReset(fault)
       ? withCounters(fault, degradation)
       : withPings(target, degradation, cluster)),
@@ -177,7 +177,8 @@ function withCounters(fault: FaultType, { injector, links, condition }: Degradat
     heal: async (name) => {
       const { all, affected, share } = await countAffected(injector, fault, baseline);
       await injector.restore(name);
-      // Only a simulation's counters prove that there was nothing to affect.
+      // A simulation's counters are exact, so a count of 0 proves that no message met the fault.
+      // `counted` then marks the fault as `unnoticed`.
       const effect = injector.echo === undefined ? counted(affected) : { effective: affected > 0 };
       return { evidence: [`link counters: ${share}`], ...effect, observed: { all, affected } };
     },

@@ -52,7 +52,9 @@ export function createOutage(
     for (const [node, { state, detail, connection, startCount }] of after) {
       const previous = before.get(node)!;
       const isRestarted = cluster.restartsNodes && startCount > previous.startCount;
-      // The kubelet reports a restart only after the new process may have begun to listen.
+      // A node that is reported dead must not accept connections either. That is not required where
+      // the platform restarts nodes by itself (`restartsNodes`), as Kubernetes does: the new
+      // process may already listen while the node is still reported dead.
       const isDead = state === 'dead' && (connection !== 'accepted' || cluster.restartsNodes);
       if ((isDead || isRestarted) && previous.state !== 'dead') {
         killed.push(node);
@@ -93,8 +95,9 @@ export function createOutage(
 }
 
 /**
- * Whether the evidence for a fault on this node should include a request to it. That is needless in
- * a simulation, which knows each process's state, and a dependency has no status to request.
+ * Whether to send this node a request, to find out if a fault or its healing has taken effect. That
+ * is needless in a simulation, which knows each process's state, and a dependency has no status to
+ * request.
  */
 export function isProbed(cluster: Cluster, node: string): boolean {
   return cluster.backend !== 'sim' && servingNodes(cluster).includes(node);

@@ -8,7 +8,7 @@ import type { Link } from '../../cluster/cluster.ts';
  * - `halves`, `isolate-one`, `isolate-leader`: the groups cannot communicate in either direction.
  * - `one-way`: the first group cannot send to the second, but the second can send to the first.
  * - `bridge`: all groups can reach the second, usually a single node, but not each other.
- * - `hosts`: the machines cannot communicate with each other.
+ * - `hosts`: nodes on different machines cannot communicate with each other.
  * - `ring`: each node reaches only its nearest neighbors in a ring, just enough to form a majority.
  *   Every node sees a different majority.
  */
@@ -120,6 +120,7 @@ function links(group: readonly string[], others: readonly string[]): Link[] {
  * keeps just enough neighbors to form a majority.
  */
 function ringLinks(ring: readonly string[]): Link[] {
+  // A majority needs floor(n / 2) other nodes. `reach` is how many that takes on each side.
   const reach = Math.ceil(Math.floor(ring.length / 2) / 2);
   return ring.flatMap((from, fromIndex) =>
     ring.flatMap((to, toIndex) => {

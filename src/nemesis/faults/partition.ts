@@ -1,6 +1,6 @@
 // Network partitions. The nemesis chooses a shape and groups of nodes, and `partition-shapes.ts`
-// says which links that cuts. Counts of dropped packets are the evidence, and between containers
-// also probes of those links.
+// derives the links to cut. Counts of dropped packets show whether a partition took effect. In
+// containers, the harness also probes each cut link, to check that nothing gets through.
 
 import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
@@ -42,10 +42,11 @@ export const partition: NemesisKind = {
   create: (options, context) => {
     const namedSide = parseSide(options, context);
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context);
-    // Start with the `hosts` shape (a partition between machines), because no other nemesis affects
-    // the network between machines.
+    // If the nodes run on several machines, start with the `hosts` shape, which separates the
+    // machines. No other nemesis tests that situation.
     selector.moveToFront('hosts');
 
+    // Chooses each partition. It isolates `first` if possible, or else the nodes hit least often.
     return async (cluster, first) => {
       if (namedSide !== undefined) {
         return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
@@ -110,6 +111,7 @@ function parseShapes(options: NemesisOptions, context: NemesisContext): readonly
 
 interface ChosenGroups {
   readonly groups: readonly (readonly string[])[];
+  /** A remark for the report, set if no leader was found and another node was isolated instead. */
   readonly note?: string;
 }
 
@@ -152,8 +154,9 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
-  // A bridge between more than two sides does not count as leaving a quorum. Only the middle node
-  // reaches a majority, and its log may be too old for it to be elected.
+  // The groups of a bridge are its sides and the middle node, which all sides reach. With more than
+  // two sides, the cluster is not expected to make progress: only the middle node reaches a
+  // majority, and its log may be too old for it to be elected.
   const isStar = shape === 'bridge' && groups.length > 3;
   const description = describePartition(shape, groups);
 
@@ -170,11 +173,12 @@ function createFault(shape: PartitionShape, groups: readonly (readonly string[])
 }
 
 type Cut = Pick<Fault, 'inject' | 'heal'>;
+/** Tests the links between containers, and resolves to those that are open. */
 type Probe = () => Promise<readonly Link[]>;
 
 /** Cuts links in a simulation. The cut counts as effective if it dropped at least one packet. */
 function countedCut(cluster: Cluster, links: readonly Link[]): Cut {
-  // Another fault may have cut some of the links earlier.
+  // The counters may include packets that an earlier fault dropped, so those are subtracted.
   let earlierPackets = 0;
   return {
     inject: async (name) => {

@@ -30,10 +30,13 @@ export const pause: NemesisKind = {
       allowedChoices(options, 'method', [...methods, 'thread'] as const, methods),
       context.random,
     );
+    // With the method `thread`, `line` says at which of the node's next lines of output the thread
+    // is held: 1 for the next line, 2 for the one after it, and so on.
     const lines = new ShuffledCycle(
       Array.from({ length: maxLine }, (_, index) => index + 1),
       context.random,
     );
+    // Chooses the next fault. `first`, if given, is the node to prefer as its target.
     return async (cluster, first) => {
       const preferred = cycle.next();
       if (preferred === 'thread') {
@@ -50,7 +53,8 @@ export const pause: NemesisKind = {
       return { target, method, ...chosen };
     };
   },
-  // Only Compose services can fail this requirement. Other nodes fall back to SIGSTOP.
+  // The machine should have the cgroup freezer. Its absence is an error only for Docker Compose
+  // services, which cannot be paused by a signal. Other nodes fall back to SIGSTOP.
   features: () => ['freezer'],
   usesBreakpoints: ({ method }) => method === 'thread',
   isInjectable: ({ pauseMethods, breakpoints }, options) => {
@@ -108,6 +112,8 @@ async function heal(cluster: Cluster, nodes: readonly string[]): Promise<Evidenc
 async function observeAll(cluster: Cluster, nodes: readonly string[]): Promise<Record<string, PauseObservation>> {
   const observations = await Promise.all(
     nodes.map(async (node): Promise<[string, PauseObservation]> => {
+      // `isProbed` is false in a simulation, which knows each process's state without a request,
+      // and for a dependency, which has no status to request.
       const hasStatus = cluster.system.status !== undefined && isProbed(cluster, node);
       const [{ state, detail }, status] = await Promise.all([
         cluster.observe(node),

@@ -29,6 +29,7 @@ export const power: NemesisKind = {
       if (call === null) {
         return target;
       }
+      // `round` numbers the faults from 1, so `call=3` cuts before the 3rd call, then the 4th, etc.
       return { ...target, call: call === 'tear' ? call : call + round - 1 };
     };
   },
@@ -70,8 +71,9 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
   const faults = present(cluster.power, 'the backend supports this fault');
   const [first, ...others] = nodes;
   /**
-   * The one cut that all nodes wait for, once it has begun. Resolves to the disk call that it
-   * preceded, or to null if the node never made that call.
+   * With `call`, one request cuts the power of all nodes. This is that request, once it was made.
+   * It resolves to a description of the disk call that the cut preceded, or to null if the first
+   * node never made that call.
    */
   let stoppedAt: Promise<string | null> | null = null;
   /** For each node, the files that kept their unsynced writes. */
@@ -91,6 +93,7 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
       stoppedAt ??= cutBefore(call, first);
       await stoppedAt;
     }
+    // If the power is already off, this does not cut it again.
     spared.set(node, await faults.cut(node, files));
   };
 
@@ -127,7 +130,8 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
       };
     },
   };
-  // For `call=N`, record whether the node reached that call, because the verdict depends on it.
+  // For `call=N`, record whether the node reached that call. The run's checks count the cuts that
+  // missed their call, because those did not test what the user asked for.
   if (typeof call !== 'number') {
     return fault;
   }

@@ -1,12 +1,13 @@
-// The fault `membership:shape=wipe` replaces a node as operators do. Injecting it removes the node
-// from the cluster and wipes it. Healing adds it again, and starts it with `joins`.
+// The fault `membership:shape=wipe` replaces a node as operators do. Injecting the fault removes
+// the node from the cluster and erases its data. Healing adds the node again, and starts it with
+// the instruction to join the running cluster instead of bootstrapping a new one.
 //
 // Requests may be refused or time out, so each step is repeated until it succeeds. The invariants:
 //
 // - A node is wiped only after its removal has been confirmed while it was down.
-// - It stays down from then until it has been added, whatever other faults restart.
-// - One node is replaced at a time. If other faults keep a replacement from finishing, the next
-//   one or the recovery phase goes on with it.
+// - It then stays down until it has been added again, even if another fault tries to restart it.
+// - One node is replaced at a time. If other faults keep a replacement from finishing, it is
+//   continued before the next replacement, or in the recovery phase.
 
 import { present } from '../../base/assert.ts';
 import { type Deadline, deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
@@ -30,7 +31,10 @@ const joinTimeoutMs = 30_000;
 /** The latest replacement in each cluster. */
 const replacements = new WeakMap<Cluster, Replacement>();
 
-/** Creates the fault. If `isRunning`, the removal is first requested before the node is killed. */
+/**
+ * Creates the fault. The node's removal is always requested after the node is killed. If
+ * `isRunning` is set, it is also requested before, while the node still runs.
+ */
 export function createReplacement(node: string, isRunning: boolean, cluster: Cluster): Fault {
   const replacement = new Replacement(node, cluster);
   const after = (timeoutMs: number) => deadlineAfter(cluster.clock, timeoutMs * cluster.timeScale);
@@ -89,7 +93,10 @@ class Replacement {
   readonly #cluster: Cluster;
   readonly #maintenance: Maintenance;
   readonly #evidence = new Set<string>();
-  /** A later fault may also wait for this replacement, and their steps must not overlap. */
+  /**
+   * Whether a step is in progress. Two faults may be advancing this replacement at once, and must
+   * not both attempt a step.
+   */
   #isBusy = false;
   #requestCount = 0;
   /** Describes the last time that the new node exited while joining. This becomes a warning. */
@@ -167,6 +174,7 @@ class Replacement {
 
   #enter(step: Replacement['step'], evidence: string): void {
     this.step = step;
+    // This is the default reason, which `#hasJoined` leaves in place while it waits.
     this.obstacle = 'it has not caught up as a voter';
     this.#evidence.add(evidence);
   }
@@ -178,8 +186,9 @@ class Replacement {
   }
 
   /**
-   * Requests the change from the leader, and resolves to whether it succeeded. A follower might
-   * forward the request so late that it undoes a later step.
+   * Requests the change, and resolves to whether it succeeded. The request goes to the leader,
+   * because a follower might forward it so late that it undoes a later step. If the system has no
+   * `status` to show its leader, the other nodes are asked in turn.
    */
   async #request(action: 'removeMember' | 'addMember'): Promise<boolean> {
     const cluster = this.#cluster;

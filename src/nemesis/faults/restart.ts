@@ -28,6 +28,7 @@ export const restart: NemesisKind = {
     const signal = new ShuffledCycle(allowedChoices(options, 'signal', signals), random);
     return async (cluster) => {
       const nodes = await orderLeaderLast(cluster, random);
+      // `cluster.addresses` is null if the backend cannot change a node's address.
       const addressMode = cluster.addresses === null ? 'same' : addresses.next();
       return { nodes, addresses: addressMode, signal: signal.next() };
     };
@@ -43,6 +44,10 @@ export const restart: NemesisKind = {
   randomOptions: (random) => randomChoiceOption(random, 'addresses', addressChoices),
 };
 
+/**
+ * With `movesNodes`, each node comes back at a new address. The callback of `rollingRestart`
+ * restarts one node, and returns a phrase that says where the node came back.
+ */
 function createFault(nodes: readonly string[], movesNodes: boolean, signal: Signal, cluster: Cluster): Fault {
   const stop = createNodeStopper(signal, cluster);
   const restarted = { kind: 'restarted', nodes, by: signal } as const;
@@ -74,6 +79,6 @@ function createFault(nodes: readonly string[], movesNodes: boolean, signal: Sign
 }
 
 function addressOf(cluster: Cluster, node: string): string {
-  const [planned] = plannedNodes(cluster, [node]);
-  return planned?.address ?? planned?.host ?? 'no address';
+  const [descriptor] = plannedNodes(cluster, [node]);
+  return descriptor?.address ?? descriptor?.host ?? 'no address';
 }

@@ -1,6 +1,8 @@
 // The fault `disk:fault=rollback`: an operator takes a snapshot of a running node's disk, and later
 // puts it back. The node loses entries that it has acknowledged. Raft can survive that only under a
 // leader that still has them, so the fault spares leaders, and is called off after an election.
+//
+// Injecting the fault only copies the disk. The rollback itself happens in `heal`.
 
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
@@ -10,7 +12,10 @@ import type { Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 
 const statusTimeoutMs = 1000;
-/** The node stays down until its last acknowledgements have arrived. */
+/**
+ * How long the node stays down, so that the acknowledgements that it sent before the rollback reach
+ * the leader before it restarts.
+ */
 const downtimeMs = 200;
 
 export async function followersOf(cluster: Cluster): Promise<readonly string[]> {

@@ -26,7 +26,8 @@ export async function orderLeaderLast(cluster: Cluster, random: Random): Promise
 
 /**
  * Creates a fault that restarts nodes one at a time. Before each restart, it waits for the previous
- * node to serve clients again. `restart` restarts one node and returns a note for the evidence.
+ * node to serve clients again. `restart` restarts one node and returns a note for the fault's
+ * evidence, the lines in the history that show what the fault did.
  */
 export function rollingRestart(
   cluster: Cluster,
@@ -40,6 +41,7 @@ export function rollingRestart(
     effects,
     // The fault preserves a majority, because only one node is down at a time.
     leavesQuorum: true,
+    // No node is down for the whole duration of the fault.
     hit: [],
     inject: async () => {
       const { clock } = cluster;
@@ -71,8 +73,8 @@ export function rollingRestart(
 }
 
 /**
- * Whether the node accepts clients, meets the system's own `ready` conditions, and follows a
- * leader.
+ * Whether the node accepts clients, meets the system's own `ready` conditions, and is or follows a
+ * leader. A dependency, such as a database, only has to be running.
  */
 export async function isServing(cluster: Cluster, node: string): Promise<boolean> {
   const { plan, system } = cluster;

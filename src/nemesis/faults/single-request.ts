@@ -3,12 +3,13 @@ import { nowMs } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Evidence } from '../nemesis.ts';
 
-/** A node that fails a request sooner than this is not known to have worked on it. */
+/** A request that fails sooner than this may have been rejected before any work on it began. */
 const minPendingMs = 100;
 
 /**
- * Sends an operator's request, such as a leadership transfer, that a hard case prevents from
- * completing. The request counts as effective if the node accepted it, or took at least
+ * Sends an operator's request, such as a leadership transfer, during a hard case whose faults are
+ * meant to keep it from completing. A failure is therefore expected, and what matters is that the
+ * node began the work. So the request counts as effective if the node accepted it, or took at least
  * `minPendingMs` to fail it.
  */
 export async function sendSingleRequest(

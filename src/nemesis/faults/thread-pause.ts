@@ -1,9 +1,10 @@
 // `pause:method=thread` stops one thread of a node at a system call, while its other threads run.
-// That widens a race from microseconds to seconds: the thread goes on with what it knew before.
+// That widens a race from microseconds to seconds: when the thread resumes, it acts on state that
+// it read before the pause.
 //
 // At a random instant, nearly every thread is idle. But programs log when their state changes, so
 // the thread is stopped at one of the node's next log lines. A node that logs too little is stopped
-// at its next event of any kind, which is usually a file operation.
+// at its next intercepted system call of any kind, which is usually a file operation.
 
 import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
@@ -13,7 +14,10 @@ import { counted, type Evidence, type Fault, type FaultTarget, quote } from '../
 import { parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 
-/** The thread stops at one of this many next log lines, about as many as an election prints. */
+/**
+ * The thread stops at the n-th log line after the fault begins. This is the largest n, and about
+ * the number of lines that an election prints.
+ */
 export const maxLine = 8;
 const lineTimeoutMs = 3000;
 const pollIntervalMs = 50;
@@ -33,6 +37,7 @@ export function createThreadPause(target: FaultTarget, cluster: Cluster): Fault 
     });
   }
 
+  // For each node, its breakpoint, and the system call at which a thread has stopped.
   const watches = new Map<string, Watch>();
   const heldAt = new Map<string, string>();
   const poll = async (node: string, watch: Watch): Promise<string | null> => {
@@ -59,7 +64,8 @@ export function createThreadPause(target: FaultTarget, cluster: Cluster): Fault 
     description: `${nodes.join(' ')} (one thread)`,
     verb: 'pause a thread of',
     effects: [{ kind: 'paused', nodes }],
-    // Progress is not required, because a stuck leader's heartbeats may prevent an election.
+    // The cluster need not make progress during this fault: a leader with one stuck thread may
+    // still send heartbeats, which prevent an election.
     leavesQuorum: false,
     hit: nodes,
     inject: async () => {

@@ -8,7 +8,7 @@ import { lentCaseOption, parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 import { sendSingleRequest } from './single-request.ts';
 
-/** The term in the status of a system that reports none. */
+/** The value of `term` in a node's status if the system does not report terms. */
 const noTerm = 0;
 const statusTimeoutMs = 500;
 const transferTimeoutMs = 2000;
@@ -36,6 +36,8 @@ export const transfer: NemesisKind = {
     if (target['via'] === undefined) {
       return fault;
     }
+    // A hard case sets `via` to the leader, and keeps the transfer from completing. So send that
+    // node a single request, and do not wait for a new leader.
     const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
     return { ...fault, inject: () => sendSingleRequest(cluster, () => requestTransfer(cluster, via, nodes[0]!)) };
   },
@@ -44,8 +46,9 @@ export const transfer: NemesisKind = {
 
 /**
  * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader
- * reports its membership, only voters are chosen. With `every=dense`, which sets `knownLeader`, the
- * leader is not queried, because that would delay the fault.
+ * reports its membership, only voters are chosen. If faults come in rapid succession
+ * (`every=dense`), there is no time to query the leader, so `knownLeader` supplies the last known
+ * one.
  */
 async function chooseTransferees(
   hops: number,
@@ -100,8 +103,9 @@ interface TransferResult {
    * leader in a later term. Null if no node confirmed it.
    */
   readonly witness: string | null;
-  /** This is null if the leader has accepted the request. */
+  /** Why the request failed, or null if the leader accepted it. */
   readonly error: string | null;
+  /** Whether the system refused the request in a way that its definition marks as normal. */
   readonly isDeclined?: boolean;
 }
 

@@ -18,6 +18,7 @@ export const upgrade: NemesisKind = {
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
     const effects = [
+      // `term` stands for SIGTERM.
       { kind: 'restarted', nodes, by: 'term' },
       { kind: 'reconfigured', nodes },
     ] as const;

@@ -20,15 +20,20 @@ export type PacedNemesis = ScheduledNemesis<'paced'>;
 
 /** This many plain faults are enough to cover every partition shape and every target. */
 const plainFaultsPerPass = 6;
+/** How many plain faults each nemesis must inject before a run may end (see `unfinished`). */
 const owedPlainFaults = 2;
-/** For every this many hard cases, a nemesis gets one extra turn in each rotation. */
+/** A nemesis gets one turn per cycle, plus one for each group of this many hard cases. */
 const casesPerTurn = 3;
 /**
  * The `action` nemesis gets extra turns, because it must observe an action once without a fault
  * before it can interrupt that action.
  */
 const actionTurns = 4;
-/** A case is given up for this pass after this many misses, or this many races and stalls. */
+/**
+ * Limits the attempts at a case in one pass. Two counts are limited separately: attempts in which
+ * the situation did not arise (`missed`), and attempts that were inconclusive, because chance
+ * decided the outcome (`raced`) or the cluster recovered too slowly (`stalled`).
+ */
 const maxAttempts = 3;
 
 interface Pass {
@@ -39,8 +44,15 @@ interface Pass {
 }
 
 export class Agenda {
+  /**
+   * The nemeses whose faults the hard cases of other nemeses may use. For example, a case of
+   * `pause` may also need a partition.
+   */
   readonly #lenders: readonly PacedNemesis[];
-  /** These nemeses get turns. Any other nemesis only supplies faults to their hard cases. */
+  /**
+   * The nemeses that get turns. A nemesis that is restricted to named cases (`playsOnlyCases`) gets
+   * none if it only lends its faults to those cases.
+   */
   readonly #nemeses: readonly PacedNemesis[];
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
@@ -88,13 +100,16 @@ export class Agenda {
     return [...planned].filter((hardCase) => !this.#played.has(hardCase));
   }
 
-  /** Whether a nemesis plays only cases of `repair-cases.ts`, and all have proved unreachable. */
+  /**
+   * Whether a nemesis has nothing useful left to do: it plays only *repairs*, the cases in which a
+   * deposed leader's log is replaced, and none of them can be brought about on this system.
+   */
   isOutOfRepairs(paced: PacedNemesis): boolean {
     const isRuledOut = (hardCase: HardCase) => hardCase.isRepair && this.#played.get(hardCase) === 'unreachable';
     return paced.schedule.playsOnlyCases && this.#casesOf(paced).every(isRuledOut);
   }
 
-  /** Skips the turns of all but `candidates`, which must not be empty. */
+  /** Returns the next of `candidates` to have a turn. The list must not be empty. */
   nextNemesis(candidates = this.#nemeses): PacedNemesis {
     const next = this.#turns.next();
     return candidates.includes(next) ? next : this.nextNemesis(candidates);

@@ -3,8 +3,8 @@
 // A timeout does not fail the run; only the checkers can do that.
 //
 // If the system defines no `status`, the leader is the one node that acknowledges writes. If all
-// nodes do, because they forward writes, the leader is guessed, trying each node in turn. A guess
-// was right if writes stall when that node is disabled.
+// nodes acknowledge writes, because followers forward them, each call of `forCalm` guesses a
+// different node as the leader. A guess was right if writes stall when that node is disabled.
 
 import { present } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
@@ -19,8 +19,9 @@ import type { Waits } from '../waits.ts';
 export const fewWrites = 3;
 
 const statusTimeoutMs = 1000;
-/** The election timeout that is assumed until one is measured, and the minimum once it is. */
+/** The election timeout that is assumed until a failover has been measured. */
 const assumedElectionMs = 1000;
+/** A lower bound on an election timeout that is estimated from measured failovers. */
 const minElectionMs = 300;
 /**
  * The longest election timeout is estimated as a measured failover times this factor, because a
@@ -29,21 +30,25 @@ const minElectionMs = 300;
 const timeoutSpread = 1.25;
 const pollsPerElection = 12;
 /**
- * A *long fault* lasts at least this many milliseconds, and this many election timeouts. That is
- * longer than the outage that the progress check tolerates if the system states its timeouts.
+ * A *long fault* lasts at least this many milliseconds, and this many election timeouts. If the
+ * system declares its election timeout, such a fault outlasts the outage that the liveness checker
+ * tolerates, so a cluster that stalls during the fault is reported.
  */
 const minLongFaultMs = 5000;
 const electionsPerLongFault = 7;
 /** If one node acknowledges this many writes in a row, the others are assumed to accept none. */
 const writesPerSample = 12;
-/** Writes count as stalled after this many of their usual intervals, and at least `minStallMs`. */
+/**
+ * Writes count as stalled if none succeeds for this many times the mean interval between writes,
+ * and for at least `minStallMs`.
+ */
 const intervalsPerStall = 8;
 const minStallMs = 100;
 
 export interface ElectionTimes {
   /** The longest election timeout, if the system states it. */
   readonly statedMs: number | undefined;
-  /** How long clients must go unserved before the progress check can report a failed failover. */
+  /** How long clients must go unserved before the liveness checker can report a failed failover. */
   readonly failoverTimeoutMs: number | undefined;
 }
 
@@ -116,7 +121,7 @@ export class ClusterWatch {
     return this.#cluster.clock.nowNs();
   }
 
-  /** Returns the node that acknowledged all writes before this round, or null if several did. */
+  /** Returns the node that acknowledged all writes in `#sample`, or null if no single node did. */
   soleWriter(): string | null {
     const [writer = null, ...others] = new Set(this.#sample.map(({ node }) => node));
     return others.length === 0 ? writer : null;
@@ -124,13 +129,16 @@ export class ClusterWatch {
 
   /** Counts the writes since `sinceNs` that `node` has neither acknowledged nor refused. */
   openWrites(node: string, sinceNs: number): number {
-    // A write in flight is listed under the first node that was asked, even after a redirect.
+    // A write in flight is listed under the first node that was asked, even after a redirect. If
+    // only `node` accepts writes, all writes end up there, so all of them count.
     const isRedirected = this.soleWriter() === node;
     return this.#writes.open().filter((write) => (isRedirected || write.node === node) && write.startNs >= sinceNs)
       .length;
   }
 
-  /** Returns the bytes of large packets that a link has carried while it was degraded. */
+  /**
+   * Returns how many bytes a link has carried in large packets while a network fault degraded it.
+   */
   async bulkBytes(from: string, to: string): Promise<number> {
     return (await present(this.#cluster.network, 'links can be degraded').traffic({ from, to })).bulkBytes;
   }
@@ -143,14 +151,15 @@ export class ClusterWatch {
     return this.nodes.filter((node) => !excluded.includes(node));
   }
 
-  /** Sleeps for the given number of election timeouts, or until the time limit. */
+  /** Sleeps for the given number of election timeouts, or until the run's time limit. */
   sleep(elections: number): Promise<void> {
     return this.#wait.sleep(Math.max(0, Math.min(elections * this.electionMs, this.#wait.remainingMs())));
   }
 
   /**
-   * Reads a node's status, without a request if possible. A replay of the recorded faults would not
-   * send that request, and so might take a different course.
+   * Reads a node's status, directly from the simulated node if possible. A status request would
+   * affect the simulation. A replay injects the recorded faults without this class, so it would
+   * lack that request, and might take a different course.
    */
   async status(node: string): Promise<ReportedStatus | null> {
     const inspectStatus = this.#cluster.inspector?.status;
@@ -197,8 +206,9 @@ export class ClusterWatch {
   }
 
   /**
-   * Waits for an election among `nodes`, which have just lost their leader, and measures it. Null
-   * on timeout, or if writes go on because the leader was guessed wrongly.
+   * Waits for an election among `nodes`, which have just lost their leader, and records how long it
+   * took. Resolves to the new leader. Resolves to null on timeout, or if writes never stalled
+   * because the leader was guessed wrongly.
    */
   async forSuccessor(nodes: readonly string[], timeoutMs = this.reactionTimeoutMs): Promise<ReportedStatus | null> {
     const sinceNs = this.nowNs();
@@ -243,7 +253,7 @@ export class ClusterWatch {
       return null;
     }
     if (recovery === 'serving') {
-      // An acknowledged write does not show that a node has caught up.
+      // Writes succeed, but some nodes may still be behind. Give them time to catch up.
       await this.sleep(1 + random.fraction());
     }
     const count = this.hasStatus ? random.integer(fewWrites, writesPerSample) : writesPerSample;
@@ -268,8 +278,9 @@ export class ClusterWatch {
   }
 
   /**
-   * Waits until all nodes have committed the entries that the leader had when this wait first saw
-   * it. If the system reports no commit indexes, waits until clients are served. Null on timeout.
+   * Notes where the leader's log ends, and waits until all nodes have committed that far
+   * (`caught-up`). If the system reports no commit indexes, waits only until writes succeed
+   * (`serving`). Null on timeout.
    */
   #forRecovery(timeoutMs: number): Promise<'caught-up' | 'serving' | null> {
     const sinceNs = this.nowNs();

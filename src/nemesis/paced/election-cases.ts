@@ -1,7 +1,17 @@
-// The hard cases of leadership: who may be elected, and who may still act as the leader.
-// `hard-case.ts` explains what a case's results mean. Section numbers refer to the Raft paper.
+// The hard cases of leadership: who may be elected, and who may still act as the leader. Section
+// numbers refer to the Raft paper.
 //
-// To "disable" a node is to cut it off, pause it or kill it, depending on the nemesis.
+// Each case's `play` builds a situation, and returns `reached` if it arose, `missed` if it did not,
+// `raced` if chance decided which node acted first, or `unreachable` if a retry cannot help.
+// Whether the system behaved correctly is left to the checkers. The cases use these tools:
+//
+// - `disable` cuts nodes off, pauses them or kills them, depending on the nemesis.
+// - `separate` cuts only the links among the given nodes.
+// - `watch.forWrites`, `watch.forStatus` and the like wait for something, and return false or null
+//   on timeout. `watch.sleep(n)` waits for n election timeouts.
+// - `watch.seesSteps` is true if the harness sees events inside the nodes as they happen. Otherwise
+//   it polls the system's `status` function, if there is one.
+// - `watch.knowsLeader` is false if the harness can only guess which node leads.
 
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
@@ -91,8 +101,9 @@ const outdatedCandidate: HardCase = {
   title: 'an old leader campaigns with a log that is longer, but from an older term',
   play: async (context) => {
     const { leader, followers, watch, load } = context;
-    // If followers forward writes, stop their clients. A follower could hold a write until the
-    // successor is elected, and so lengthen the successor's log.
+    // If several nodes have acknowledged writes, followers evidently forward them. In that case,
+    // stop the followers' clients. A follower could hold a write until the successor is elected,
+    // and so lengthen the successor's log.
     const forwards = watch.soleWriter() === null;
     if (forwards) {
       load.restrict({ nodes: [leader] });
@@ -110,15 +121,16 @@ const outdatedCandidate: HardCase = {
       return noSuccessor;
     }
 
-    // `lead` is how many more entries the old leader has than the successor. If the lead allows it,
-    // commit one write on the successor, so that clients would notice the loss of its entries. If
-    // the status has no log indexes, estimate the lead as the old leader's unanswered writes, minus
-    // one for the empty entry with which the successor probably began its term.
+    // `lead` is how many more entries the old leader has than the successor. If the status has no
+    // log indexes, estimate it as the old leader's unanswered writes, minus one for the empty entry
+    // with which the successor probably began its term.
     await watch.sleep(0.05);
     let lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 1;
     if (!watch.hasStatus) {
+      // The write that revealed the successor has added an entry to its log.
       lead--;
     } else if (lead > 1) {
+      // Commit one write on the successor, so that clients would notice the loss of its entries.
       load.restrict({ nodes: [successor.node], maxWrites: 1 });
       await watch.forWrites(1, followers);
       lead = (await logLead(context, leader, successor.node)) ?? lead - 1;
@@ -164,7 +176,8 @@ async function awaitSoleCandidate(
   if ((await watch.forLeader([candidate], 1.6 * watch.electionMs)) !== null) {
     load.restrict(null);
     await watch.forWrites(fewWrites, [candidate]);
-    // If the leader was only guessed, the candidate may have forwarded its write to the real one.
+    // A guess is no proof of an election: the candidate may only appear to lead, because it
+    // forwards writes to the real leader.
     return watch.knowsLeader ? reached(`${candidate} was elected`) : missed('the leader was not found');
   }
   const status = await watch.status(candidate);

@@ -12,15 +12,19 @@ export const faultVerbs = { partition: 'cut off', pause: 'paused', kill: 'killed
 export type CaseNemesis = keyof typeof faultVerbs;
 
 export interface HardCase {
-  /** The variants of a case share its name. */
+  /**
+   * The name by which the nemesis option `case=` selects the case. Several `HardCase` objects share
+   * a name if they build the same situation in different ways.
+   */
   readonly name: string;
   /** Each of these nemeses plays the case, using its own kind of fault to disable nodes. */
   readonly nemeses: readonly CaseNemesis[];
   /** The case also injects faults of these nemeses, so the run must include them. */
   readonly needs?: readonly string[];
   /**
-   * Marks the slow cases of `repair-cases.ts`, which are played only if `case=` names them. They
-   * also use the `action` nemesis, if the run includes it.
+   * Marks the cases in which a new leader repairs a deposed leader's outdated log. They are slow,
+   * so they are played only if `case=` names them. They also use the `action` nemesis, if the run
+   * includes it.
    */
   readonly isRepair?: true;
   /** Describes the case in reports. It names no nodes, because unplayed cases are listed too. */
@@ -29,7 +33,10 @@ export interface HardCase {
   play(context: CaseContext): Promise<CaseResult>;
 }
 
-/** Returns the nemeses whose `case=` may name this case, to play it or to lend it their faults. */
+/**
+ * Returns the nemeses that accept this case in their option `case=`: those that play it and, for a
+ * repair case, also those whose faults or actions it uses.
+ */
 export function participantsOf({ nemeses, needs = [], isRepair }: HardCase): readonly string[] {
   return isRepair ? [...nemeses, ...needs, 'action'] : nemeses;
 }
@@ -50,7 +57,10 @@ export interface CaseResult {
 }
 
 export interface CaseFault {
-  /** Whether the fault has shown an effect so far. Some effects are only counted on healing. */
+  /**
+   * Whether the fault has shown an effect so far. Some effects are measured only when the fault is
+   * healed, so this may turn true during `heal`.
+   */
   readonly isEffective: boolean;
   heal(): Promise<void>;
 }
@@ -61,14 +71,16 @@ export interface CaseContext {
   /** The leader, and its status at the beginning. */
   readonly leader: string;
   readonly initial: ReportedStatus;
-  /** The other nodes, those hit least often first. */
+  /** The other nodes, starting with those that faults have targeted least often. */
   readonly followers: readonly [string, ...string[]];
   /** The number of nodes that the cluster can do without. */
   readonly minorityCount: number;
   /** Whether the system claims to survive a kill of all nodes at once. */
   readonly mayKillAll: boolean;
   readonly random: Random;
+  /** Observes the nodes' status, so that the script can wait for their reaction. */
   readonly watch: ClusterWatch;
+  /** Controls the requests that clients send while the case is played. */
   readonly load: LoadControl;
   /** Cuts these nodes off from the others, pauses them or kills them, depending on the nemesis. */
   disable(...nodes: readonly string[]): Promise<CaseFault>;
@@ -79,8 +91,8 @@ export interface CaseContext {
   /** Injects any fault of a nemesis that the case `needs`. */
   inject(nemesis: string, target: FaultTarget): Promise<CaseFault>;
   /**
-   * Restores the load, and waits for the cluster to make progress. Resolves to true if it stays
-   * stuck, which the history then shows to the checkers.
+   * Restores the load, and waits for the cluster to make progress. Resolves to true if it makes
+   * none. The checkers will then find that period without progress in the history.
    */
   staysStuck(): Promise<boolean>;
   /** Runs each of the system's actions on these nodes, if the `action` nemesis takes part. */

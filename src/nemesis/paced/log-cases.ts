@@ -1,7 +1,17 @@
-// The hard cases of replication: logs that lag or diverge, and their repair. `hard-case.ts`
-// explains what a case's results mean. Section and figure numbers refer to the Raft paper.
+// The hard cases of replication: logs that lag or diverge, and their repair. Section and figure
+// numbers refer to the Raft paper.
 //
-// To "disable" a node is to cut it off, pause it or kill it, depending on the nemesis.
+// Each case's `play` builds a situation, and returns `reached` if it arose, `missed` if it did not,
+// `raced` if chance decided which node acted first, or `unreachable` if a retry cannot help.
+// Whether the system behaved correctly is left to the checkers. The cases use these tools:
+//
+// - `disable` cuts nodes off, pauses them or kills them, depending on the nemesis.
+// - `separate` cuts only the links among the given nodes.
+// - `watch.forWrites`, `watch.forStatus` and the like wait for something, and return false or null
+//   on timeout. `watch.sleep(n)` waits for n election timeouts.
+// - `watch.seesSteps` is true if the harness sees events inside the nodes as they happen. Otherwise
+//   it polls the system's `status` function, if there is one.
+// - `watch.knowsLeader` is false if the harness can only guess which node leads.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/status.ts';
@@ -184,13 +194,15 @@ const interruptedCatchUp: HardCase = {
     }
 
     if (successor.snapshotIndex === undefined) {
+      // Snapshots cannot be observed, but a long outage may still make the old leader need one.
       await watch.sleep(watch.longFaultMs / watch.electionMs);
       return noSnapshotIndex;
     }
 
     // Many systems keep some entries from before their snapshot, and would send those instead. So
-    // wait for a snapshot well past the end of the old leader's log. The required margin is a third
-    // of the distance by which the successor's snapshot index has advanced since its election.
+    // wait for a snapshot well past `oldEnd`, where the log ended when the successor was elected.
+    // The margin is a third of the distance from the successor's snapshot at that time: if that was
+    // at index 100, a snapshot at 400 suffices if `oldEnd` is below 300.
     const oldEnd = logEndOf(successor) ?? 0;
     const isCompacted = ({ snapshotIndex = 0 }: ReportedStatus): boolean =>
       snapshotIndex - oldEnd > (snapshotIndex - (successor.snapshotIndex ?? 0)) / 3;

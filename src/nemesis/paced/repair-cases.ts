@@ -1,9 +1,18 @@
 // The hard cases in which a deposed leader is *repaired*: its successor replaces its outdated log,
-// by sending entries or a snapshot. Each case then makes the cluster depend on the repaired node,
-// so that clients notice a faulty repair. `hard-case.ts` explains what a case's results mean.
+// by sending entries or a snapshot. Each case then makes the cluster depend on the repaired node
+// (`relyOnRepair`), so that clients notice a faulty repair.
+//
+// A case's result says only whether its situation arose. It is `reached` if so, and `raced` if
+// chance played a part, so that the case is worth repeating. It is `missed` if the situation did
+// not arise, `unreachable` if a retry would not help, and `stalled` if the cluster did not recover.
+//
+// `context.leader` remains the old leader's name after it is deposed, and `context.disable` cuts a
+// node off. The `watch.for…` methods wait for a condition, and `watch.sleep` takes a number of
+// election timeouts. `load.restrict` limits what clients send, and null lifts the limit. During a
+// repair, clients send an *idle load*: at most some reads, which append nothing to the log.
 //
 // The cases combine partitions with other faults, and have one variant for each combination.
-// Playing them all takes minutes, so they run only if the nemesis option `case=` names them.
+// Running them all takes minutes, so they run only if the nemesis option `case=` names them.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
@@ -37,8 +46,8 @@ const shared = { nemeses: ['partition'], isRepair: true } as const;
 /** Cuts off the leader, and calls `step` before the leader can have noticed the partition. */
 function isolateAnd<Result>(context: CaseContext, step: () => Promise<Result>): Promise<[CaseFault, Result]> {
   const isolation = context.disable(context.leader);
-  // In containers, `disable` keeps probing the links long after they are cut, so do not wait for it
-  // for more than a tenth of an election timeout.
+  // In containers, `disable` resolves long after the links are cut, because it goes on to verify
+  // the cut. So call `step` after a tenth of an election timeout at the latest.
   return Promise.all([isolation, Promise.race([isolation, context.watch.sleep(0.1)]).then(step)]);
 }
 
@@ -50,8 +59,9 @@ const requests = {
   },
 
   removal: async (context: CaseContext) => {
-    // Let some writes precede the removal in the log. Otherwise it would have the same index as the
-    // successor's first entry, which may be a membership entry too.
+    // Let some writes precede the removal in the log. Otherwise the removal would have the same
+    // index as the successor's first entry. That may be a membership entry too, and overwriting one
+    // with the other could hide a failure to undo the removal.
     await context.watch.sleep(0.02);
     stopLoad(context);
     return context.inject('membership', { nodes: [context.followers[0]], via: context.leader });
@@ -67,12 +77,12 @@ const requestPhrases = { transfer: 'transfers its leadership', removal: 'removes
  */
 async function failTransfer(context: CaseContext): Promise<CaseFault | null> {
   const { followers, watch, load } = context;
-  const lag = await context.disable(followers[0]);
+  const targetIsolation = await context.disable(followers[0]);
   await watch.forWrites(fewWrites, watch.except(followers[0]));
   const transfer = await requests.transfer(context);
   await transfer.heal();
   load.restrict(null);
-  return transfer.isEffective ? lag : null;
+  return transfer.isEffective ? targetIsolation : null;
 }
 
 interface RequestVariant {
@@ -108,12 +118,12 @@ function pendingRequest(variant: RequestVariant): HardCase {
         return noSnapshotIndex;
       }
       await postponeSnapshots(context);
-      const lag = followsFailure ? await failTransfer(context) : undefined;
-      if (lag === null) {
+      const targetIsolation = followsFailure ? await failTransfer(context) : undefined;
+      if (targetIsolation === null) {
         return { kind: 'unreachable', outcome: `${leader} refuses to transfer its leadership to an unreachable node` };
       }
       const [isolation, request] = await isolateAnd(context, () => requests[kind](context));
-      await lag?.heal();
+      await targetIsolation?.heal();
       const successor = await watch.forLeader(followers);
       if (successor === null || !(await writeOnce(context, successor.node))) {
         return noSuccessor;
@@ -148,6 +158,8 @@ async function repairAndElect(
   const { leader, watch } = context;
   const idleLoad = await findIdleLoad(context, successor);
   const staleEnd = logEndOf(await watch.status(leader)) ?? 0;
+  // Make the successor's log longer than the old leader's. For a repair by snapshot, go `farBeyond`
+  // entries further, so that the successor discards the entries that it would otherwise send.
   if (!bySnapshot) {
     await writeUpTo(context, successor, staleEnd + 1);
   } else if ((await snapshotAt(context, successor, staleEnd + farBeyond)) <= staleEnd) {
@@ -194,12 +206,14 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
       stopLoad(context);
       await watch.sleep(0.5);
       const [isolation] = await isolateAnd(context, () => {
-        // If followers forward writes, use only the leader's clients. A follower could hold a write
-        // until the successor is elected, and so lengthen the successor's log.
+        // If no single node acknowledges all writes, followers forward them. Then use only the
+        // leader's clients, because a follower could hold a write until the successor is elected,
+        // and so lengthen the successor's log.
         load.restrict(watch.soleWriter() === null ? { nodes: [leader] } : null);
         return watch.sleep(0.2);
       });
       stopLoad(context);
+      // The tail consists of the entries after `sharedEnd`, up to `staleEnd`.
       const sharedEnd = Math.max(0, ...(await watch.statuses(followers)).map((status) => logEndOf(status) ?? 0));
       const successor = await watch.forLeader(followers);
       if (successor === null) {
@@ -212,7 +226,8 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
 
       const idleLoad = await findIdleLoad(context, successor.node);
       // For `inside`, aim near the end of the tail. Many systems keep some entries from before
-      // their snapshot, and would send those entries instead of an earlier snapshot.
+      // their snapshot. If those reached back to the start of the tail, the successor would send
+      // them instead of the snapshot.
       const goal = place === 'inside' ? staleEnd - Math.ceil((staleEnd - sharedEnd) / 8) : staleEnd + farBeyond;
       const index =
         place === 'before' ? (successor.snapshotIndex ?? 0) : await snapshotAt(context, successor.node, goal);
@@ -249,7 +264,10 @@ async function awaitSnapshot({ watch, leader }: CaseContext, index: number): Pro
 const stretchedMs = 3000;
 /** A smaller snapshot has too few packets to be interrupted halfway. */
 const minSnapshotBytes = 8000;
-/** Links count bytes only under a bandwidth limit. This limit, in kB/s, slows nothing down. */
+/**
+ * The bytes on a link are counted only while it has a bandwidth limit. This limit, in kB/s, turns
+ * the counting on, and is too high to slow anything down.
+ */
 const wideBandwidth = 100_000;
 
 const interruptions = { kill: 'killed', pause: 'paused', network: 'disconnected' } as const;
@@ -272,7 +290,7 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
     title: `a node is ${interruptions[kind]} while it receives a snapshot`,
     play: async (first) => {
       const { watch } = first;
-      const rehearsal = await beginTransfer(first, wideBandwidth);
+      const rehearsal = await beginSnapshotTransfer(first, wideBandwidth);
       if ('outcome' in rehearsal) {
         return rehearsal;
       }
@@ -303,14 +321,15 @@ function interruptedSnapshot(kind: keyof typeof interruptions): HardCase {
 
       const receiver = rehearsal.sender.node;
       const followers = [first.leader, ...watch.except(first.leader, receiver)] as const;
-      return interruptTransfer({ ...first, leader: receiver, followers }, kind, size);
+      return interruptSending({ ...first, leader: receiver, followers }, kind, size);
     },
   };
 }
 
-async function interruptTransfer(context: CaseContext, kind: keyof typeof interruptions, size: number) {
+/** Steps 2 to 4 of `interruptedSnapshot`. `size` is the number of bytes sent in the rehearsal. */
+async function interruptSending(context: CaseContext, kind: keyof typeof interruptions, size: number) {
   const { leader: receiver, watch } = context;
-  const transfer = await beginTransfer(context, Math.ceil(size / stretchedMs));
+  const transfer = await beginSnapshotTransfer(context, Math.ceil(size / stretchedMs));
   if ('outcome' in transfer) {
     return transfer;
   }
@@ -343,7 +362,9 @@ async function interruptTransfer(context: CaseContext, kind: keyof typeof interr
 
 interface Transfer {
   readonly sender: ReportedStatus;
+  /** The last log index that the snapshot covers. */
   readonly index: number;
+  /** The fault that limits the receiver's bandwidth. */
   readonly limit: CaseFault;
   sentBytes(): Promise<number>;
 }
@@ -353,7 +374,7 @@ interface Transfer {
  * reconnects it with a bandwidth of `kilobytes` per second. Cutting off a follower would not work,
  * because it could catch up from the entries that are buffered in its old connection.
  */
-async function beginTransfer(context: CaseContext, kilobytes: number): Promise<Transfer | CaseResult> {
+async function beginSnapshotTransfer(context: CaseContext, kilobytes: number): Promise<Transfer | CaseResult> {
   const { leader, followers, initial, watch } = context;
   if (initial.snapshotIndex === undefined) {
     return noSnapshotIndex;

@@ -1,8 +1,12 @@
-// The steps that the cases of repair-cases.ts share. `context.leader` is the node that led when the
-// case began. It is deposed, and then *repaired*: its successor brings its log up to date.
+// The steps that the hard cases in repair-cases.ts share. `context.leader` is the node that led
+// when the case began. It is deposed, and then *repaired*: its successor brings its log up to date.
 //
 // The load is stopped between the steps. Further writes would trigger another snapshot, and
-// installing that snapshot would hide most mistakes of the repair.
+// installing that snapshot would overwrite the repaired node's state, and so hide most bugs in the
+// repair.
+//
+// `context.followers` are all the other nodes. `context.watch` polls the nodes' statuses, and its
+// methods such as `forLeader` wait for a condition. `context.load` limits what the clients send.
 
 import type { ReportedStatus } from '../../cluster/status.ts';
 import type { LoadLimit } from '../nemesis.ts';
@@ -19,13 +23,14 @@ export function stopLoad({ load }: CaseContext): void {
   load.restrict({ nodes: [] });
 }
 
-/** Clients that are not blocked send three reads well within this time. */
+/** How long `findIdleLoad` waits for three reads. It is ample unless the clients are blocked. */
 const maxReadTrialMs = 1500;
 
 /**
- * Returns the load that goes on during a repair: a few reads a second, if a trial shows that they
- * do not lengthen the log. Reads make the leader contact the node that it repairs. Otherwise that
- * node may campaign, and a new leader would start the repair afresh.
+ * Returns the load to apply during a repair. It tries three reads first. If they append nothing to
+ * the log, the load is a few reads a second, and otherwise there is no load. Reads make the leader
+ * contact the node that it repairs. Otherwise that node may campaign, and a new leader would start
+ * the repair afresh.
  */
 export async function findIdleLoad(context: CaseContext, leader: string): Promise<LoadLimit> {
   const { watch, load } = context;
@@ -39,8 +44,8 @@ export async function findIdleLoad(context: CaseContext, leader: string): Promis
 }
 
 /**
- * Runs the system's actions on all nodes, to make them take a snapshot now. An automatic snapshot
- * is then unlikely to disturb the case.
+ * Runs the system's actions on all nodes, to make them take a snapshot now. That postpones their
+ * next automatic snapshot, which is then unlikely to happen during the case.
  */
 export function postponeSnapshots(context: CaseContext): Promise<void> {
   return context.runActions(context.watch.nodes, context.leader);
@@ -51,21 +56,22 @@ export async function writeUpTo(context: CaseContext, node: string, index: numbe
   const { watch, load } = context;
   await watch.until(async () => {
     const missing = index - (logEndOf(await watch.status(node)) ?? index);
-    // Reads may append entries too, so the goal is approached in steps.
+    // Reads may append entries too, so allow only half of the missing writes at a time, to avoid
+    // overshooting `index`.
     load.restrict({ nodes: [node], maxWrites: Math.ceil(missing / 2) });
     return missing <= 0;
   }, watch.reactionTimeoutMs);
   stopLoad(context);
 }
 
-/** Resolves to whether `node` has acknowledged one more write. */
+/** Lets clients send one write to `node`. Resolves to whether a write was acknowledged. */
 export async function writeOnce({ watch, load }: CaseContext, node: string): Promise<boolean> {
   load.restrict({ nodes: [node], maxWrites: 1 });
   return watch.forWrites(1, watch.nodes);
 }
 
 /**
- * Makes the followers of the deposed leader take a snapshot at about `index`. If no action of the
+ * Makes all nodes except the deposed leader take a snapshot at about `index`. If no action of the
  * system takes snapshots, this relies on automatic ones. Resolves to the snapshot index of
  * `successor`.
  */

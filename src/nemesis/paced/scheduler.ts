@@ -1,12 +1,14 @@
-// Runs the nemeses that have no schedule, at the cluster's own pace. A *round* begins when the
-// nodes have caught up. It is either a hard case, or a *plain fault* that lasts until the cluster
-// has reacted. Now and then, a plain fault is held for several seconds, as a *long fault*.
+// Injects paced faults, in a sequence of *rounds*. A round begins when the nodes have caught up,
+// and belongs to one nemesis. That nemesis either *plays* a hard case, which means running its
+// script, or injects a *plain fault*: an unscripted fault that lasts until the cluster has reacted.
+// Now and then, a plain fault is held for several seconds, as a *long fault*.
 //
 // Rounds never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
 // at least one round, even after the time limit, unless it plays only hard cases. If the user has
-// set no time limit, the run is *extended* until the rounds that `agenda.ts` requires are done. If
-// the cluster stays stuck after a round, no more faults follow, because a fault might get it going
-// again before the checkers have evidence.
+// set no time limit, the run is *extended* past its default limit, until each nemesis has played
+// its hard cases and any plain faults that the agenda requires. If the cluster stays stuck after a
+// round, no more faults follow, because a fault might get it going again before the checkers have
+// evidence.
 
 import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
@@ -34,17 +36,23 @@ const overtimeFaultMs = 1000;
 /** The run is no longer extended once the cluster has failed to recover this often in a row. */
 const maxFailedRecoveries = 2;
 
-const endedFirst = missed(outOfTime);
+/** The result of a hard case that the run had no time to finish. */
+const outOfTimeResult = missed(outOfTime);
 
 export interface PaceSettings {
   readonly random: Random;
+  /** The run's time limit without any extension, on the cluster's clock. */
   readonly endNs: number;
   /** The run may go on for this much longer, to finish its hard cases. */
   readonly maxExtensionMs: number;
+  /** Whether the system claims to survive a kill of all nodes at once. */
   readonly mayKillAll: boolean;
-  /** The result of `failover-test.ts`, which measures a failover if no timeout is stated. */
+  /**
+   * How long the cluster took to replace a lost leader in the *failover test*, which runs before
+   * this scheduler if the system states no election timeout.
+   */
   readonly measuredFailoverMs: number | undefined;
-  /** Undefined if the system does not state it. Its failovers are then measured. */
+  /** Undefined if the system does not state it. Measured failover times are then used instead. */
   readonly maxElectionTimeoutMs: number | undefined;
 }
 
@@ -52,9 +60,18 @@ export class PacedScheduler implements RunningNemesis {
   readonly #ports: FaultDeps;
   readonly #random: Random;
   readonly #wait: Waits;
+  /**
+   * Observes the cluster. Its `for…` methods wait for a condition, and its `sleep` takes a number
+   * of election timeouts. `hasElections` says that the cluster is known to replace a lost leader.
+   */
   readonly #watch: ClusterWatch;
+  /**
+   * Decides which nemesis and which hard case come next. `waiting` lists the nemeses that have had
+   * no round yet, and `unfinished` those for which the run is extended.
+   */
   readonly #agenda: Agenda;
   readonly #active = new Set<CaseFault>();
+  /** How many faults have hit each node. Hard cases prefer the followers with the fewest. */
   readonly #hits = new Map<string, number>();
   readonly #settings: PaceSettings;
   #longFaultDueMs: number;
@@ -81,7 +98,8 @@ export class PacedScheduler implements RunningNemesis {
     const { longFaultMs } = this.#watch;
     const lastChanceMs = Math.max(2 * longFaultMs, this.#wait.remainingMs() - longFaultMs);
     this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * longFaultMs, lastChanceMs);
-    // A nemesis that has already had a round ran the failover test, which counts as a long fault.
+    // At this point, a nemesis can have had a round only in the failover test. That test counts as
+    // a long fault, so the next long fault follows after the usual gap.
     if (nemeses.some(({ roundCount }) => roundCount > 0)) {
       this.#planNextLongFault();
     }
@@ -94,6 +112,8 @@ export class PacedScheduler implements RunningNemesis {
       if (paced === undefined) {
         return this.#recordUnplayed();
       }
+      // Fall back to plain faults if the nemesis was to play only the cases of `repair-cases.ts`,
+      // and all of those have proved impossible on this system.
       if (this.#agenda.isOutOfRepairs(paced)) {
         await this.#playFault(paced);
         continue;
@@ -142,7 +162,10 @@ export class PacedScheduler implements RunningNemesis {
     return this.#isExtended ? agenda.nextNemesis(agenda.unfinished) : agenda.nextNemesis();
   }
 
-  /** Lets the cluster recover. Resolves to its leader, if it is ready for a hard case. */
+  /**
+   * Waits for the cluster to recover. Resolves to the leader's status, or to null if no hard case
+   * can begin: the cluster has not recovered, has no leader, or is not known to hold elections.
+   */
   async #awaitCalm(): Promise<ReportedStatus | null> {
     const watch = this.#watch;
     this.#updateExtension();
@@ -164,7 +187,7 @@ export class PacedScheduler implements RunningNemesis {
 
   /** Records the cases that were never played, so that the verdict can say why. */
   #recordUnplayed(): void {
-    let { outcome } = endedFirst;
+    let { outcome } = outOfTimeResult;
     if (this.#isStuck) {
       outcome = 'the cluster did not recover from an earlier fault';
     } else if (!this.#watch.hasElections) {
@@ -178,13 +201,16 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {
-    // An action is over once `inject` returns, so wait only if it came with a fault on a node.
+    // An action, such as a snapshot, is over once it has been injected. Wait for a reaction only if
+    // the nemesis also hit a node with a fault, to interrupt the action.
     if (paced.nemesis.name === 'action') {
       const { fault } = await this.#injectPlain(paced, false);
       await this.#watch.sleep(fault.hit.length > 0 ? 1 : 0);
       return this.#healAll();
     }
 
+    // A `planned-change` is an operator's procedure, such as a rolling restart. It is never held as
+    // a long fault, nor added on top of another fault.
     const isLong = this.#isLongFaultDue() && paced.nemesis.impact !== 'planned-change';
     const { fault, leader } = await this.#injectPlain(paced, isLong && this.#watch.hasElections);
     const reaction = this.#awaitReaction(paced, fault, leader);
@@ -270,12 +296,13 @@ export class PacedScheduler implements RunningNemesis {
     beginEvent(record, 'hard-case', { name });
     const played = await hardCase.play(context);
     // Discard the result of a case that ran out of time, unless it found the cluster stuck.
-    const result = this.#hasTimeFor(0) || this.#isStuck ? played : endedFirst;
+    const result = this.#hasTimeFor(0) || this.#isStuck ? played : outOfTimeResult;
     context.load.restrict(null);
     await this.#healAll();
 
     const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
     endEvent(record, 'hard-case', { name, title, reached, outcome: result.outcome, faults });
+    // If the leader has to be guessed, any node may be the right guess, so allow retries for each.
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
     // A case may stall just because the host is busy. If the cluster recovers with more time,
     // report that the case was not completed.
@@ -300,6 +327,8 @@ export class PacedScheduler implements RunningNemesis {
     const leader = initial.node;
     const hitsOf = (node: string): number => this.#hits.get(node) ?? 0;
     const [first, ...others] = random.shuffle(watch.except(leader)).sort((a, b) => hitsOf(a) - hitsOf(b));
+    // A case may need another kind of fault than its own nemesis injects. It then borrows the fault
+    // from the run's nemesis of that kind, the lender.
     const borrow = (kind: string, target: FaultTarget) =>
       inject(present(this.#agenda.lender(kind), `the case needs the nemesis ${kind}`), target);
     const actions = this.#agenda.lender('action') ? [...nodeActionsOf(this.#ports.cluster.system).keys()] : [];

@@ -1,5 +1,6 @@
-// Follows a Kubernetes Job by polling, and collects the logs of its pods, which hold their results.
-// A log vanishes with its pod or node, so each is read as soon as its pod has ended.
+// Follows a Kubernetes Job by polling. Each of the Job's pods executes one *shard*, a part of a
+// nightly run, and prints its results to its log. A log vanishes with its pod or machine, so each
+// log is read as soon as its pod has ended. "Pod" and "node" have their Kubernetes meanings here.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
@@ -146,8 +147,8 @@ class JobFollower {
   }
 
   /**
-   * The log of a pod that is being deleted vanishes when it exits, so it is read while it is being
-   * written. There is only one attempt, because the pod's node may be dead.
+   * Follows the log of a pod that is being deleted, because the log will vanish as soon as the pod
+   * exits. There is only one attempt, because the pod's node may be dead.
    */
   async #streamLog(pod: Pod): Promise<void> {
     if (!this.#streamedPods.has(pod.metadata.name)) {

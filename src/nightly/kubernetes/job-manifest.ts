@@ -1,3 +1,6 @@
+// Builds the Kubernetes Job that spreads a nightly run over several machines. A *shard* is one
+// share of the runs. In this file, "pod" and "node" have their Kubernetes meanings.
+
 /** An Indexed Job in which each pod executes one shard. */
 export interface JobSpec {
   readonly name: string;
@@ -82,6 +85,7 @@ export function jobManifest({ name, namespace, image, shards, budgetMs, input, s
       backoffLimitPerIndex: 3,
       podFailurePolicy: {
         rules: [
+          // An evicted pod is retried whatever its exit code, because the first matching rule wins.
           { action: 'Count', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] },
           { action: 'FailIndex', onExitCodes: { operator: 'In', values: finalExitCodes } },
         ],

@@ -1,5 +1,10 @@
 // Turns the options of `nightly --shards` and `run --shards` into the input of a Job's pods. The
 // tests are planned and validated once, here, so that all pods share them.
+//
+// Two things are called a manifest. `createManifest` returns the plan of a nightly run, with its
+// tests and seed. `manifestOf` and `reusableManifestOf` return the Job's Kubernetes manifest.
+//
+// The values of secret options are *withheld* from both. Pods get them from a Kubernetes Secret.
 
 import { join } from 'node:path';
 import { type Context, loggerOf } from '../../api/progress.ts';
@@ -25,8 +30,8 @@ export interface PreparedJob {
 }
 
 /**
- * Prepares a nightly run as a Job. The arguments are those of `runNightly`. Throws a UsageError if
- * a Job cannot honour them.
+ * Prepares a nightly run as a Job. `overrides` take precedence over `configured`, the options from
+ * the configuration file. Throws a UsageError if a Job cannot honour the options.
  */
 export async function prepareNightlyJob(
   overrides: NightlyOptions,
@@ -97,6 +102,7 @@ export async function prepareSwarmJob(
   }
 
   const tests = job.input.tests.map((test) => ({ ...test, swarmSize: seeds }));
+  // Take the system's options (`--option`) from the planned test, where secrets are withheld.
   const withheld = { ...options, option: tests[0]?.options.option };
   const args = argsOf(swarmJobOptions, parseOptions(swarmJobOptions, withheld));
   const command = ['raft-chaos run', ...args.map(shellQuote)].join(' ');

@@ -1,6 +1,7 @@
 // Spreads the simulated runs of a nightly run over the pods of a Kubernetes Job. prepare-job.ts
-// plans the tests on this machine. Each pod executes one shard (run-shard.ts), and prints its
-// results to its log (shard-log.ts). This file creates the Job, and merges what the logs hold.
+// plans the tests on this machine. Each pod executes one *shard*, its share of the runs
+// (run-shard.ts), and prints its results to its log (shard-log.ts). This file creates the Job, and
+// merges what the logs hold.
 
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -19,8 +20,8 @@ import { manifestOf, type PreparedJob } from './prepare-job.ts';
 import { decodeShard } from './shard-log.ts';
 
 /**
- * Creates a Job, merges the results of its shards, and deletes it, also after an interrupt. It is
- * kept if its results could not be stored.
+ * Creates a Job, merges the results of its shards, and deletes the Job, even after an interrupt. If
+ * the results could not be stored, the Job is kept so that the user can collect them later.
  */
 export async function runJob(job: PreparedJob, context: Context): Promise<NightlyResult> {
   const { kubectl, values, input } = job;
@@ -49,7 +50,7 @@ export async function runJob(job: PreparedJob, context: Context): Promise<Nightl
   }
 }
 
-/** Waits for a Job, and merges the shards that report. Rejects if none does. */
+/** Waits for a Job, and merges the results in its pods' logs. Rejects if no log has any. */
 export async function collectJob(
   kubectl: Kubectl,
   name: string,

@@ -1,4 +1,8 @@
-// The part of a Kubernetes Job that runs inside each pod, as `raft-chaos nightly shard`.
+// The part of a Kubernetes Job that runs inside each pod, as `raft-chaos nightly shard`. A *shard*
+// is one pod's share of a nightly run. The pod prints its results to its log, from which the
+// process that started the Job reads them.
+//
+// A *manifest* in this file describes a nightly run and its tests. It is not a Kubernetes manifest.
 
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +20,7 @@ import { encodeShard } from './shard-log.ts';
 
 /**
  * The input that all pods of a Job share. If `seed` is undefined, it is derived from the Job's UID,
- * so that a reused manifest tests new seeds each time.
+ * so that each Job tests new seeds, even if it is created from the same YAML.
  */
 export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeof describeStart> | 'seed' | 'shard'> {
   readonly seed: number | undefined;
@@ -24,8 +28,9 @@ export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeo
 }
 
 /**
- * How long a pod that is being deleted waits before it exits and its log vanishes. This gives
- * `followJob` time to start reading the log, within Kubernetes' grace period of 30 s.
+ * How long a pod that is being deleted waits before it exits and its log vanishes. This gives the
+ * process that started the Job time to start reading the log, within Kubernetes' grace period of 30
+ * s.
  */
 const lingerMs = 10_000;
 
@@ -36,7 +41,7 @@ const lingerMs = 10_000;
 export async function runShard(context: NightlyContext): Promise<{ status: number; lines: readonly string[] }> {
   const manifest = readManifest();
   const { tests } = manifest;
-  // Fails at once if the image lacks a module.
+  // Validate all tests first, to fail at once if the image lacks a module that one of them needs.
   for (const { options } of tests) {
     await createTestCase(options, { hasDocker: false });
   }
@@ -51,13 +56,15 @@ export async function runShard(context: NightlyContext): Promise<{ status: numbe
       throw new ChaosError('pod-stopped', 'the pod was stopped before its shard ended');
     }
     // Report the failures found so far, because the replacement pod may not reach the same seeds.
-    // Exit with the status of a harness failure, because Kubernetes does not retry after a verdict.
+    // Exit with the status of a harness failure, because Kubernetes would not start a replacement
+    // after an exit status that stands for a verdict.
     await sleep(lingerMs);
     return { status: exitStatus.failure, lines: encode({ isFinished: false }) };
   }
 
-  // The exit status covers only this shard. So do not require all seeds of a swarm (`swarmSize`),
-  // and treat a shard that had nothing to run as valid.
+  // The exit status covers only this shard. So drop `swarmSize`, the number of seeds that all
+  // shards together must run, before `triage` computes the verdict. A shard that had nothing to run
+  // is valid.
   const partialTests = tests.map(({ swarmSize: _, ...test }) => test);
   const metadata = { ...manifest, endedAt: new Date().toISOString(), wasInterrupted: false };
   const valid = batches.length === 0 || triage(metadata, partialTests, batches, emptyLedger).valid;

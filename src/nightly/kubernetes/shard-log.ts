@@ -5,6 +5,9 @@
 //   raft-chaos-shard <{ manifest, batches }>
 //
 // Each document is JSON, compressed with Brotli and encoded in Base64.
+//
+// A *shard* is the part of a nightly run that one pod executes. The `manifest` is the plan of the
+// nightly run, and each *batch* holds the results of a group of runs of one test.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -46,9 +49,13 @@ export function encodeShard(shard: StoredNightly): readonly string[] {
   return lines;
 }
 
-/** Lists the folders of the best example of each failure, then of the second best, and so on. */
+/**
+ * Lists the folders of the best example of each failure, then of the second best, and so on. The
+ * best examples are runs that have been shrunk, or whose cause is known.
+ */
 function exampleFolders({ manifest, batches }: StoredNightly): readonly string[] {
   const runs = batches.flatMap((batch) => batch.runs);
+  // A *sighting* groups the runs that failed in the same way, with the best example first.
   const failed = sightingsOf(runs, manifest.tests).map((sighting) => sighting.runs);
   const groups = [...failed, runs.filter(({ valid }) => valid === 'unknown')];
 
@@ -63,7 +70,7 @@ function exampleFolders({ manifest, batches }: StoredNightly): readonly string[]
 function encodeRunFolder(nightlyFolder: string, path: string): string | null {
   const folder = join(nightlyFolder, path);
   const files = listFilesRecursive(folder);
-  // JSON takes up to six characters for a byte.
+  // JSON takes up to six characters for a byte, so an eighth of the limit leaves a margin.
   if (files.reduce((sum, { bytes }) => sum + bytes, 0) > maxLineBytes / 8) {
     return null;
   }

@@ -1,5 +1,6 @@
-// Schemas of what a shard's pod reports. The pod runs the tested code, so its output is untrusted:
-// paths must stay in their folder, and commands must be safe to paste.
+// On Kubernetes, a nightly run is split into *shards*, each of which runs in its own pod. These
+// schemas validate the results that such a pod reports. The pod runs the tested code, so its output
+// is untrusted: paths must stay in their folder, and commands must be safe to paste into a shell.
 
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
@@ -15,14 +16,19 @@ const path = v.pipe(
   string,
   v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
 );
-/** Replaces the program's name, and quotes every argument again. */
+/**
+ * The command that reproduces a run. Its first two words are replaced with `raft-chaos run`, and
+ * every argument is quoted again, so that the shell cannot be made to run anything else.
+ */
 const command = v.pipe(
   string,
   v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
 );
 
+/** Something that runs can cover, such as a workload, a kind of fault or a hard case. */
 const situation = v.object({ kind: v.picklist(situationKinds), name: string });
 
+/** A planned test, which is run with one or more seeds. `TestCase` documents the fields. */
 const test = v.object({
   name: string,
   backend: v.picklist(['docker', 'sim']),
@@ -41,6 +47,7 @@ const test = v.object({
   swarmSize: v.exactOptional(count),
 });
 
+/** The shard's options and planned tests. `NightlyManifest` documents the fields. */
 const manifest = v.object({
   id: v.pipe(string, v.regex(/^\w[\w.]*$/)),
   startedAt: timestamp,
@@ -60,6 +67,7 @@ const manifest = v.object({
   isFinished: v.boolean(),
 });
 
+/** The result of one run. `RunSummary` documents the fields. */
 const run = v.object({
   test: string,
   workload: string,
@@ -74,6 +82,7 @@ const run = v.object({
   folder: v.nullable(path),
 });
 
+/** The results of a group of runs of one test. `BatchRecord` documents the fields. */
 const batch = v.object({
   test: string,
   index: count,

@@ -38,6 +38,7 @@ export function formatCoverage(coverage: readonly CoverageEntry[]): string {
 }
 
 interface KindCoverage {
+  /** The singular and plural name of a kind of situation, such as `workload` and `workloads`. */
   readonly nouns: readonly [string, string];
   readonly entries: readonly CoverageEntry[];
 }

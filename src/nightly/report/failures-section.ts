@@ -6,8 +6,13 @@ import { keyOf } from '../ledger.ts';
 import type { Failure, NightlyRecord, PastNightly } from '../nightly-record.ts';
 import { dateOf, failureFacts, reportOf, reproduceCommand, titleOf } from './format.ts';
 
-/** Renders a table with a row per failure and a column per night. `nights` ends with `nightly`. */
+/**
+ * Renders a table with a row per failure and a column per nightly run. `nightly` is the nightly run
+ * that the report is about. `nights` lists the recent nightly runs, and ends with that one.
+ */
 export function failuresSection(nightly: NightlyRecord, nights: readonly PastNightly[]): Content {
+  // First come the failures that are open or have just been fixed. Failures that were fixed earlier
+  // follow, as long as they appear in one of the displayed nights.
   const current = currentFailures(nightly);
   const recent = new Set(nights.flatMap(({ failures }) => failures.map(({ key }) => key)));
   const earlier = nightly.failures.filter((failure) => !current.includes(failure) && recent.has(keyOf(failure)));

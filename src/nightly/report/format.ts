@@ -13,13 +13,18 @@ export function titleOf({ system, signature: { workload, title } }: LedgerEntry)
   return truncateText(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
 }
 
-/** Lists what the terminal, the page, the summary and the issue say below a failure's title. */
+/**
+ * Lists the facts that appear below a failure's title in the terminal, the HTML report, the
+ * Markdown summary and the GitHub issue.
+ */
 export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: string, text: string][] {
   const { signature, state, example, firstSeen, lastGood, commits } = failure;
-  // The example run may have several failures, and its `cause` explains only the first.
+  // `example` is one run that had this failure. It may have had other failures too, and its `cause`
+  // explains only the first in its list.
   const cause = example?.signatures[0]?.id === signature.id && example.cause;
   const isOpen = state !== 'fixed';
-  // A crash's title already quotes its error, so its output is added only if it has no report.
+  // The details of a crash are the node's output, whose error the title already quotes. So show
+  // them only if the example run has no stored report in which to look them up.
   const hasDetails = isOpen && (signature.severity !== 'crash' || example?.folder === null);
   const facts = {
     status: failure.status,
@@ -35,6 +40,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
   return Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1]));
 }
 
+/** Returns the command for the first of `retests`, the options of runs that had this failure. */
 export function reproduceCommand({ retests: [options = {}] }: LedgerEntry): string {
   const args = Object.entries(options).flatMap(([name, values]) =>
     [values].flat().map((value) => `${flagOf(name)} ${shellQuote(value)}`),
@@ -43,8 +49,8 @@ export function reproduceCommand({ retests: [options = {}] }: LedgerEntry): stri
 }
 
 /**
- * Returns the path of a failure's report, preferably that of the shrunk run. Null if none is
- * stored.
+ * Returns the path of a failure's report, preferably that of the shrunk (minimized) run. Null if
+ * none is stored.
  */
 export function reportOf({ example, signature }: LedgerEntry & Partial<Failure>): string | null {
   const folder = example?.shrunk?.[signature.id] ?? example?.folder;

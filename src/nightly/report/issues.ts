@@ -2,6 +2,9 @@
 // failures from night to night. Each issue begins with an HTML comment that holds a copy of its
 // ledger entries. The copy links the issue to its failures, records the last state that was posted
 // for each, and serves as a backup if the ledger is lost.
+//
+// A failure's *signature* identifies it across runs. A failure fails the CI job until it is fixed,
+// or until the user *accepts* it in the configuration.
 
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
@@ -51,11 +54,13 @@ const label = 'raft-chaos';
 /** GitHub rejects longer issues. */
 const maxBodyChars = 65_000;
 
+/** The content of the HTML comment with which an issue begins. */
 const markerSchema = v.object({ ledger: v.string(), entries: v.array(entrySchema) });
 
 /**
  * Opens, updates and closes issues. In the result, `lost` lists the unfixed failures that an issue
- * records, but that are missing or outdated in the ledger.
+ * records, but that are missing or outdated in the ledger. `hasUnaccepted` says whether any of
+ * those has not been accepted.
  */
 export async function reportFailures(nightly: NightlyRecord, repository: Repository, origin: Origin) {
   const existing = (await listIssues(repository)).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
@@ -106,19 +111,21 @@ export async function reportFailures(nightly: NightlyRecord, repository: Reposit
  * nothing newer about the failure.
  */
 function reconcile(stored: LedgerEntry, { failures }: NightlyRecord): LedgerEntry {
-  const own = failures.find((failure) => keyOf(failure) === keyOf(stored));
-  if (own === undefined || own.lastSeen.startedAt < stored.lastSeen.startedAt) {
+  const inLedger = failures.find((failure) => keyOf(failure) === keyOf(stored));
+  if (inLedger === undefined || inLedger.lastSeen.startedAt < stored.lastSeen.startedAt) {
     return stored;
   }
-  const hasRecurred = own.lastSeen.startedAt > stored.lastSeen.startedAt;
+  const hasRecurred = inLedger.lastSeen.startedAt > stored.lastSeen.startedAt;
   if (stored.state === 'fixed' && !hasRecurred) {
     return stored;
   }
   // If the ledger was lost, it reports a known failure as new. The issue then supplies its history.
   const knownState = hasRecurred ? stateWhenSeen(stored.state) : stored.state;
   const { firstSeen, lastGood, commits } = stored;
-  const onset = own.lastGood === null && stored.state !== 'fixed' && { lastGood, commits };
-  return { ...own, ...onset, firstSeen, state: own.state === 'new' ? knownState : own.state };
+  // `lastGood` is the last night that passed before the failure, and `commits` lists the commits in
+  // between. If the ledger lacks them, take them from the issue, unless they predate a fix.
+  const onset = inLedger.lastGood === null && stored.state !== 'fixed' && { lastGood, commits };
+  return { ...inLedger, ...onset, firstSeen, state: inLedger.state === 'new' ? knownState : inLedger.state };
 }
 
 /**

@@ -35,6 +35,7 @@ function toJunitCase(test: NightlyTest, { failures, inconclusive }: NightlyRecor
   const { name, system, backend, counts } = test;
   const identity = { group: `${system} ${backend}`, name };
 
+  // `failsJob` excludes the failures that are fixed, or that the user has accepted.
   const own = failures.filter((failure) => failsJob(failure) && failure.tests.includes(name));
   if (own.length > 0) {
     const message = `${own.map(titleOf).join('; ')} (${formatRunCounts(counts)})`;

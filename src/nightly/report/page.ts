@@ -1,5 +1,6 @@
 // Renders `index.html`, the page of a nightly run: its verdict and failures first, then the runs
-// without a verdict, the warnings, the situations reached, all tests, and the trends.
+// without a verdict, the warnings, the coverage (which workloads, faults and so on were exercised),
+// all tests, and the trends.
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { readBrowserAsset } from '../../base/real/browser-asset.ts';
@@ -20,6 +21,7 @@ import { trendsData, trendsSection } from './trends-section.ts';
  */
 const maxTrendRuns = 31;
 
+/** The number of recent nightly runs that the section on failures shows. */
 const maxTableNights = 7;
 const maxReportLinks = 10;
 
@@ -80,6 +82,8 @@ function testsSection({ tests, skippedTests, valid: verdict }: NightlyRecord): H
 }
 
 function aboutSection({ machines, versions, command }: NightlyRecord): Html {
+  // A nightly run may be split into parallel jobs (shards). `machines` describes each one's
+  // machine.
   const machineFacts = [...new Set(machines)].map((machine): [string, string] => {
     const count = machines.filter((other) => other === machine).length;
     return [count === 1 ? 'machine' : plural(count, 'shard'), machine];

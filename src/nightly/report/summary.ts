@@ -36,6 +36,7 @@ export function renderNightlySummary(nightly: NightlyRecord): string {
   return `${parts.join('\n\n')}\n`;
 }
 
+/** Renders an entry of the ledger, which tracks failures from one nightly run to the next. */
 export function renderFailure(failure: LedgerEntry): string {
   const report = reportOf(failure);
   const facts = failureFacts(failure).concat(report === null ? [] : [['report', report]]);

@@ -1,6 +1,11 @@
 // Checks what the Raft library hands to the application: payloads, results, backups and the log ID.
 // leadership-monitor.ts checks the library's notifications about leaders. A message's *position* is
-// its number in the order of delivery.
+// its number in the order of delivery. The *log ID* is a random number that identifies the
+// cluster's log.
+//
+// A *session* lets a client retry a message without having it applied twice. The replicated session
+// table keeps each message until the client acknowledges its result, and a retry must return that
+// same result.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
@@ -24,6 +29,7 @@ export class ApplicationMonitor {
     this.#onViolation = onViolation;
   }
 
+  /** Called after each protocol step of any node. Records what the step has newly committed. */
   stepped({ after: { commitIndex, applied, log }, effects }: ObservedStep): void {
     if (commitIndex <= this.#commitIndex) {
       return;
@@ -41,6 +47,7 @@ export class ApplicationMonitor {
     const report = (rule: ProtocolRule, problem: string): void =>
       this.#onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
     let isRestoring = false;
+    // The number of snapshots that the library is currently reading from the state machine.
     let openStreams = 0;
     const checkOverlap = (): void => {
       if (isRestoring && openStreams > 0) {
@@ -54,6 +61,7 @@ export class ApplicationMonitor {
 
     return {
       onApplied: ({ position, payload }, result) => {
+        // A payload must have its own buffer, or the application could reach unrelated bytes.
         if (payload.buffer.byteLength !== payload.length) {
           report('same-delivery', `delivers the message at position ${position} as a view into a larger buffer`);
         }
@@ -76,6 +84,8 @@ export class ApplicationMonitor {
         }
       },
 
+      // A session's messages must be delivered in the order in which they were sent. The returned
+      // callback receives the new message's position.
       onSessionMessage: (session) => {
         const positions = getOrCreate(sessions, session, () => []);
         const call = positions.push(0) - 1;
@@ -103,6 +113,8 @@ export class ApplicationMonitor {
         }
       },
 
+      // A job that runs only while its node leads in `term` must not get a message into another
+      // term.
       onLeaderMessage: (term, position) => {
         const appendedIn = this.#terms.get(position) ?? term;
         if (appendedIn !== term) {
@@ -113,6 +125,7 @@ export class ApplicationMonitor {
         }
       },
 
+      // A backup must contain every message that was committed before it began.
       onBackup: () => {
         const committed = this.#committed.position;
         return (position) => {

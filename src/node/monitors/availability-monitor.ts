@@ -7,6 +7,11 @@
 //
 // A *call* is a request to a node's client API. An *admin call* is a leadership transfer or a
 // membership change. A time of -Infinity means "never so far", and Infinity means "not yet".
+//
+// Two settings slow down the *application*, a node's state machine, on purpose: `applyDelayMs`
+// delays each message that `slowNode` applies, and `streamDelayMs` delays snapshots and restores. A
+// node's `applyLag` says how far its application is behind its commit index, or is null if it is
+// not behind.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
@@ -41,11 +46,9 @@ const requestErrorCodes = [
   'bad-membership',
   'membership-changed',
 ];
-/**
- * The grace period for the nodes' initial connections, and the interval between cluster health
- * checks, in milliseconds.
- */
+/** The grace period for the nodes' initial connections. */
 const startupMs = 1000;
+/** How often steps trigger a recomputation of the serving members. */
 const checkIntervalMs = 20;
 /** A message above this size may need several round trips, and delay those behind it. */
 const largeMessageBytes = 32 * 1024;
@@ -74,8 +77,8 @@ interface FinishedCall {
  * A node or link is healthy once its last fault ended long enough ago for the connections to be
  * replaced. A member is serving if it is healthy, has a healthy link to the leader, and has caught
  * up. The cluster is stable while the serving members are a majority. Then a call to a serving
- * member must succeed promptly, and none of them may time out. Leadership transfers and membership
- * changes among serving members do not end that state.
+ * member must succeed promptly, and no serving member may have an election timeout. Leadership
+ * transfers and membership changes among serving members leave the cluster stable.
  */
 export class AvailabilityMonitor {
   readonly #onViolation: (violation: RuleViolation) => void;
@@ -103,8 +106,10 @@ export class AvailabilityMonitor {
   /** The maximum latency of a client request in a stable cluster, in milliseconds. */
   readonly #maxCallLatencyMs: number;
   /**
-   * Whether the configured timeouts are long enough, given the network and disk latencies, for
-   * heartbeats and client requests, and for an election.
+   * Whether the configured timeouts are long enough for the network and disk latencies.
+   * `heartbeats` is true if heartbeats and client requests complete in time, and `elections` if
+   * elections and admin calls do too. A check is skipped if it relies on a timeout that is too
+   * short.
    */
   readonly #areTimeoutsLongEnough: { readonly heartbeats: boolean; readonly elections: boolean };
   /** The leader of the latest term, or the target of its transfer. */
@@ -209,8 +214,9 @@ export class AvailabilityMonitor {
     return {
       ...protocol,
       onConfigured: () => {
-        // A late start means that the node first ran with settings that its peers refuse (see
-        // uneven-settings.ts). The peers have backed off, so give them time to reconnect.
+        // To test misconfiguration, a node may first run with settings that its peers refuse (see
+        // uneven-settings.ts), which delays its real start. The peers have backed off in the
+        // meantime, so give them time to reconnect.
         const delayMs = this.#nowMs() - startMs;
         const isLate = delayMs > this.#maxElectionTimeoutMs;
         this.#preparing.delete(node);
@@ -261,6 +267,10 @@ export class AvailabilityMonitor {
     this.#updateServing();
   }
 
+  /**
+   * Creates the monitor which checks that reads do not starve on a node with a slow application.
+   * The cluster is *calm* while nothing but a slow application disturbs it.
+   */
   #backlogMonitor(node: NodeId): BacklogMonitor {
     const context = {
       nowMs: this.#nowMs,
@@ -290,7 +300,8 @@ export class AvailabilityMonitor {
       this.#lastChangeMs = nowMs;
     }
     if ((hasInstalledSnapshot || after.applyLag?.isFull) && this.#delays.streamDelayMs > 0) {
-      // A restore, or a node whose log is full, may have to wait for the node's own slow snapshot.
+      // The node may be busy taking a slow snapshot. It may have to finish that before it can
+      // restore the leader's snapshot, or compact a full log to accept more entries.
       this.#excuse(node, 2 * this.#delays.streamDelayMs);
     }
     if (before.applyLag !== null) {
@@ -367,8 +378,8 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Checks that a pre-candidate's election timeout is within the configured range. Backoff does not
-   * apply to pre-candidates.
+   * Checks that a pre-candidate's election timeout is within the configured range. A pre-candidate
+   * must not back off, that is, wait longer after each failed attempt.
    */
   #checkPrevoteWait(node: NodeId, { term }: State): void {
     const setMs = this.#timerStartMs.get(node) ?? 0;
@@ -504,8 +515,9 @@ export class AvailabilityMonitor {
   /** Checks that a read or write failed or was slow only if there is a legitimate reason. */
   #checkCall(call: FinishedCall): void {
     const { snapshotInstallMs, failedCallMs } = this.#lastEventsOf(call.node);
-    // Skip the check if an earlier request in the node's session failed, which may fail this one
-    // too, or if the node was restoring a snapshot. Reads use no session.
+    // A node sends its writes in one client session, so the failure of one may fail the others.
+    // Skip the check for a write if another call failed while it was in progress. Also skip it for
+    // any call soon after the node installed a snapshot.
     const followsFailure = failedCallMs >= call.startMs && !call.route.startsWith('GET');
     if (followsFailure || snapshotInstallMs + this.#recoveryMs >= call.startMs) {
       return;
@@ -543,8 +555,10 @@ export class AvailabilityMonitor {
       return;
     }
 
-    // A request sent before the cluster was stable may have been lost. But after a definite
-    // failure, the library should have retried it.
+    // A failure is a violation in two cases. Either the node was serving throughout the call, and
+    // the load does not explain the failure. Or the node has been serving for long enough to
+    // answer, and the error is `definite` (the request had no effect), so the library should have
+    // retried. Other errors may come from a request lost before the cluster was stable.
     const hasTimedOutInQueue = hasQueued && elapsedMs >= this.#requestTimeoutMs - 1;
     const isExpected = hasTimedOutInQueue || (followsLargeMessage && error.code === 'leadership-lost');
     if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
@@ -554,8 +568,9 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Records `node` as the expected leader of `term`. After an unplanned change, the cluster counts
-   * as unstable until the members catch up.
+   * Records `node` as the expected leader of `term`. A change is *planned* if it is a leadership
+   * transfer that is bound to succeed. After any other change, the cluster counts as unstable until
+   * the members catch up.
    */
   #expectLeader(node: NodeId, term: number, { isPlanned }: { readonly isPlanned: boolean }): void {
     this.#leader = { node, term };
@@ -707,8 +722,8 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Whether there has been no fault, overload or snapshot transfer since `sinceMs`. A transfer or a
-   * membership change may need every node.
+   * Whether there has been no fault, overload or snapshot transfer since `sinceMs`. Only then must
+   * an admin call succeed, because it may need every node and not just a majority.
    */
   #isQuiescentSince(sinceMs: number): boolean {
     const isHealthy = [...this.#healthyFromMs.values(), ...this.#busyUntilMs.values()].every(

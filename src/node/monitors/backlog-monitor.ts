@@ -3,8 +3,9 @@ import type { State } from '../../raft/protocol/state.ts';
 interface PendingRead {
   readonly startMs: number;
   /**
-   * The last message position that the read may have to wait for. Null until the leader must have
-   * confirmed the read.
+   * An upper bound on the number of messages that must be applied before the read is answered. It
+   * is null for the first `confirmMs`. By then the leader must have confirmed the read, so the
+   * leader's count of delivered messages is taken as the bound.
    */
   position: number | null;
   /** When the state machine reached that position, or null if it has not. */
@@ -16,7 +17,7 @@ export interface BacklogContext {
   /** The time within which a leader that is in contact with a quorum confirms a read. */
   readonly confirmMs: number;
   readonly leaderState: () => State | undefined;
-  /** Whether nothing but a slow application has disturbed the cluster since this time. */
+  /** Whether the cluster has had no fault since this time, other than a slow state machine. */
   readonly isCalmSince: (sinceMs: number) => boolean;
 }
 
@@ -42,10 +43,15 @@ export class BacklogMonitor {
     return () => this.#reads.delete(read);
   }
 
+  /**
+   * Called when the state machine has applied `position` messages. Reports each read that is still
+   * waiting `confirmMs` after its backlog was applied, unless a fault may explain the delay.
+   */
   onApplied(position: number): void {
     const { confirmMs, leaderState, isCalmSince } = this.#context;
     const nowMs = this.#context.nowMs();
     for (const read of this.#reads) {
+      // The reads are ordered by their start, so if this one is too recent, all the rest are too.
       if (nowMs < read.startMs + confirmMs) {
         return;
       }

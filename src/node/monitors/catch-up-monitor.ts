@@ -23,6 +23,7 @@ export class CatchUpMonitor {
     this.#report = report;
   }
 
+  /** Called when the leader reports `catch-up-abandoned`. */
   onAbandoned(): void {
     this.#abandonedIndex = this.#commitIndex;
   }
@@ -45,6 +46,8 @@ export class CatchUpMonitor {
   }
 
   #checkFollower(id: NodeId, before: Progress, { mode, match, missedQuorumChecks }: Progress): void {
+    // A follower may need another snapshot if it has been silent for a whole election timeout, or
+    // has lost entries that it had acknowledged.
     if (missedQuorumChecks > 1 || match < before.match) {
       this.#snapshots.delete(id);
       return;

@@ -69,8 +69,9 @@ export class HandoverMonitor {
     this.#trackConnections();
     this.#owesHandover = canHandOverAtOnce(after);
     for (const { request } of events.flatMap((event) => (event.type === 'request' ? event.requests : []))) {
-      // Only the transfer of a graceful stop sets `acceptsLag`. Seeing the request is enough here,
-      // because the rule `stalled` checks that the transfer proceeds.
+      // `acceptsLag` lets a transfer proceed although the target has messages left to apply. Only a
+      // graceful stop sets it. Seeing the request is enough here, because `LivenessMonitor` checks
+      // that the transfer proceeds.
       if (request.type === 'transfer-leadership' && request.acceptsLag) {
         this.#owesHandover = false;
         this.#checkSuccessor(request.to, before);
@@ -83,6 +84,7 @@ export class HandoverMonitor {
    * checks instead of time, so that a long pause of the process counts only once.
    */
   #checkHungDisk({ before, after, events }: ObservedStep): void {
+    // No write completed in this step, and entries were committed that the node has not stored.
     const isBypassed = after.durableWrite === before.durableWrite && after.durableIndex < after.commitIndex;
     if (after.role.name !== 'leader' || !isBypassed) {
       this.#hungChecks = 0;
@@ -105,6 +107,7 @@ export class HandoverMonitor {
     }
   }
 
+  /** Checks that no connected successor has applied more of the log than the chosen one. */
   #checkSuccessor(to: NodeId, state: State): void {
     const voters = successorsOf(state).map(({ id, progress }) => ({
       id,

@@ -21,8 +21,10 @@ export class LeadershipMonitor implements LeadershipObserver {
   #state: State | null = null;
   /** Whether the application listens to leader changes, and is waiting in `whileLeading`. */
   #isInterested = false;
+  /** The last change that the library passed to `onLeaderChange`. */
   #announced: LeaderChange = { term: 0, leader: null };
   #job: Job | null = null;
+  /** The fencing token of the latest job, or 0 before the first. */
   #lastToken = 0;
   /**
    * The number of committed messages that this node knew of just before it became leader. The
@@ -84,6 +86,7 @@ export class LeadershipMonitor implements LeadershipObserver {
     this.#announced = change;
   }
 
+  /** `position` is the number of messages that the application has applied. */
   onJobStart(job: Job, position: number): void {
     const state = this.#state;
     const start = `starts a leader-only job with the fencing token ${job.term}`;

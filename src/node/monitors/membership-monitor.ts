@@ -4,10 +4,13 @@
 // - A call succeeds only if the cluster had the requested members at some time during the call.
 // - A leader begins only changes that some call has requested, and does not undo other changes. A
 //   finished call no longer counts once it has definitely failed, or a later call has succeeded.
-// - A leader enters joint consensus only after a majority of the future voters has stored a new
-//   entry. The option `force` would skip this, but the built-in node never uses it.
+// - A leader enters joint consensus only after a majority of the future voters has stored an entry
+//   that was appended after the change began, which proves that they are alive. The library's
+//   option `force` would skip this, but the built-in node never uses it.
 // - A leader does not promote a learner that is still restoring a snapshot.
 // - Nodes that have committed the same entries have the same members.
+//
+// In a node's state, `configurations[0]` is its last committed configuration.
 
 import { formatMember } from '../../base/format.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
@@ -22,6 +25,7 @@ import type { ProtocolObserver } from '../program/node-observer.ts';
 import { followersOf } from './followers.ts';
 
 interface TrackedCall extends MembershipCall {
+  /** Whether the committed members have matched the request at any time since the call began. */
   wasFulfilled: boolean;
   hasEnded: boolean;
 }
@@ -51,6 +55,7 @@ export class MembershipMonitor {
     this.#onViolation = onViolation;
   }
 
+  /** Records the start of a call. Returns the function that records its outcome. */
   onCall(node: NodeId, request: MembershipCall): ReturnType<ProtocolObserver['onMembershipCall']> {
     const earlierCalls = [...this.#calls].filter(({ hasEnded }) => hasEnded);
     const call = { ...request, wasFulfilled: fulfills(this.#members, request), hasEnded: false };
@@ -89,6 +94,8 @@ export class MembershipMonitor {
 
   stepped(node: NodeId, step: ObservedStep): void {
     const { before, after } = step;
+    // A log that now starts beyond the old commit index was replaced by a leader's snapshot. That
+    // snapshot must be restored if it has messages that the node has not applied.
     if (after.logStart.index > before.commitIndex && (after.snapshot?.position ?? 0) > before.applied.position) {
       this.#unrestored.set(node, after.logStart.index);
     }
@@ -125,6 +132,7 @@ export class MembershipMonitor {
     }
   }
 
+  /** Reports a learner that becomes a voter (`incoming`) while it restores a snapshot. */
   #checkPromotions(node: NodeId, state: State): void {
     for (const { id, role, progress } of followersOf(state)) {
       const index = this.#unrestored.get(id);
@@ -177,16 +185,21 @@ export class MembershipMonitor {
   }
 }
 
+/** Returns the members that a leader is changing to, if it has a change in progress. */
 function targetOf({ role }: State): Configuration | undefined {
   return role.name === 'leader' ? role.change?.target : undefined;
 }
 
+/** Whether `members` are as requested. A call about a single `member` ignores all others. */
 function fulfills(members: Configuration, { target, member }: MembershipCall): boolean {
   const differing = differingMembers(members, target);
   return member === null ? differing.length === 0 : !differing.includes(member);
 }
 
-/** Whether going from `current` to `target` fulfills a call, and changes no other members. */
+/**
+ * Whether going from `current` to `target` fulfills a call, and changes only the members that the
+ * caller meant to change. `call.seen` is the configuration on which the caller based its request.
+ */
 function wants(call: MembershipCall, current: Configuration, target: Configuration): boolean {
   const changed = differingMembers(current, target);
   const intended = differingMembers(call.seen, call.target);

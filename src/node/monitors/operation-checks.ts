@@ -1,9 +1,10 @@
 // Attaches four monitors to a starting node. They check guarantees that matter to operators:
 //
-//   ResourceMonitor   whether memory and disk stay within their bounds
-//   CatchUpMonitor    whether a follower needs only one snapshot
-//   StatusMonitor     whether `status` and `metrics` are true
-//   HandoverMonitor   whether leadership goes to a node that can serve, and a stop is complete
+//   ResourceMonitor   memory and disk use stay within their bounds
+//   CatchUpMonitor    a follower that is behind catches up without needing a second snapshot
+//   StatusMonitor     the library's `status` and `metrics` match the node's real state
+//   HandoverMonitor   leadership is transferred to a node that can serve clients, and a graceful
+//                     stop leaves nothing unfinished
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { StoredFiles } from '../../system/observer.ts';

@@ -11,10 +11,13 @@
 //   ApplicationMonitor   whether the application gets correct payloads, results and backups
 //   StateCoverage        which rare states the run has reached
 //
-// `ProtocolHistory` remembers the facts on which all nodes must agree, such as the leader of each
-// term. Its `record` methods report a contradiction, and its `check` reports a rule's violation.
+// `ProtocolHistory` is not the run's history. It remembers the facts on which all nodes must agree,
+// such as the leader of each term, and its `record` methods report a fact that contradicts an
+// earlier one. The imported `check...` functions return a violation or null, and
+// `ProtocolHistory.check` reports the result unless it is null.
 //
-// States are immutable, so comparing references shows which parts a step has changed.
+// States are immutable, so comparing references shows which parts a step has changed. A node's disk
+// writes are numbered, and become durable in that order.
 
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { nextSessionId } from '../../raft/protocol/applied.ts';
@@ -85,8 +88,9 @@ export class ProtocolMonitor {
   /** For each node, the sequence number of the write that persists its latest vote. */
   readonly #voteWrites = new Map<NodeId, number>();
   /**
-   * The number of each node's last durable write. It is tracked separately, because a busy node
-   * sends the messages that waited for a write before its protocol state records that write.
+   * The sequence number of each node's last durable write. `State.durableWrite` may lag behind:
+   * when a write completes, the node at once sends the votes and acknowledgements that waited for
+   * it, but updates its state only in the next step.
    */
   readonly #durableWrites = new Map<NodeId, number>();
 
@@ -122,6 +126,7 @@ export class ProtocolMonitor {
     return latest?.node ?? null;
   }
 
+  /** Called when a fault resets a node's disk to an earlier state, which excuses lost entries. */
   onRollback(node: NodeId): void {
     this.#lostUpTo.set(node, this.#states.get(node)?.log.last ?? 0);
   }
@@ -336,6 +341,7 @@ export class ProtocolMonitor {
   /** Checks that the lease of every earlier leader has expired, by that leader's own clock. */
   #checkEarlierLeases(node: NodeId, term: number): void {
     for (const [other, { role, term: earlier, commitIndex }] of this.#states) {
+      // A leader serves no reads before the first entry of its term is committed.
       if (role.name !== 'leader' || earlier >= term || this.#starting.has(other) || commitIndex < role.termStart) {
         continue;
       }
@@ -483,6 +489,7 @@ export class ProtocolMonitor {
     { before, after, events }: ObservedStep,
     { to, message }: Effect & { type: 'send' },
   ): void {
+    // A denied vote is not checked if the node has already voted, or if this step changed its log.
     const isUnexplainedDenial =
       message.kind === 'vote' && !message.granted && after.votedFor === null && before.log === after.log;
     if (!isUnexplainedDenial && message.kind !== 'append-rejected') {
@@ -600,6 +607,7 @@ export class ProtocolMonitor {
   }
 }
 
+/** Tells `ProtocolHistory` how to compare log entries, and how to read their members. */
 const entryKind = {
   isSame: sameEntry,
   membersOf: (entry: Entry) => (entry.kind === 'configuration' ? entry.configuration : null),
@@ -641,8 +649,9 @@ function finalConfiguration(members: Configuration): Configuration {
 }
 
 /**
- * Records, for each term, the highest index that a leader's messages to this node have covered.
- * Unless an entry is committed, the node must not acknowledge it beyond that index.
+ * Records in `offered`, for each term, the highest log index that the leader has sent to this node.
+ * The node may acknowledge entries only up to that index or its own commit index, because it cannot
+ * know whether later entries match the leader's.
  */
 function recordOffers(offered: Map<number, number>, events: readonly Event[]): void {
   for (const event of events) {

@@ -1,7 +1,7 @@
-// Measures which *rare states* a simulated run reaches. They are named situations, not values of
-// the protocol's `State`. Three tables list them by how they are detected: `stepStates` after a
-// protocol step, `restartStates` at a restart, and `otherStates` by code of their own in
-// `StateCoverage`.
+// Measures which *rare states* a simulated run reaches. A rare state is a situation, such as a
+// split vote, and not a value of the protocol's `State`. Three tables list them by how they are
+// detected: `stepStates` after a protocol step, `restartStates` at a restart, and `otherStates` by
+// special cases in `StateCoverage`.
 
 import type { NoticeCode } from '../../raft/notices.ts';
 import { isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
@@ -20,7 +20,7 @@ export interface NodeStep {
 
 type IsReached = (step: NodeStep) => boolean;
 
-/** A rare state that is reached if the node is leader after the step, and `predicate` holds. */
+/** Returns a test of whether the node is leader after a step, and `predicate` holds. */
 function onLeader(predicate: (leader: Leader, config: State['config']) => boolean): IsReached {
   return ({ after }) => after.role.name === 'leader' && predicate(after.role, after.config);
 }
@@ -63,6 +63,7 @@ const stepStates = {
     'a leader holds back entries for a follower that applies slowly': onLeader(({ progress }) =>
       progress.some(({ applyLag }) => applyLag?.isFull),
     ),
+    // Detected on the leader, which lowers the follower's next index to probe for a matching entry.
     'a follower rejects entries because its log conflicts': ({ before, after }) => {
       const previous = asLeader(before)?.progress;
       const current = asLeader(after)?.progress;
@@ -101,6 +102,7 @@ const stepStates = {
 
   applied: {
     'a client session is open': ({ after }) => after.applied.sessions.length > 0,
+    // A new session has appeared without the list growing, so it has replaced another.
     'a session is evicted at the session limit': ({ before, after }) => {
       const previous = before.applied.sessions;
       const current = after.applied.sessions;
@@ -111,7 +113,7 @@ const stepStates = {
 
 type StatePart = keyof typeof stepStates;
 
-/** The name of a rarely reached Raft scenario, which doubles as its display text. */
+/** The name of a rare state, which doubles as its display text. */
 export type RareState =
   | { [P in StatePart]: keyof (typeof stepStates)[P] }[StatePart]
   | keyof typeof restartStates
@@ -131,7 +133,7 @@ const restartStates = {
 } as const;
 
 /**
- * Rarely reached Raft scenarios that are detected from a node's files, operator notices and
+ * Rare states that are detected from a node's files, its notices (messages for the operator) and
  * received messages.
  */
 const otherStates = {
@@ -152,8 +154,8 @@ export const allRareStates = [
 export class StateCoverage {
   readonly #reached = new Set<RareState>();
   /**
-   * For each node that discarded a torn write at startup, its last log index after recovery. It is
-   * `recovering` until the node's first protocol step.
+   * For each node that discarded a torn write at startup, its last log index after recovery. The
+   * value is `recovering` from the notice of the torn write until `onRestart` learns that index.
    */
   readonly #tornWriteIndexes = new Map<NodeId, number | 'recovering'>();
   /** The `stepStates` that no node has reached yet. */
@@ -202,7 +204,8 @@ export class StateCoverage {
 
   /**
    * Detects two rare states on a leader: it reads entries from disk, or a follower rejects a
-   * request from an earlier term. Such a rejection has a `prevLogIndex` of 0.
+   * request that the same leader sent in an earlier term. Such a rejection carries the current
+   * term, and is marked by a `prevLogIndex` of 0.
    */
   onReceive({ role, term }: State, events: readonly Event[]): void {
     if (role.name !== 'leader') {
@@ -267,7 +270,9 @@ function receivedBytes(role: Role): number {
   return role.name === 'follower' || role.name === 'pre-candidate' ? (role.receiving?.received ?? 0) : 0;
 }
 
-/** The uncommitted entries that the step dropped or replaced. */
+/**
+ * The uncommitted entries that the step dropped or replaced, other than by installing a snapshot.
+ */
 export function overwrittenEntries({
   before,
   after,

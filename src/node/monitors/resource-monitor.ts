@@ -39,21 +39,27 @@ export class ResourceMonitor {
    * because a state machine with its own storage skips the messages that it already has.
    */
   #appliedPosition: number | null = null;
+  /** The number of committed messages when the last snapshot from a leader was stored. */
   #restoredPosition = 0;
   /** The number of entries that the node has appended in this term while over `#maxUnapplied`. */
   #excessEntries = 0;
   #isSavingSnapshot = false;
   /** The message position at which a snapshot became due. Null if none is due, or it has begun. */
   #duePosition: number | null = null;
+  /** The highest index that the log has had, even if it was truncated since. */
   #highestIndex = 0;
   #isBackingUp = false;
   /** The lowest match index of any follower since the last snapshot. */
   #lowestMatch = Number.POSITIVE_INFINITY;
   /**
-   * The segments of `#mark` must be gone once a snapshot and all followers have passed its index.
-   * The segments of `#coveredMark` must fit the size limit once a snapshot has passed its index.
+   * The segments before this mark must be gone once a snapshot and all followers have passed its
+   * index. When that has been checked, the mark moves to the current end of the log.
    */
   #mark: SegmentMark | null = null;
+  /**
+   * Once a snapshot has passed this mark's index, the segments before the mark are kept only for
+   * lagging followers, and must fit the limit in `#checkCatchUpSpace`.
+   */
   #coveredMark: SegmentMark | null = null;
 
   constructor({ limits }: RaftSettings, disk: StoredFiles, report: (problem: string) => void) {
@@ -119,6 +125,10 @@ export class ResourceMonitor {
     this.#trackDueSnapshot(after);
   }
 
+  /**
+   * Updates `#duePosition`. As in the library, no snapshot is due while the previous compaction is
+   * unfinished: its snapshot is being saved, or entries that it dropped are not yet durable.
+   */
   #trackDueSnapshot({ commitIndex, snapshot, configurations, applied, durableIndex, logStart }: State): void {
     const knowsMembers = configurations[0]!.configuration.length > 0;
     const canSnapshot = knowsMembers && this.#appliedPosition !== null && !this.#isSavingSnapshot;
@@ -130,6 +140,10 @@ export class ResourceMonitor {
     this.#duePosition = isDue ? (this.#duePosition ?? applied.position) : null;
   }
 
+  /**
+   * Checks that a node stops taking entries while its state machine is too far behind. The count
+   * starts over in a new term, and when a snapshot from the leader moves the start of the log.
+   */
   #checkBackpressure({ before, after }: ObservedStep): void {
     const unapplied = this.unappliedIn(before);
     if (unapplied <= this.#maxUnapplied || after.term !== before.term || after.logStart.index > before.commitIndex) {
@@ -153,8 +167,9 @@ export class ResourceMonitor {
   }
 
   /**
-   * Checks that a leader accepts no message while too many bytes are waiting in memory: either for
-   * a snapshot, or for a majority and the leader's own disk.
+   * Checks that a leader accepts no message while it holds too many bytes in memory. There are two
+   * limits: on committed entries that cannot be dropped until the snapshot in progress is saved,
+   * and on entries that are not yet both committed and durable on the leader.
    */
   #checkUnwritten({ before, after }: ObservedStep): void {
     const { log, role, commitIndex, durableIndex, config } = after;
@@ -213,7 +228,10 @@ export class ResourceMonitor {
     this.#mark = this.#newMark(segments);
   }
 
-  /** Checks the limit on the log that is kept for followers, however far behind they are. */
+  /**
+   * Checks that the log kept for lagging followers takes at most `catchUpBytes` plus twice the
+   * snapshot's size, however far behind they are.
+   */
   #checkCatchUpSpace(snapshotIndex: number, segments: readonly number[]): void {
     const { segment, index } = this.#coveredMark ?? { segment: 0, index: 0 };
     if (snapshotIndex <= index) {

@@ -6,13 +6,17 @@ import type { FollowerStatus } from '../../raft/status.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import { followersOf } from './followers.ts';
 
-/** The interval between comparisons, in protocol steps. A wrong value tends to persist. */
+/**
+ * The interval between comparisons, in protocol steps. Checking every step is unnecessary, because
+ * a wrong value tends to persist.
+ */
 const stepsPerCheck = 32;
 
 /**
  * Checks that a node's `status()` and `metrics()` match its protocol state. It also checks the
- * number of unapplied messages end to end: a follower's acknowledgements must not understate it,
- * and the leader's `status()` must repeat it. Each start of a node gets a new monitor.
+ * number of *unapplied* messages, those that are waiting for the state machine. A follower's
+ * acknowledgements must not understate that number, and the leader's `status()` must show the
+ * number that the follower sent. Each start of a node gets a new monitor.
  */
 export class StatusMonitor {
   readonly #report: (problem: string) => void;
@@ -119,6 +123,10 @@ export class StatusMonitor {
     this.#checkFollowers(status.followers, state);
   }
 
+  /**
+   * Checks what `status()` says about each follower. A follower counts as active until it has
+   * missed two of the leader's quorum checks, which run once per election timeout.
+   */
   #checkFollowers(reported: readonly FollowerStatus[] | null, state: State): void {
     const followers = followersOf(state);
     const length = state.role.name === 'leader' ? followers.length : null;

@@ -8,7 +8,9 @@ import type { TransactionPlanner } from './transaction-plan.ts';
 
 /** The parts of a node that its client API uses. */
 export interface ApiContext extends ProbeContext<ChangeResult> {
+  /** Broadcasts messages and performs linearizable reads through Raft. */
   readonly messages: StateAccess;
+  /** This node's copy of the replicated data. */
   readonly state: NodeState;
   readonly planTransaction: TransactionPlanner;
   readonly executeProcedure: ProcedureExecutor;

@@ -8,7 +8,10 @@ import type { NodeObserver } from './node-observer.ts';
 import type { NodeState } from './node-state.ts';
 import type { NodeSettings } from './settings.ts';
 
-/** The parts of a node that its application uses. */
+/**
+ * What the built-in node passes to its *application*: the code that connects the node's state to
+ * the Raft library. applications.ts has one application for each way of using the library.
+ */
 export interface ApplicationContext {
   readonly settings: NodeSettings;
   readonly ports: {

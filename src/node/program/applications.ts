@@ -1,11 +1,14 @@
-// The ways in which the built-in node can use the Raft library, so that runs test all of its
-// API. They keep the same `NodeState`, and look the same to clients:
+// The ways in which the built-in node can use the Raft library, so that runs test all of its API.
+// These *applications* all keep their data in a `NodeState`, and look the same to clients:
 //
 //   memory       a plain `StateMachine`
-//   disk         a `StreamedStateMachine` with its own file, and messages in a session
-//   deliveries   no state machine: it reads `Raft.deliveries`, and calls `trim`
-//   leader       like `memory`, with messages from a leader-only job (leader-job.ts)
+//   disk         a `StreamedStateMachine` with its own file; it broadcasts in a client session
+//   deliveries   no state machine: it reads `Raft.deliveries`, and trims the log itself
+//   leader       like `memory`, but a job that runs only on the leader broadcasts (leader-job.ts)
 //   backups      like `memory`, and it takes and restores backups (restore-drill.ts)
+//
+// `disk` and `deliveries` also save that data in a `StoredState`, the node's own database. A
+// *position* numbers the delivered messages from 1. A *page* is one chunk of a streamed snapshot.
 
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
@@ -35,7 +38,7 @@ import { streamPauses } from './stream-delays.ts';
  */
 export interface NodeApplication {
   readonly stateMachine: AnyStateMachine<ChangeResult> | null;
-  /** Called when the node has started. */
+  /** Called when the node has started. Returns the object through which clients read and write. */
   started(raft: Raft<ChangeResult>): StateAccess;
   /** Called when the node has stopped. */
   stopped(): Promise<void>;
@@ -69,6 +72,7 @@ async function memoryApplication({ machine, ports, settings }: ApplicationContex
   };
 }
 
+/** Makes a state machine stream its snapshots, and await `pause` as it writes or restores one. */
 function withSlowStreams(
   machine: StateMachine<ChangeResult>,
   pause: () => Promise<void>,
@@ -99,6 +103,7 @@ async function diskApplication(context: ApplicationContext): Promise<NodeApplica
   const { clock, observer } = context.ports;
   const stored = await StoredState.open(storageOptions(context));
   let node: Raft<ChangeResult> | null = null;
+  // The log's ID is stored with the data, so that the library can detect another cluster's data.
   const readLogId = (): number | null => {
     const logId = node?.status().logId ?? null;
     observer?.application.onLogId(logId);
@@ -150,7 +155,7 @@ function storageOptions({ settings, ports: { clock, disk }, state }: Application
 
 /**
  * The maximum number of filler bytes added to a snapshot. This is enough to split a snapshot into
- * several chunks even under the default limits.
+ * several chunks even under the library's default size limits.
  */
 const maxFillerBytes = 200_000;
 const maxPageBytes = 50_000;
@@ -247,8 +252,8 @@ function scramble(bytes: Uint8Array, key: number): Uint8Array {
 }
 
 /**
- * Returns a random number from 0 to `max`. The distribution is roughly log-uniform: a value in the
- * tens is about as likely as one in the thousands.
+ * Returns a random byte count from 0 to `max`. The distribution is roughly log-uniform: a value in
+ * the tens is about as likely as one in the thousands.
  */
 export function randomBytesUpTo(max: number, random: Random): number {
   const bits = random.integer(0, 32 - Math.clz32(max));
@@ -355,8 +360,8 @@ class DeliveryConsumer implements StateAccess {
     const { clock, client } = ports;
     for (;;) {
       // Try the client addresses that the members have announced, then those in the settings. Do
-      // not use the member addresses in the Raft log: if this cluster was started from a copy, they
-      // point to the original cluster.
+      // not use the member addresses in the Raft log: if this cluster was started from a copy of
+      // another cluster's data, they point to that other cluster.
       const addresses = [
         ...Object.values(this.#raft.status().clientAddresses),
         ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),

@@ -1,6 +1,7 @@
 // The planted bugs that `--bug` selects. A bug's `target` names the part of the node that it
-// replaces, and node.ts puts it there, so the correct code needs no hooks. Each bug also names the
-// workload and faults that expose it. Bugs in the Raft protocol itself are in protocol-bugs.ts.
+// replaces, and node.ts swaps in the faulty version, so the correct code needs no hooks. Each bug
+// also names the workload and faults that expose it. Bugs in the Raft protocol itself are in
+// protocol-bugs.ts.
 
 import { unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -23,11 +24,16 @@ import type { TransactionPlanner } from './transaction-plan.ts';
  */
 export type PlantedBug = ProtocolBug | TransactionBug | ProcedureBug | SnapshotBug | AddressBug | ClockBug;
 
+/** A bug in how a node executes stored procedures, such as `counter.add` or `queue.dequeue`. */
 interface ProcedureBug extends BugDescription {
   readonly target: 'procedures';
   readonly executeProcedure: ProcedureExecutor;
 }
 
+/**
+ * Planted bug: a node computes a procedure's changes from its local state (`preview` does so
+ * without applying them), and then replicates them as plain writes.
+ */
 const lostUpdate: ProcedureBug = {
   target: 'procedures',
   name: 'lost-update',
@@ -200,8 +206,8 @@ interface ClockBug extends BugDescription {
 
 /**
  * Planted bug: a leader tracks its lease expiry with the wall clock, and serves reads from its own
- * state until then. That is correct as long as the clock is. If it jumps back, the node goes on
- * serving reads long after another has been elected.
+ * state until then. If the wall clock jumps back, the node goes on serving reads long after another
+ * leader has been elected.
  */
 const wallClockLease: ClockBug = {
   target: 'clocks',
@@ -220,6 +226,7 @@ const wallClockLease: ClockBug = {
 
       const next = step(state, event);
       const { role, commitIndex } = next.state;
+      // A leader may serve reads only once the first entry of its term is committed.
       if (role.name !== 'leader' || commitIndex < role.termStart) {
         return next;
       }

@@ -175,7 +175,10 @@ async function replicateChange({ messages }: ApiContext, update: Change & { read
     : okResponse({ key: update.key });
 }
 
-/** `POST /txn` executes a transaction, and returns its operations with the values read. */
+/**
+ * `POST /txn` executes a transaction, and returns its operations with the values read. A
+ * transaction that writes is normally one log entry, but a planted bug may plan it as several.
+ */
 const transact: Route = async (context, { body }) => {
   const { operations } = fieldsOf(body);
   if (!isTransaction(operations)) {

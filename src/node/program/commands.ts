@@ -10,8 +10,8 @@ export type ReplicatedCommand =
   | { readonly kind: 'change'; readonly change: Change };
 
 /**
- * Generating a unique ID is encoded as a zero-length message, so that runs also test how the
- * library handles empty messages.
+ * Generating a unique ID is encoded as zero bytes, so that runs also test how the Raft library
+ * handles empty payloads.
  */
 const emptyChange = { f: 'call', procedure: 'unique-ids.generate', key: '', argument: null } as const;
 const emptyChangeJson = JSON.stringify(emptyChange);
@@ -34,6 +34,7 @@ export type MicroOperation =
   | readonly ['append' | 'w', key: string, value: Scalar]
   | readonly ['r', key: string, value: Scalar | readonly Scalar[]];
 
+/** A call of a stored procedure (procedures.ts), such as `set.add`, on one key of the map. */
 export interface ProcedureCall {
   readonly procedure: string;
   readonly key: string;
@@ -64,7 +65,10 @@ const messageTag = 0;
 const changeTag = 1;
 const writer = new ByteWriter(16 * 1024);
 
-/** Encodes a command as a message. The decoder ignores any bytes appended after the command. */
+/**
+ * Encodes a command as a log entry's payload. The decoder ignores any bytes appended after the
+ * command.
+ */
 export function encodeCommand(command: ReplicatedCommand): Uint8Array {
   const text = command.kind === 'message' ? command.text : JSON.stringify(command.change);
   if (command.kind === 'change' && text === emptyChangeJson) {

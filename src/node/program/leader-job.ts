@@ -10,14 +10,19 @@ import { directAccess, type StateAccess } from './state-access.ts';
 type Sender = Pick<Leadership<ChangeResult>, 'apply' | 'broadcast'>;
 
 /**
- * Tests `Raft.whileLeading` by sending the clients' messages through the `Leadership` object that
- * it provides. The leader-only job is deliberately careless: it is slow to finish, and an old
- * `Leadership` stays in use until the library rejects a message with `deposed`.
+ * Returns a way to serve clients that also tests `Raft.whileLeading`. That method runs a callback,
+ * the *job*, whenever this node becomes the leader. The job gets a `Leadership` object, whose
+ * `broadcast` and `apply` fail with `deposed` once another leader has taken over.
+ *
+ * The clients' messages are sent through that object if there is one. The code is deliberately
+ * careless, to test the library: the job is slow to finish, and an outdated `Leadership` stays in
+ * use until the library rejects a message with `deposed`.
  */
 export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationContext): StateAccess {
   const { clock, observer } = context.ports;
   const { requestMs } = nodeTimeouts(context.settings.timing);
   const direct = directAccess(raft, observer?.application);
+  // At most the two latest leaderships, oldest first.
   let leaderships: readonly Leadership<ChangeResult>[] = [];
   runJobs(raft, context, (leadership) => {
     leaderships = [...leaderships.slice(-1), leadership];
@@ -48,6 +53,7 @@ export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationCo
     read: direct.read,
     apply: (payload) => send((sender, timeoutMs) => sender.apply(payload, { timeoutMs })),
     broadcast: async (payload, stamp) => {
+      // A stamp places the message in a client session, which `Leadership` does not support.
       if (stamp !== undefined) {
         return await direct.broadcast(payload, stamp);
       }
@@ -59,6 +65,10 @@ export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationCo
   };
 }
 
+/**
+ * Runs a job in each term that this node leads. The observer is told when each job starts and ends,
+ * and, through `onInterest`, whether the call of `whileLeading` is still active.
+ */
 async function runJobs(
   raft: Raft<ChangeResult>,
   { ports: { clock, observer }, settings, state }: ApplicationContext,

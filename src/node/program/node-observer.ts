@@ -28,7 +28,7 @@ export interface NodeObserver extends CallObserver {
   onBackingUp(hasBegun: boolean): void;
 }
 
-/** The `NodeObserver` callbacks used by the checks of the protocol and of availability. */
+/** Adds the callbacks that the checks of availability need, to see which requests are served. */
 export interface CallObserver extends ProtocolObserver {
   /** Called before the node starts, with the settings of this start. */
   onConfigured(settings: NodeSettings): void;
@@ -40,15 +40,18 @@ export interface CallObserver extends ProtocolObserver {
 }
 
 /**
- * The `NodeObserver` callbacks used by the checks that do not depend on which faults are active.
+ * The callbacks for the checks that must pass whichever faults are active. `DriverTrace`
+ * contributes those for protocol steps and messages.
  */
 export interface ProtocolObserver extends DriverTrace {
   readonly application: ApplicationObserver;
   readonly leadership: LeadershipObserver;
+  /** The library has issued a notice, a message for the operator. */
   onNotice(code: NoticeCode): void;
   readonly onMembershipCall: MembershipListener;
-  /** The node writes these frames, or fragments of frames, to a peer. */
+  /** The node writes these bytes, which are encoded messages or parts of them, to a peer. */
   onWrite(parts: readonly Uint8Array[]): void;
+  /** Called when a broadcast or a read begins. Returns a callback for its outcome. */
   readonly onRequest: NonNullable<RaftPorts['onRequest']>;
   /** The state machine is about to apply a message. */
   beforeApply(): void;
@@ -80,27 +83,35 @@ export function observeNetwork(network: Network, observer: NodeObserver): Networ
 /** Observes what the application gets from the Raft library. */
 export interface ApplicationObserver {
   onApplied(message: DeliveredMessage, result: unknown): void;
-  /** Called with true when a streamed restore begins, and with false when it is complete. */
+  /**
+   * Called with true when the state machine begins to restore a snapshot from a stream of chunks,
+   * and with false when it has finished.
+   */
   onRestoring(hasBegun: boolean): void;
   /** Called with true when the library begins to read a snapshot, and with false when it stops. */
   onStreaming(hasBegun: boolean): void;
   /**
-   * Called when a session sends a new message. Returns a callback that receives the message's
-   * position if the first attempt succeeds.
+   * Called when a client session sends a new message. Returns a callback that receives the
+   * message's position if the first attempt succeeds.
    */
   onSessionMessage(session: number): (position: number) => void;
   /** Called when the query function of a linearizable read runs. */
   onQuery(): void;
-  /** A call of `apply` has resolved, or has rejected with `result-unknown`. */
+  /** A call of `Raft.apply`, which broadcasts a message and returns its result, has resolved. */
   onResult(applied: AppliedMessage<unknown>): void;
+  /** A call of `Raft.apply` has rejected with `result-unknown`. */
   onResultUnknown(position: number): void;
-  /** Called when a message sent from `whileLeading` in `term` has been acknowledged. */
+  /**
+   * Called when a message has been acknowledged that a leader's job sent in `term`. Such a job is a
+   * function passed to `Raft.whileLeading`, which runs it whenever this node is the leader.
+   */
   onLeaderMessage(term: number, position: number): void;
   /**
-   * Called when a backup begins. Returns a callback, which receives the number of messages in the
-   * backup once it has been restored.
+   * Called when a backup begins. Returns a callback to call after that backup has been restored,
+   * with the position of its last message.
    */
   onBackup(): (position: number) => void;
+  /** The application has read the ID that distinguishes this cluster's log from other clusters'. */
   onLogId(logId: number | null): void;
 }
 

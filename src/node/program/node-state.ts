@@ -10,7 +10,9 @@ import { procedures, type Store } from './procedures.ts';
 const emptyEncoding = { count: 0, bytes: new Uint8Array() };
 
 /**
- * A node's replicated state: all messages, a map of scalars, and the lists used by transactions.
+ * A node's replicated state: all delivered messages, a key-value map, and the lists used by
+ * transactions. Each message is a command: either plain text, or a change to the map or the lists.
+ * A message's position is its number in the order of delivery, starting at 1.
  */
 export class NodeState implements StateMachine<ChangeResult> {
   readonly lists = new ListStore();
@@ -33,6 +35,7 @@ export class NodeState implements StateMachine<ChangeResult> {
     return this.#values.get(key) ?? null;
   }
 
+  /** Runs one of the named operations in `procedures.ts` on the key-value map. */
   call({ procedure, key, argument }: ProcedureCall): ProcedureResult {
     return present(procedures[procedure], 'the procedure must exist').run(this.#values, key, argument);
   }
@@ -80,14 +83,15 @@ export class NodeState implements StateMachine<ChangeResult> {
       };
     }
 
-    // Splice the cached messages into the JSON of a `Snapshot`, in place of the opening brace.
+    // Build `{"messages":[...],"values":...,"lists":...}` around the cached bytes. `slice(1)` drops
+    // the opening brace of `rest`.
     const rest: Omit<Snapshot, 'messages'> = { values: [...this.#values], lists: this.lists.entries() };
     return concatBytes([utf8('{"messages":['), this.#encoded.bytes, utf8(`],${JSON.stringify(rest).slice(1)}`)]);
   }
 
   /**
-   * Clears the map and the lists. The messages stay, because `GET /deliveries` may read them at any
-   * time, even during a restore.
+   * Clears the map and the lists before a snapshot is restored from a stream. The messages stay,
+   * because `GET /deliveries` may read them at any time, even during a restore.
    */
   clearValues(): void {
     this.#values.clear();

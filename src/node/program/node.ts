@@ -1,6 +1,7 @@
 // The built-in node: a `Raft`, an application on top of it, and an HTTP API for clients. The same
-// code runs in a container (main.ts) and in a simulation; only the ports differ. A planted bug
-// replaces one of the parts that are put together here.
+// code runs in a container (main.ts) and in a simulation; only the ports differ. A planted bug is a
+// deliberate one, which tests the harness. `bug.target` names a part that is put together here, and
+// `bug.plant` returns a faulty version of that part.
 
 import { concatBytes } from '../../base/bytes.ts';
 import { errorCode } from '../../base/errors.ts';
@@ -80,6 +81,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   }
   const members = bug?.target === 'addresses' ? bug.plant(settings) : settings.members;
   const given = { ...settings, members };
+  // With `isUneven`, the node varies its settings at each start, in random but harmless ways.
   const own = settings.isUneven ? await unevenSettings(given, ports, raftConfig) : given;
   observer?.onConfigured(own);
   const config = {
@@ -128,8 +130,9 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
 }
 
 /**
- * Calls `create`, and attaches a tracer to the `Raft` that it creates. The hook for new instances
- * is removed right afterwards, because all simulated nodes share it.
+ * Calls `create`, and attaches a tracer to the `Raft` that it creates. The `onCreation` listener is
+ * global, so it is removed right afterwards. In a simulation, it would otherwise also trace the
+ * other nodes into this node's sink.
  */
 function withTracer(sink: TraceSink | null, create: () => Raft<ChangeResult>): Raft<ChangeResult> {
   const formatPayload = (payload: Uint8Array) => formatCommand(payload, maxTracedCommandChars);
@@ -172,6 +175,7 @@ function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: Node
   }
 }
 
+/** On `slowNode` only, makes each `apply` block the event loop for `applyDelayMs`. */
 function withApplyDelay(
   machine: StateMachine<ChangeResult>,
   { node, applyDelayMs }: NodeSettings,
@@ -190,7 +194,10 @@ function withApplyDelay(
   };
 }
 
-/** Pads each message with a random number of bytes. Empty messages stay empty. */
+/**
+ * Pads each message with a random number of bytes. Empty messages stay empty. `boot` counts the
+ * node's starts, so the padding differs after each restart.
+ */
 function withPadding(messages: StateAccess, { paddingBytes, seed, node }: NodeSettings, boot: number): StateAccess {
   if (paddingBytes === 0) {
     return messages;
@@ -243,7 +250,7 @@ function raftPorts(settings: NodeSettings, ports: NodeDeps, bug: PlantedBug | nu
   };
 }
 
-/** Returns the protocol's step function with the bug in it, unless the bug is in another part. */
+/** Returns the protocol's step function with the bug in it, or undefined to use the correct one. */
 function plantedStep(bug: PlantedBug | null, clock: Clock): Step | undefined {
   if (bug?.target === 'protocol') {
     return bug.plant(step);

@@ -103,7 +103,8 @@ const forgottenVote: ProtocolBug = {
   name: 'forgotten-vote',
   summary: 'a node forgets its vote at once, so a term may have two leaders',
   workload: 'broadcast',
-  // Two nodes must become candidates almost simultaneously, so use a narrow election timeout range.
+  // For the bug to show, two nodes must become candidates almost simultaneously, so use a narrow
+  // election timeout range.
   nemeses: ['kill:target=leader:every=3:for=1'],
   options: { 'election-timeout': '300ms..305ms' },
   plant: (step) => (state, event) => {
@@ -193,8 +194,9 @@ function swapInEffect(effect: Effect, swap: ConfigurationSwap): Effect[] {
 }
 
 /**
- * Planted bug: a node skips the next entry if its log has no committed entries left. That can
- * follow a restart, a snapshot from the leader, or a snapshot of its own.
+ * Planted bug: if a snapshot has replaced all committed entries in a node's log, the node never
+ * delivers the entry that follows. This can happen after it restarts, installs the leader's
+ * snapshot, or takes its own.
  */
 const forgetfulSnapshot: ProtocolBug = {
   target: 'protocol',
@@ -247,8 +249,10 @@ const forgottenSessions: ProtocolBug = {
 
     const stripSessions = (requests: readonly ClientRequest[]): readonly ClientRequest[] =>
       requests.map(({ requestId, request }) => {
-        // Treat the session's id as the index of the entry that opened it. The id may be higher
-        // than that index (see `nextSessionId`), so some old sessions are not forgotten.
+        // A `stamp` names a message's session. Without it, a duplicate is not recognized. A
+        // session's id is at least the index of the entry that opened it, so an id below
+        // `termStart`, the first index of this term, proves that the session is old. Old sessions
+        // with higher ids escape the bug.
         const isForgotten =
           request.type === 'broadcast' && request.stamp !== null && request.stamp.session < role.termStart;
         return { requestId, request: isForgotten ? { ...request, stamp: null } : request };

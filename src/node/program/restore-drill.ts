@@ -30,6 +30,7 @@ const excusedCodes: readonly unknown[] = ['EIO', 'ENOSPC', 'hanging-disk'];
 interface IssuedIds {
   readonly session: number;
   readonly term: number;
+  /** The random ID that distinguishes the cluster's log from the logs of other clusters. */
   readonly logId: number | null;
 }
 
@@ -92,6 +93,7 @@ async function takeBackup(
   path: string,
 ): Promise<Backup> {
   const before = state.position;
+  // Tell the harness's observer about the backup, and later about how many messages it contained.
   const onRestored = ports.observer?.application.onBackup();
   ports.observer?.onBackingUp(true);
   await raft.backup(path).finally(() => ports.observer?.onBackingUp(false));
@@ -107,7 +109,10 @@ async function takeBackup(
   return { path, verify };
 }
 
-/** Starts a cluster from the backup, checks it against its predecessor, and stops it. */
+/**
+ * Starts a cluster from the backup, checks its messages and IDs, and stops it. `predecessor` has
+ * the IDs that the previous cluster issued.
+ */
 async function restore(
   context: ApplicationContext,
   backup: Backup,
@@ -130,8 +135,8 @@ async function restore(
     await raft.read(() => backup.verify(stateMachine));
     return await checkIds(raft, predecessor);
   } catch (error) {
-    // Unwrap a `RaftError`, which the caller would ignore. A restored cluster may fail only because
-    // of a disk fault, which is then the error's cause.
+    // `runRestoreDrills` ignores every `RaftError`, but a restored cluster may fail only because of
+    // an injected disk fault. So throw the underlying cause, whose code shows whether it is one.
     throw error instanceof RaftError ? (error.cause ?? new Error(`a restored cluster fails: ${error.message}`)) : error;
   } finally {
     await raft.stop({ graceful: false });
@@ -139,8 +144,9 @@ async function restore(
 }
 
 /**
- * Waits until a restored node is leader. The limit is a number of polls instead of a time, so that
- * a long pause of the process counts only once.
+ * Waits until a restored node is leader. The wait is limited by counting polls instead of elapsed
+ * time, so that a fault that pauses the process uses up only one poll. The count restarts whenever
+ * the node is waiting for its disk.
  */
 async function waitUntilLeading(raft: Raft<ChangeResult>, { ports, settings }: ApplicationContext): Promise<void> {
   let idleTimeouts = 0;
@@ -158,6 +164,7 @@ async function checkIds(raft: Raft<ChangeResult>, old: IssuedIds): Promise<Issue
   assert(session > old.session, `a restored cluster opens session ${session}, after ${old.session}`);
   assert(logId !== null && logId !== old.logId, 'a restored cluster has no log ID of its own');
 
+  // The old session was opened after the backup, so the restored cluster must reject its messages.
   const payload = encodeCommand({ kind: 'message', text: 'after the restore' });
   const stamp = { session: old.session, sequence: 1, acknowledged: 0 };
   const position = await raft

@@ -31,8 +31,9 @@ export interface NodeTimeouts {
    * given up on it.
    */
   readonly adminMs: number;
-  /** The timeout for copying a peer's state, and the pause after all peers have failed. */
+  /** The timeout for copying the application's state from a peer. */
   readonly copyMs: number;
+  /** The pause before trying again, if the state could not be copied from any peer. */
   readonly copyRetryMs: number;
 }
 
@@ -55,15 +56,16 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
  *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
  * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`,
  *   stores them itself, and calls `trim` to shorten the log.
- * - `leader`: like `memory`, but a leader sends its messages from a job of `whileLeading`.
+ * - `leader`: like `memory`, but a leader sends its messages from a callback that it passes to
+ *   `Raft.whileLeading`, which ties them to its term as leader.
  * - `backups`: like `memory`, and each node takes backups, restores them and checks the result.
  */
 export const applications = ['memory', 'disk', 'deliveries', 'leader', 'backups'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
 /**
- * The maximum padding per message, in bytes. The Raft library limits messages to 4 MiB, and the
- * command itself needs some of that space.
+ * The upper limit for `paddingBytes`, the filler that makes messages larger. The Raft library
+ * limits messages to 4 MiB, and the command itself needs some of that space.
  */
 export const maxPaddingBytes = 3_000_000;
 
@@ -103,7 +105,10 @@ export interface NodeSettings {
   readonly applyDelayMs: number;
   /** The maximum delay injected into snapshot streams, restores and backups, in milliseconds. */
   readonly streamDelayMs: number;
-  /** Whether a node randomly varies these settings at each start (see uneven-settings.ts). */
+  /**
+   * Whether a node randomly varies some of its settings at each start, so that the nodes of a
+   * cluster are configured differently (see uneven-settings.ts).
+   */
   readonly isUneven: boolean;
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;

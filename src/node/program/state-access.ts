@@ -1,5 +1,10 @@
 // The interface through which the HTTP API reads and changes the replicated state, and two of its
 // implementations. Each application in applications.ts chooses an implementation.
+//
+// `broadcast` resolves to a message's position among the delivered messages, and `apply` also to
+// the state machine's result. A *session* lets a message be retried without being delivered twice.
+// A *stamp* identifies a message within its session. The `observer` is told what the Raft library
+// returns, so that the harness can check it.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
@@ -93,6 +98,7 @@ export function sessionAccess(
   };
 }
 
+/** The errors that a retry of the same message cannot fix. */
 const finalCodes = ['session-expired', 'already-acknowledged', 'overtaken', 'result-unknown'];
 
 /**
@@ -111,7 +117,8 @@ function sessionKeeper(raft: Raft<ChangeResult>) {
       }
     };
 
-    // Without a session the message is not sent, so the error is definite.
+    // Without a session the message is not sent, so mark the error as definite (`true`): the
+    // request has certainly had no effect.
     const session = await opening.catch((error: RaftError) => {
       discardSession();
       throw new RaftError(error.code, error.message, true);

@@ -1,3 +1,7 @@
+// Lets the built-in node act like an application that keeps its state in its own database, apart
+// from the Raft log. A *message* is a command that Raft has delivered, and its *position* is its
+// number in the order of delivery.
+
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { asChaosError, type ChaosError } from '../../base/errors.ts';
@@ -34,11 +38,14 @@ interface StoredStateOptions {
 export class StoredState {
   /** The position of the last durable message. */
   position = 0;
-  /** The ID of the log that the messages are from, if known. It is stored with each record. */
+  /**
+   * The random ID of the Raft log that the messages are from, if known. It is stored with each
+   * record.
+   */
   logId: number | null = null;
   /** The error that stopped all further writes, or null while the disk is healthy. */
   error: ChaosError | null = null;
-  /** By position, the results of the messages that were in the file when it was opened. */
+  /** The results of applying the file's messages when it was opened, keyed by position. */
   readonly loadedResults = new Map<number, ChangeResult>();
   readonly #options: StoredStateOptions;
   readonly #path: string;
@@ -119,7 +126,10 @@ export class StoredState {
     onDurable?.(position);
   }
 
-  /** Reads the file, as a database does for a snapshot. Rejects if the disk fails. */
+  /**
+   * Reads the file and discards the bytes, to imitate the disk access of a database that takes a
+   * snapshot. Rejects if the disk fails.
+   */
   async read(): Promise<void> {
     const { clock, disk } = this.#options;
     await toPromise(clock, (done) => disk.readFile(this.#path, done));

@@ -8,6 +8,7 @@ import type { NodeSettings } from './settings.ts';
 
 /**
  * Returns a function that, with probability 1/2, sleeps for a random time up to `streamDelayMs`.
+ * The state machine calls it while it writes or restores a snapshot.
  */
 export function streamPauses({ seed, node, streamDelayMs }: NodeSettings, clock: Clock): () => Promise<void> {
   const random = seededRandom(seed).fork(`streams of ${node} from ${clock.nowNs()}`);

@@ -15,6 +15,9 @@ import { type NodeSettings, nodeTimeouts } from './settings.ts';
  * Returns random, harmless settings for one start of a node. Before its first start, the last
  * member sometimes runs briefly with a wrong member list or lease setting, in a separate directory,
  * to check that the other members refuse it.
+ *
+ * A node that already has a log may get an extra, nonexistent member in its list. That is harmless,
+ * because the list only sets the initial members.
  */
 export async function unevenSettings(
   settings: NodeSettings,
@@ -48,7 +51,8 @@ export async function unevenSettings(
 
 /**
  * Varies the settings that may differ between nodes. Timeouts and intervals stay within the run's
- * configured bounds, because the monitors rely on those bounds.
+ * configured bounds, because the harness uses those bounds to judge whether the nodes react in
+ * time.
  */
 function harmlessVariation(settings: NodeSettings, random: Random): NodeSettings {
   const { timing, compaction, limits } = settings;

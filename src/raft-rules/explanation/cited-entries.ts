@@ -9,8 +9,8 @@ export interface CitedEntry {
   readonly index: number;
   readonly term: number;
   /**
-   * The client operation that wrote the entry. Null if the entry was found through a log index or
-   * message in the anomaly, rather than through an operation.
+   * The client operation that wrote the entry. Null if the entry was found through a log index or a
+   * broadcast message that the anomaly names, rather than through an operation.
    */
   readonly operation: Pair | null;
 }
@@ -52,8 +52,9 @@ const jsonScalars = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|true|false/g;
 export class CitedEntries {
   readonly all: CitedEntry[] = [];
   /**
-   * The subset of `all` that the anomaly cites, either directly or through one of its operations.
-   * For these entries, the explanation also shows each replication step.
+   * The subset of `all` that the anomaly cites, either directly or through an operation that it
+   * lists as proof. The rest of `all` was written by operations that are only related to the
+   * anomaly. For these entries, the explanation also shows each replication step.
    */
   readonly primary: CitedEntry[] = [];
   /**

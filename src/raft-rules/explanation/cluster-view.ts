@@ -1,5 +1,6 @@
-// Replays the nodes' traces (trace.ts) into one picture of the cluster, so that an explanation can
-// compare what a node does with what the others have stored at that moment.
+// Replays the nodes' traces (trace.ts) into one picture of the cluster, so that the report's
+// explanation of an anomaly can compare what a node does with what the others have stored at that
+// moment.
 //
 // The picture is *exact* in a simulation. Real nodes have skewed clocks, and lose their last trace
 // lines when they are killed, so for them the view accepts weaker evidence that an entry was
@@ -62,8 +63,9 @@ export class ClusterView {
    * For each follower, the highest index that a leader has seen it acknowledge, and the term.
    * Heartbeat responses may carry a lower index, so the maximum within the term is kept.
    *
-   * This serves as proof that the follower has an entry. With clock skew, the follower's own trace
-   * may show the entry being stored only after the leader received the acknowledgement.
+   * Outside a simulation, an acknowledgement serves as proof that the follower has an entry. It is
+   * needed because, with clock skew, the follower's own trace may show the entry being stored only
+   * after the leader received the acknowledgement.
    */
   readonly #acknowledgements = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;
@@ -153,6 +155,7 @@ export class ClusterView {
         return;
       case 'members':
         node.voters = votingMembers(event.members);
+        // Any other role marks a member that votes in only one half of a joint configuration.
         node.isJoint = event.members.some(({ role }) => role !== 'voter' && role !== 'learner');
         return;
       case 'snapshot':
@@ -198,7 +201,8 @@ export class ClusterView {
       voters.add(event.from);
       node.votesFor.set(event.term, voters);
     }
-    // Ignore late responses to earlier prevote requests, as the protocol does.
+    // Ignore late responses to earlier prevote requests, as the protocol does. A current prevote is
+    // for the term after the node's own.
     if (event.kind === 'prevote' && event.granted === true && event.term === node.term + 1) {
       node.prevotesFor.add(event.from);
     }

@@ -8,6 +8,7 @@ import type { ClusterView, NodeView } from './cluster-view.ts';
  */
 export class ExplanationContext {
   readonly view: ClusterView;
+  /** The log entries that are involved in the anomaly. */
   readonly cited: CitedEntries;
   /** The time at which each index was first committed. */
   readonly committedNs = new Map<number, number>();

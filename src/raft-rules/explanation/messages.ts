@@ -1,11 +1,13 @@
-// Turns the messages in the nodes' traces into the steps of an explanation. A message is described
-// when it is sent, from the sender's state at that moment, and becomes a step when it arrives or
-// counts as lost.
+// Turns the messages in the nodes' traces into the steps of an explanation, which is the sequence
+// diagram that shows how an anomaly came about. Here a *step* is one row of that diagram. A message
+// is described when it is sent, from the sender's state at that moment, and becomes a step when it
+// arrives or counts as lost.
 //
 // An explanation has room for few steps. So each has a `priority`, from 1 (essential, such as a
 // second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
-// `groupKey`. Messages about *cited* entries, those that the anomaly is about, rank higher. So does
-// a *false ack*, an acknowledgement of entries that the follower has not stored.
+// `groupKey`, so that only the first and last of a series are shown. Messages about *cited* entries
+// (`cited.primary`), those that the anomaly is about, rank higher. So does a *false ack*, an
+// acknowledgement of entries that the follower has not stored.
 //
 // A traced message's `index` is null if it refers to no entry. That counts as index 0, the place
 // before the first entry.
@@ -36,7 +38,7 @@ export class MessageTracker {
   readonly #context: ExplanationContext;
   readonly #inFlight = new Map<string, InFlight>();
   /**
-   * The acknowledgements sent at the explanation's current timestamp. Checking them is deferred,
+   * The acknowledgements sent at the timestamp of the latest trace line. Checking them is deferred,
    * because another trace line with the same timestamp may report that the entries are on disk.
    */
   #uncheckedAcks: InFlight[] = [];
@@ -49,7 +51,10 @@ export class MessageTracker {
     this.#context = context;
   }
 
-  /** Handles a trace line about a message. Returns its step if its fate is now known. */
+  /**
+   * Handles a trace line about a message. Returns its step if the message has now arrived or been
+   * dropped.
+   */
   record(timeNs: number, node: NodeView, message: MessageTrace): ExplanationStep[] {
     const { event, id } = message;
     const sent = this.#inFlight.get(id);
@@ -71,7 +76,8 @@ export class MessageTracker {
 
     const inFlight = { sentNs: timeNs, message, description };
     this.#inFlight.set(id, inFlight);
-    // Real nodes' traces are not exact enough to tell whether an ack came before the sync.
+    // Whether an ack came before the disk sync can be told only if all timestamps come from one
+    // clock, as in a simulation (`isExact`).
     const isAck = message.kind === 'append-accepted' && description.isViolation !== true;
     if (isAck && this.#context.view.isExact) {
       this.#uncheckedAcks.push(inFlight);
@@ -264,7 +270,8 @@ function describeAck(context: ExplanationContext, sender: NodeView, message: Mes
     return { text: `${from} responds to ${to} without acknowledging any entry`, priority: 6 };
   }
 
-  // `isFirstMention` also marks its key as mentioned, so it must be the last condition.
+  // `context.isFirstMention(key)` is true only the first time that it is called with a key. It must
+  // be the last condition, so that an ack which fails the others does not use up the key.
   const isFirstMention = context.cited.primary.some(
     (entry) =>
       entry.index <= upTo &&
@@ -332,7 +339,7 @@ function describeFalseAck(
 ): MessageDescription {
   const cited = context.cited.primary.filter((entry) => entry.index <= (index ?? 0));
 
-  // Every key must be marked as mentioned, so this cannot stop at the first new one.
+  // `isFirstMention` remembers the keys that it is given, so call it for every key.
   const termKey = `false ${from} ${term}`;
   const keys = [termKey, ...cited.map((entry) => `${termKey} ${entry.index}`)];
   const newKeys = keys.filter((key) => context.isFirstMention(key));

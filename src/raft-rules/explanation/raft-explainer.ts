@@ -8,8 +8,12 @@
 // the anomaly or written by its operations, and are explained in more detail. A *stall* is a period
 // in which the cluster, or a node, makes no progress.
 //
-// Each sentence is emitted as a *step*. A step's `priority`, from 1 (essential) to 6 (routine),
-// decides whether the report has room for it.
+// Each sentence is emitted as a *step* of the explanation, which is unrelated to a step of the
+// protocol. A step's `priority`, from 1 (essential) to 6 (routine), decides whether the report has
+// room for it.
+//
+// The *view* is the state of all nodes, as reconstructed from the events so far. The *focus* is the
+// anomaly to explain, with its operations.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
@@ -142,6 +146,7 @@ export class RaftExplainer implements TraceExplainer {
 
     const nodeName = completion?.node ?? invocation.node;
     const node = nodeName ? this.#context.view.node(nodeName) : undefined;
+    // A `deliveries` operation only lists what one node has delivered so far, which may lag.
     if (node === undefined || invocation.f === 'deliveries') {
       return '';
     }
@@ -341,6 +346,10 @@ export class RaftExplainer implements TraceExplainer {
     return `, although ${formatList(responders)} ${verb} just responded, which makes a majority`;
   }
 
+  /**
+   * Emits a step for each cited entry that a node appends. It is a violation if a leader's entry
+   * holds only a part of a client's transaction (`describeSplit`).
+   */
   #explainAppend(node: NodeView, from: number, to: number): void {
     const { cited } = this.#context;
     for (const citedEntry of cited.all.filter(({ index }) => index >= from && index <= to)) {
@@ -382,8 +391,8 @@ export class RaftExplainer implements TraceExplainer {
       }
 
       // Flag the commit as a violation if the entry is not durable on a majority. Do so only when
-      // all timestamps come from a single clock. With clock skew, a correct commit may appear to
-      // happen before the other nodes stored the entry.
+      // all timestamps come from a single clock (`isExact`). With clock skew, a correct commit may
+      // appear to happen before the other nodes stored the entry.
       const missingQuorum = isFirst ? this.#context.describeMissingQuorum(index, entry.term) : '';
       const violation = this.#context.view.isExact ? missingQuorum : '';
       const text = `${node.name} commits ${formatTracedEntry(index, entry)}${violation}`;

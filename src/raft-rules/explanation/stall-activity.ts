@@ -11,6 +11,7 @@ type LogPosition = Pick<NodeView, 'last' | 'commit'>;
  * fault, and only repeat what keeps them stuck.
  */
 export class StallActivity {
+  /** The nodes' states, as reconstructed from their traces so far. */
   readonly view: ClusterView;
   readonly stall: Stall;
   /** The winner of each election. */
@@ -39,6 +40,7 @@ export class StallActivity {
     }
   }
 
+  /** The nodes that no fault affected during the stall. */
   get healthyNodes(): readonly NodeView[] {
     return this.view.nodes.filter(({ name }) => !this.stall.faulted.includes(name));
   }

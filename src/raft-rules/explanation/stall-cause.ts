@@ -3,6 +3,11 @@
 //
 // Progress takes five steps: a leader is elected, it appends entries, followers store them, the
 // leader commits them, and every node applies them. The cause is the step that does not happen.
+//
+// `StallActivity` has the messages and election winners of the stall's second half. A `NodeView` is
+// a node's state at the end of the stall, and `activity.before(node)` is its state at the middle.
+// `last`, `durable` and `commit` are the indexes of its last, last synced and last committed entry.
+// `stall.lagging` names the nodes that served clients but lacked data.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { StallCause } from '../../system/explanation.ts';
@@ -28,9 +33,10 @@ export function findStallCause(activity: StallActivity): StallCause | null {
   if (winners.length > 0) {
     return { nodes: [leader.name], text: `it takes until term ${leader.term} to elect a leader, ${leader.name}` };
   }
-  return describeCommitment(activity, leader) ?? describeLag(activity, leader) ?? describeService(activity, leader);
+  return describeCommitment(activity, leader) ?? describeLag(activity, leader) ?? describeUnserved(activity, leader);
 }
 
+/** Explains why the leader commits nothing. Null if it does commit, or had nothing to commit. */
 function describeCommitment(activity: StallActivity, leader: NodeView): StallCause | null {
   const { last, commit } = activity.before(leader);
   if (leader.commit > commit || last <= commit) {
@@ -42,6 +48,8 @@ function describeCommitment(activity: StallActivity, leader: NodeView): StallCau
   const replicas = [leader, ...followers.filter(hasAcknowledged)].map(({ name }) => name).sort();
   const missing = followers.find(({ name }) => !replicas.includes(name) && leader.voters?.includes(name) !== false);
 
+  // Blame a voter that has not acknowledged the entries if the quorum may depend on it, which is
+  // assumed in a joint configuration. Otherwise blame the leader.
   if (missing !== undefined && (leader.isJoint || !activity.view.isMajority(replicas, leader))) {
     const text = `entry ${commit + 1} is not committed, because ${describeReplication(activity, leader, missing)}`;
     return { nodes: [missing.name], text };
@@ -51,6 +59,7 @@ function describeCommitment(activity: StallActivity, leader: NodeView): StallCau
   return { nodes: [leader.name], text: `the leader ${leader.name} does not commit entry ${commit + 1}, ${reason}` };
 }
 
+/** Explains why a follower's commit index is stuck behind the leader's. Null if none is. */
 function describeLag(activity: StallActivity, leader: NodeView): StallCause | null {
   const stuck = activity.healthyNodes.filter(
     (node) => node.commit < activity.before(leader).commit && node.commit <= activity.before(node).commit,
@@ -86,6 +95,7 @@ function describeReplication(activity: StallActivity, leader: NodeView, follower
   return describeAppends(activity, leader, follower);
 }
 
+/** Explains why a follower does not advance although messages arrive in both directions. */
 function describeAppends(activity: StallActivity, leader: NodeView, follower: NodeView): string {
   const { name, last, commit, pendingSnapshot } = follower;
   const theLeader = `the leader ${leader.name}`;
@@ -130,7 +140,7 @@ function describeMismatch(leader: NodeView, follower: NodeView, index: number): 
  * Explains a stall in which replication works: a node does not apply committed entries, or the
  * leader appends no new ones.
  */
-function describeService(activity: StallActivity, leader: NodeView): StallCause | null {
+function describeUnserved(activity: StallActivity, leader: NodeView): StallCause | null {
   const lagging = activity.healthyNodes.find(({ name }) => activity.stall.lagging.includes(name));
   if (lagging !== undefined) {
     const { name, commit } = lagging;

@@ -28,6 +28,7 @@ export function describeElections(activity: StallActivity): StallCause {
   }
   const responses = [...votersByResponse].map(([response, voters]) => `${formatList(voters)}: ${response}`);
   const supporters = [candidate.name, ...(votersByResponse.get('granted') ?? [])];
+  // A joint configuration needs two majorities, so no majority is claimed in that case.
   const hasMajority = !candidate.isJoint && view.isMajority(supporters, candidate);
   const outcome = hasMajority ? 'gets a majority, but never leads' : 'gets no majority';
   const request = `${candidate.name} keeps asking for ${ballot === 'vote' ? 'votes' : 'pre-votes'}`;
@@ -73,6 +74,7 @@ function describeResponse(activity: StallActivity, candidate: NodeView, voter: N
     : `refused, although the log of ${candidate.name} is up to date`;
 }
 
+/** Returns a peer from which the node received AppendEntries during the stall, if any. */
 function heardLeader(activity: StallActivity, node: NodeView): string | undefined {
   return activity.view.nodes.find((peer) => activity.messages('received', peer, node, 'append-entries').length > 0)
     ?.name;

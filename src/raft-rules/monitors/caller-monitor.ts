@@ -9,6 +9,9 @@
 // A *position* numbers the delivered messages from 1, whereas an *index* numbers all log entries. A
 // message is recognized by its *fingerprint*, a hash of its payload, or by its *stamp*, a session
 // ID and sequence number. An *incarnation* is the life of a node from one start to the next.
+//
+// A *session message* is a message with a stamp. Its caller may retry it, but it must be delivered
+// only once. A *definite* failure promises the caller that the request will never take effect.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
@@ -93,9 +96,9 @@ export class CallerMonitor {
   /** The highest sequence number that each session has delivered, keyed by its ID. */
   readonly #highestSequences = new Map<number, number>();
   /**
-   * How many more times each message may be delivered, keyed by a hash of the message. Each
-   * broadcast adds one. Each delivery subtracts one, and so does each failure that is reported as
-   * having had no effect. A negative count is a violation.
+   * How many more times each message may be delivered, keyed by its fingerprint. Each broadcast
+   * adds one. Each delivery subtracts one, and so does each definite failure. A negative count is a
+   * violation.
    */
   readonly #allowedDeliveries = new Map<number, number>();
   /** The payloads of the broadcasts for which some attempt ended with an unknown outcome. */
@@ -164,6 +167,7 @@ export class CallerMonitor {
       } else if (event.type === 'snapshot-stored' && event.origin === 'local') {
         this.#check(checkCompaction(node, event.snapshot.position, this.#applicationOf(node).persistedPosition));
       } else if (event.type === 'give-up') {
+        // The callers have stopped waiting, so the node must forget these requests.
         for (const requestId of event.requestIds) {
           incarnation.waiting.delete(requestId);
         }
@@ -224,7 +228,8 @@ export class CallerMonitor {
 
   /**
    * Records that a caller on this node is broadcasting the message `request`, or reading if
-   * `request` is null. Returns a function that checks the response to the caller.
+   * `request` is null. Returns a function that checks the response to the caller. That function's
+   * `applied` is the position of the last message that the node has applied.
    */
   onRequest(node: NodeId, request: BroadcastInfo | null): (result: RequestResult, applied: number) => void {
     const committed = this.#committedPosition;
@@ -253,7 +258,7 @@ export class CallerMonitor {
     };
   }
 
-  /** Adjusts the open attempts of a session message, and returns their new number. */
+  /** Adds `delta` to a session message's count in `#openAttempts`, and returns the new count. */
   #countAttempts(stamp: SessionStamp | null, delta: number): number {
     if (stamp === null) {
       return 0;
@@ -334,6 +339,7 @@ export class CallerMonitor {
 
     const { session, sequence, after } = entry.stamp;
     const highest = this.#highestSequences.get(session) ?? 0;
+    // A stamp with `after` asks for delivery in the order of the session's sequence numbers.
     if (after !== undefined) {
       this.#check(checkSessionOrder(node, session, sequence, highest));
     }
@@ -362,9 +368,10 @@ export class CallerMonitor {
     if (hasLeaseAt(before, arrival.nowMs) || hasLeaseAt(after, arrival.nowMs)) {
       return;
     }
-    // Do not yet report a leader that serves reads without waiting, unless a later term has a
-    // leader. It will serve a stale read once it is deposed, which is clearer evidence. A leader
-    // that waits for the wrong responses rarely serves a stale read, so it is checked right away.
+    // A leader that serves a read in the step in which it arrived has skipped the confirmation. Let
+    // that bug pass until a later term has a leader, so that the run can go on to show a stale
+    // read, which is clearer evidence. A leader that did wait is always checked: if it counts the
+    // wrong responses, that rarely results in a stale read.
     const hasWaited = arrival.logicalTime < this.#logicalTime;
     if (!hasWaited && this.#latestTerm <= term) {
       return;
@@ -423,6 +430,8 @@ function stuckReason({ role, waitingReads, commitIndex }: State): string | null 
   if (role.name !== 'leader' || role.reads.length === 0 || commitIndex < role.termStart) {
     return null;
   }
+  // The leader has pending reads and has committed an entry of its term. The reads now need only a
+  // quorum's responses to a round of heartbeats, so an unconfirmed round must be in progress.
   return role.confirmedRound === role.round ? 'its read needs a quorum, but no heartbeat round is in progress' : null;
 }
 

@@ -1,8 +1,12 @@
 // Applies the rules about commitment to traces (sections 5.3 and 5.4.2 of the Raft paper).
 //
-// A commit index may be traced late, one entry at a time, or start again after a restart. So the
-// rules only check that the node was entitled to commit up to that index. They do not link the
-// commit to a particular message.
+// A node may trace its commit index late, or advance it one entry at a time, and after a restart
+// the index may begin again from a lower value. So the rules only check that the node was entitled
+// to commit up to that index. They do not link the commit to a particular message.
+//
+// `findings.report` takes a violation or null. Its further arguments name kinds of trace events
+// that the check relies on, since not every implementation traces them all. `findings.note` records
+// that such a kind has been seen.
 
 import {
   checkCommitInLog,
@@ -43,6 +47,7 @@ export class CommitRules {
     this.#matches.set(from, Math.max(this.#matches.get(from) ?? 0, index ?? 0));
   }
 
+  /** Remembers what the old members' majority allowed, since the commit may be traced later. */
   beforeMembersChange(): void {
     this.#provenIndex = this.#committableIndex();
   }
@@ -53,11 +58,13 @@ export class CommitRules {
     this.beforeMembersChange();
     if (role === 'leader' && entryTerm === term) {
       const isOverlapping = this.#lastChange.term === term && this.#lastChange.index > this.#provenIndex;
+      // The last argument is the number of uncommitted configurations, including this one.
       cluster.findings.report(checkSingleConfigChange(name, term, isOverlapping ? 2 : 1));
       this.#lastChange = { term, index };
     }
   }
 
+  /** Checks that a snapshot that a leader has taken itself covers only committable entries. */
   onOwnSnapshot(index: number): void {
     const { name, role, term, log, cluster } = this.#node;
     if (role === 'leader' && log.termAt(index) === term) {
@@ -66,6 +73,10 @@ export class CommitRules {
     }
   }
 
+  /**
+   * Checks and records a commit. `position` is the number of messages delivered up to the commit
+   * index, if the trace has it. `durableIndex` is the last index that is durable on this node.
+   */
   onCommit({ commitIndex, term: tracedTerm, position }: CommitTrace, durableIndex: number): void {
     const node = this.#node;
     const { name, log } = node;
@@ -114,11 +125,13 @@ export class CommitRules {
       const check = (nodes: readonly string[]) =>
         node.withAssumedMembers(checkCommitQuorum(name, index, term, nodes, configurations, 'acknowledged'));
       findings.report(check(replicas));
+      // If the leader's own copy is not durable yet, the followers alone must form a majority.
       findings.report(durableIndex < index ? check(followers) : null, 'durable');
       return;
     }
 
-    // An entry that all voters have can never be replaced, whatever its term.
+    // The entry is from an earlier term. Committing it is safe if a later entry is committable, or
+    // if all voters have it, because it can then never be replaced.
     const isOnAllVoters = node.newMembers.every(({ id, role }) => role === 'learner' || replicas.includes(id));
     if (isOnAllVoters || index <= this.#committableIndex()) {
       return;
@@ -126,8 +139,8 @@ export class CommitRules {
     if (this.#isMajority(replicas)) {
       findings.report(checkCommitTerm(name, term, index, entryTerm));
     } else if (this.#matchTerm === term || log.termAt(log.last) === term) {
-      // The node has already appended entries or received acknowledgements as leader. So this line
-      // is not a delayed record of a commit that it learned about as a follower.
+      // The node has already appended entries or received acknowledgements as leader. So this trace
+      // event is not a delayed record of a commit that it learned about as a follower.
       const violation = checkCommitQuorum(name, index, term, replicas, configurations, 'acknowledged');
       findings.report(index > node.cluster.history.lastCommitted ? node.withAssumedMembers(violation) : null);
     }

@@ -21,7 +21,7 @@ interface Vote {
 /**
  * Collects all votes, and checks that each candidate's log was at least as up to date as its
  * voter's. The check runs after all traces have been read, because clock skew may put a vote before
- * the candidate's own lines.
+ * the lines of the candidate's trace that show its log.
  */
 export class Ballots {
   readonly votes: Vote[] = [];
@@ -39,6 +39,8 @@ export class Ballots {
       const verdicts = (this.candidateLogs.get(`${from} ${term}`) ?? claimed).flatMap((candidateLog) =>
         voterLogs.map((voterLog) => checkElectionRestriction(to, voterLog, from, candidateLog, term)),
       );
+      // The traces do not show at which of these moments the logs were compared. So report the vote
+      // only if it is wrong for every combination. A null verdict means no violation.
       const [first] = verdicts;
       if (first && !verdicts.includes(null)) {
         findings.report({ ...first, timeNs });
@@ -62,10 +64,11 @@ export class ElectionRules {
   #promised: { readonly term: number; readonly votedFor: string | null } = { term: 0, votedFor: null };
   /**
    * The term in which this node last requested votes, and so voted for itself. This is not part of
-   * `#promised`, because a crash may legitimately undo that vote.
+   * `#promised`: no other node relies on that vote until this node leads, so a crash may undo it.
    */
   #candidacyTerm: number | null = null;
   readonly #ledTerms = new Set<number>();
+  /** The term in which this node has become leader, until `checkElection` has checked that win. */
   #uncheckedTerm: number | null = null;
 
   constructor(node: TracedNode, ballots: Ballots) {
@@ -110,10 +113,13 @@ export class ElectionRules {
     const voters = [...new Set([name, ...(this.#supporters.get(term) ?? [])])];
     if (node.term <= term) {
       const violation = checkVoteQuorum(name, term, voters, node.configurations, 'received');
+      // If the trace lists no members, the report adds that all nodes were assumed to be voters.
       cluster.findings.report(node.withAssumedMembers(violation));
     }
     if (node.role === 'leader' && node.term === term) {
       cluster.history.checkLeaderLog(name, term, log);
+      // For later checks, store the log that this leader can have during its term: its current
+      // entries, followed by any number of entries of this term.
       cluster.leaderLogs.set(`${name} ${term}`, log.continuedIn(term));
     }
   }
@@ -137,6 +143,8 @@ export class ElectionRules {
       this.checkElection();
       this.#promise(term, this.#isVoter() ? this.#node.name : null);
     } else if (kind === 'append-accepted' && (index ?? 0) > this.#node.commitIndex) {
+      // The leader may count this acknowledgement to commit entries, so the node must not return to
+      // an earlier term.
       this.#promise(term, null);
     }
   }
@@ -156,8 +164,9 @@ export class ElectionRules {
   #onVote(candidate: string, term: number): void {
     const { name, log, cluster } = this.#node;
     if (this.#candidacyTerm === term) {
-      // This counts only if the system traces `recovered` lines. Otherwise an unseen restart may
-      // have undone the node's vote for itself.
+      // The node has voted both for itself and for `candidate`. The last argument makes that a
+      // violation only if the traces have `recovered` lines, which show restarts. Otherwise an
+      // unseen restart may have undone the node's vote for itself.
       cluster.findings.report(checkSingleVote(name, term, candidate, name), 'recovered');
     }
     cluster.history.recordVote(name, candidate, term);

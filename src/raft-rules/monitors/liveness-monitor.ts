@@ -33,16 +33,16 @@ export class LivenessMonitor {
   #lastLeaderContactMs: number | null = null;
   #isFirstStep = true;
   /**
-   * The nodes that have granted a prevote since the last election timeout, and a vote in the
-   * current term.
+   * The nodes that have granted a prevote since the last election timeout.
    */
   readonly #prevotes = new Set<NodeId>();
+  /** The nodes that have granted a vote in the current term. */
   readonly #votes = new Set<NodeId>();
   /**
-   * The followers that have responded since the leader's last quorum check, and the number of
-   * consecutive checks without a majority.
+   * The followers that have responded since the leader's last quorum check.
    */
   readonly #responders = new Set<NodeId>();
+  /** The number of consecutive quorum checks without a majority. */
   #failedQuorumChecks = 0;
 
   constructor(node: NodeId, onViolation: (violation: RuleViolation) => void) {
@@ -225,6 +225,7 @@ export class LivenessMonitor {
     }
 
     const votes = [...this.#votes];
+    // A candidate's vote for itself counts once the disk write that records it is durable.
     if (durableWrite >= role.selfVoteWrite) {
       votes.push(this.#node);
     }
@@ -261,6 +262,10 @@ export class LivenessMonitor {
     }
   }
 
+  /**
+   * Checks that a leader commits what it can, and counts no response to a future heartbeat.
+   * Heartbeats are numbered in *rounds*, and followers echo the number.
+   */
   #checkLeader(state: State, role: Leader): void {
     const { commitIndex, log, configurations } = state;
     const members = latestConfiguration(state);
@@ -270,7 +275,9 @@ export class LivenessMonitor {
       this.#report('current-term', state, problem);
     }
 
-    // This is the first entry that the leader could commit by counting the current members.
+    // Find the first entry that a majority of the current members suffices to commit. It must be
+    // from the leader's own term, which begins at index `termStart`, and must not precede the
+    // current configuration's entry.
     const nextToCommit = Math.max(commitIndex + 1, role.termStart, configurations.at(-1)!.index);
     if (nextToCommit <= log.last && hasMajority(members, replicasAt(state, role, nextToCommit))) {
       this.#report(
@@ -311,7 +318,8 @@ export class LivenessMonitor {
   }
 
   /**
-   * Checks that a request fails with an indefinite error only if it may really have taken effect.
+   * Checks that a node reports a request's outcome as unknown (an *indefinite* error) only if it
+   * really cannot tell whether the request took effect.
    */
   #checkOutcome(reply: RequestReply, { before, after, events }: ObservedStep): void {
     if (reply.ok || reply.definite) {
@@ -322,6 +330,8 @@ export class LivenessMonitor {
       return;
     }
 
+    // A node that stays leader has no reason to report `leadership-lost`. The exception is while it
+    // is `draining`: still awaiting responses to requests that it forwarded to a former leader.
     const hasSameLeader =
       before.term === after.term &&
       before.role.name === 'leader' &&

@@ -1,8 +1,11 @@
 // Follows a node's log through its trace, and applies the rules about what it acknowledges, removes
 // and recovers (sections 5.3 and 7 of the Raft paper).
 //
-// Strings after the violation in `findings.report` name kinds of trace lines. The violation counts
-// only if the system traces those kinds.
+// Each imported `check...` function returns a violation or null, which goes to `findings.report`.
+// Some checks rely on trace lines that not every system writes. For example, `report(violation,
+// 'commit', 'durable')` counts only if the system traces commits and syncs.
+//
+// `node.isIn(term)` means that the node is in that term and has not heard from a later leader.
 
 import {
   checkAckDurable,
@@ -27,8 +30,8 @@ export class LogRules {
   /** The highest index that the node has traced as `durable` or acknowledged since it started. */
   #storedIndex = 0;
   /**
-   * The last index that the node, since it started, has committed as leader with a majority that
-   * needed its own copy. That copy must survive a restart.
+   * The last index that the node has committed as leader by counting itself toward the majority,
+   * when the followers alone were too few. Its log must survive a restart up to this index.
    */
   #countedIndex = 0;
   /**
@@ -48,7 +51,7 @@ export class LogRules {
   #installed: SnapshotTrace | null = null;
   /** The last entry in a snapshot that the node has taken itself since its start. */
   #ownSnapshotIndex = 0;
-  /** The time of the last line that showed where the log ends. */
+  /** The time of the last trace line that showed where the log ends. */
   #confirmedNs = Number.NEGATIVE_INFINITY;
 
   constructor(node: TracedNode) {
@@ -104,7 +107,10 @@ export class LogRules {
     cluster.findings.report(lostOwnCopy, 'members', 'receive append-accepted');
   }
 
-  /** Returns whether the log can continue at `index`. If not, some lines are missing. */
+  /**
+   * Prepares for an append at `index`, and returns whether that index directly follows the tracked
+   * log. If it does not, the trace is missing some lines.
+   */
   continueAt(index: number): boolean {
     const node = this.#node;
     const installed = this.#installed;
@@ -117,6 +123,7 @@ export class LogRules {
     }
     const { findings } = node.cluster;
     if (index > node.log.last + 1) {
+      // The log has jumped ahead, so the node may have installed a snapshot without tracing it.
       findings.notePossibleSnapshot(node.name, this.#confirmedNs);
     }
     this.#confirmedNs = findings.timeNs;
@@ -137,6 +144,7 @@ export class LogRules {
     }
   }
 
+  /** Checks and applies the removal of all entries after `index`. */
   onTruncate(index: number): void {
     const node = this.#node;
     const { name, term, log } = node;
@@ -234,7 +242,8 @@ export class LogRules {
     if (leader?.name === to) {
       findings.report(checkMatchesLeader('acknowledges', name, log, match, leader));
     }
-    // Committed entries and those of the leader's own term match without a comparison.
+    // A node may acknowledge only entries that it knows to match the leader's. That is certain for
+    // committed entries and those of the leader's term. The leader's messages must cover any other.
     if (match > commitIndex && log.termAt(match) !== term) {
       const offered = Math.max(commitIndex, this.#offered.get(term) ?? 0);
       findings.report(checkAckOffered(name, to, match, offered, term), 'commit', 'receive append-entries');

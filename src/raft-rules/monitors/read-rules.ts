@@ -53,10 +53,16 @@ export class ReadRules {
     }
   }
 
+  /** Records that a read has arrived at this node. */
   onStart(id: string): void {
     getOrCreate(this.#reads, id, () => ({ sentCount: this.#sentCount, members: this.#node.members }));
   }
 
+  /**
+   * Checks a read that the leader of `term` serves at the read index `index`. That index must cover
+   * all entries committed in earlier terms. Unless the leader has a lease, a majority must also
+   * have confirmed its leadership since the read arrived.
+   */
   onServe(id: string, term: number, index: number, hasLease: boolean): void {
     const node = this.#node;
     const { name, members, cluster } = node;
@@ -65,6 +71,7 @@ export class ReadRules {
     if (read === undefined || node.role !== 'leader' || node.term !== term) {
       return;
     }
+    // `note` reports no violation. It only records that the trace contained such an event.
     cluster.findings.note('read');
     for (const [earlierTerm, commitIndex] of cluster.commitIndexes) {
       if (earlierTerm < term) {

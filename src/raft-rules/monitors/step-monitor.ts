@@ -108,6 +108,7 @@ export class StepMonitor {
     }
   }
 
+  /** Checks that the node uses the last configuration in its log, even if that is uncommitted. */
   #checkConfiguration(state: State): void {
     const { log, commitIndex } = state;
     let inLog = log.last;
@@ -160,6 +161,7 @@ export class StepMonitor {
   /** Works out where the log ends after a write. Truncated entries no longer count as durable. */
   #trackWrite({ write, restartAfter, truncateFrom, entries }: (Effect & { type: 'persist' })['write']): void {
     const last = this.#unsynced.at(-1)?.lastIndex ?? this.#durableIndex;
+    // `restartAfter` is set if a snapshot replaces the whole log, which then resumes at its index.
     let retainedIndex = restartAfter?.index ?? last;
     if (truncateFrom !== null) {
       retainedIndex = truncateFrom - 1;
@@ -205,7 +207,7 @@ export class StepMonitor {
     }
   }
 
-  /** Finds the message that brought a stored chunk, and checks who sent it. */
+  /** Checks that a stored snapshot chunk came from the same node as the snapshot's first chunk. */
   #checkChunk({ snapshot, offset, data }: Effect & { type: 'store-snapshot' }, events: readonly Event[]): void {
     for (const event of events) {
       if (event.type !== 'receive' || event.message.kind !== 'install-snapshot' || event.message.data !== data) {

@@ -1,6 +1,10 @@
 // Checks in traces that nodes adopt later terms and ignore messages of earlier terms (the rule
 // `current-term`, section 5.1 of the Raft paper). A node may drop any message that it has received,
 // just as the network could have. So only what a node does in response counts as evidence.
+//
+// A `role` line in a trace reports a node's new role or term. A system may trace only some kinds of
+// events. The second argument of `findings.report` names a kind without which the violation is not
+// proven: `recovered` (the state that a node loaded at startup) or `append`.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { checkMessageIgnored, staleTermViolation } from '../invariants.ts';
@@ -22,9 +26,11 @@ interface Peer {
   logRequest?: MessageTrace;
 }
 
+/** One follower's rejections of AppendEntries that carry a later term than this node's. */
 interface Rejections {
   readonly first: MessageTrace;
   count: number;
+  /** Whether this node has sent the follower another AppendEntries since the latest rejection. */
   isAnswered: boolean;
 }
 
@@ -37,6 +43,7 @@ export class TermRules {
    * `role` line. `count` is how many of them this node answered with another AppendEntries.
    */
   readonly #rejections = new Map<string, Rejections>();
+  /** The latest message of an earlier term that has arrived since the last `role` line. */
   #staleMessage: MessageTrace | null = null;
   /**
    * Whether the node sends heartbeats without a previous log index. Such a leader need not read the
@@ -53,7 +60,10 @@ export class TermRules {
     this.#staleMessage = null;
   }
 
-  /** Checks a `role` line before it is applied to the node. */
+  /**
+   * Checks that the node has not gone back to the term of a stale message. Must be called before
+   * the `role` line updates `#node`.
+   */
   onRole({ term }: RoleTrace): void {
     const { name, term: before, cluster } = this.#node;
     const stale = this.#staleMessage;
@@ -97,6 +107,7 @@ export class TermRules {
 
   /** Checks that a node grants a vote or accepts entries only for a request of its own term. */
   #checkConsent(response: MessageTrace, request: MessageTrace, peer: Peer): void {
+    // The response may answer an earlier request of the right term, rather than the last request.
     if (peer.terms.has(response.term)) {
       return;
     }
@@ -111,6 +122,7 @@ export class TermRules {
     }
   }
 
+  /** Reports a leader that keeps sending AppendEntries to a follower that is in a later term. */
   #checkStepsDown({ to, term, index, time }: MessageTrace): void {
     this.#hasBareHeartbeats ||= index === null || (index === 0 && this.#node.log.last > 0);
     const rejections = this.#rejections.get(to);

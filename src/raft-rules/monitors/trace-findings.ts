@@ -9,7 +9,10 @@ import type { MessageTrace, TraceEvent } from '../trace.ts';
 
 /**
  * Something that a system may or may not trace: a kind of event (`commit`), a kind of message with
- * its direction (`send vote`), or an optional detail (`position`).
+ * its direction (`send vote`), or one of these optional details:
+ * - `position`: how many broadcast messages the node has delivered up to some log index.
+ * - `configuration entry`: a log entry that lists the members.
+ * - `read without a lease`: a read for which the leader must first hear from a majority.
  */
 type Evidence =
   | TraceEvent['event']
@@ -62,6 +65,7 @@ export class TraceFindings {
   readonly #seen = new Set<Evidence>();
   readonly #held = new Map<string, { readonly violation: RuleViolation; readonly needs: readonly Evidence[] }>();
 
+  /** Records that some trace contains this kind of evidence. */
   note(evidence: Evidence): void {
     this.#seen.add(evidence);
   }
@@ -122,6 +126,10 @@ export class TraceFindings {
     return nodes.some((node) => timeNs >= (this.#snapshotTimesNs.get(node) ?? Number.POSITIVE_INFINITY));
   }
 
+  /**
+   * Returns the `needs` that no trace contains. `needsSnapshots` says that a snapshot may have
+   * replaced a node's log. A rule that follows logs through `append` then needs `snapshot` too.
+   */
   #missing(needs: readonly Evidence[], needsSnapshots: boolean): Evidence[] {
     const all: readonly Evidence[] = needsSnapshots && needs.includes('append') ? [...needs, 'snapshot'] : needs;
     return all.filter((need) => !this.#seen.has(need));

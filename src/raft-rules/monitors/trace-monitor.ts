@@ -4,11 +4,16 @@
 // The rules assume only this about the order of lines:
 //
 // - Clocks differ, and a killed node may lose its last lines. So a line is checked against earlier
-//   lines of the same trace. Across nodes, only facts that stay true forever are compared.
+//   lines of the same trace. Across nodes, only facts that stay true forever are compared, such as
+//   who leads a term.
 // - A `receive` line comes before the message's effects, but perhaps long before. A `send` line
-//   comes after its causes, but perhaps long after. A rule allows for any state in between.
+//   comes after its causes, but perhaps long after. So a rule must accept any state that the node
+//   was in during that delay.
 //
 // This file passes each line to the rules about elections, terms, logs, commits and reads.
+//
+// A system need not trace every kind of event. `findings` collects the violations, and
+// `findings.note` records which kinds of events were seen, to tell which rules could be checked.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
@@ -26,11 +31,14 @@ import { type TracedCluster, TracedNode } from './traced-node.ts';
 
 /** Detects violations of Raft's rules in the traces of all nodes. */
 export class TraceMonitor implements TraceChecker {
+  /** The nodes whose traces have gaps. */
   readonly incompleteNodes = new Set<string>();
+  /** For each node with an unusable trace line, what is wrong with the first such line. */
   readonly problems = new Map<string, string>();
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #context: TraceContext;
   readonly #findings = new TraceFindings();
+  /** The votes of all nodes, which are checked once all traces have been read. */
   readonly #ballots = new Ballots();
   readonly #cluster: TracedCluster;
   readonly #monitors = new Map<string, NodeMonitor>();
@@ -46,6 +54,7 @@ export class TraceMonitor implements TraceChecker {
       leaderLogs: new Map(),
       commitIndexes: new Map(),
     };
+    // If the members never change, the rules know them without any `members` line.
     if (!context.mayChangeMembers) {
       this.#findings.note('members');
     }
@@ -77,14 +86,16 @@ export class TraceMonitor implements TraceChecker {
       this.markGap(event.node, true);
     }
     if (event.event === 'snapshot') {
-      // The history may forget the entries that no node has in its log any more.
+      // The record of all nodes' entries (`ProtocolHistory`) may forget the entries that no node
+      // has in its log any more.
       this.#cluster.history.compact(Math.min(...Array.from(this.#monitors.values(), ({ node }) => node.log.start)));
     }
   }
 
   /**
-   * Suspends the checks of a node until its next restart. An unreadable line alone does not make
-   * the trace incomplete, because a killed node often leaves a partial line.
+   * Suspends the checks of a node until its next restart. `isOmitted` means that lines are missing,
+   * so that the trace counts as incomplete. It is false for a line that merely cannot be parsed,
+   * because a killed node often leaves a partial line.
    */
   markGap(name: string, isOmitted: boolean): void {
     this.#monitorOf(name).isSuspended = true;
@@ -100,6 +111,7 @@ export class TraceMonitor implements TraceChecker {
     }
   }
 
+  /** Returns, for each rule, the kinds of events that it needs but that no trace has. */
   missingEvents(): ReadonlyMap<ProtocolRule, readonly string[]> {
     return this.#findings.missingEvents(this.#context.nodes.length === 1);
   }
@@ -124,7 +136,10 @@ export class TraceMonitor implements TraceChecker {
   }
 }
 
-/** Applies the lines of one trace to its node, and to the rules. */
+/**
+ * Reconstructs one node's state from its trace, and passes each line to the rules. A node writes a
+ * `recovered` line in each boot, with the state that it has loaded from disk.
+ */
 class NodeMonitor {
   readonly node: TracedNode;
   /** Whether the node's state is unknown until its next `recovered` line. */
@@ -152,6 +167,7 @@ class NodeMonitor {
     this.#reads = new ReadRules(node);
   }
 
+  /** Forgets the node's votes and acknowledged entries, so that losing them is no violation. */
   forgetPromises(): void {
     this.node.cluster.history.forgetVotes(this.node.name);
     this.#elections = new ElectionRules(this.node, this.#ballots);
@@ -168,11 +184,12 @@ class NodeMonitor {
       this.#onRecovered(event);
       return true;
     }
+    // The state is also unknown if a new boot has begun, but has no `recovered` line yet.
     if (this.isSuspended || (this.#boot ?? event.boot) !== event.boot) {
       return this.#addWithoutState(event);
     }
-    this.#addElectionEvent(event);
-    return this.#boot === null || this.#addLogEvent(event);
+    this.#applyRulesWithoutLog(event);
+    return this.#boot === null || this.#applyLogRules(event);
   }
 
   /**
@@ -192,8 +209,8 @@ class NodeMonitor {
     return false;
   }
 
-  /** Applies the rules that need no log. */
-  #addElectionEvent(event: TraceEvent): void {
+  /** Applies the rules about terms, elections, members and reads, which need no log. */
+  #applyRulesWithoutLog(event: TraceEvent): void {
     const { node } = this;
     if (event.event === 'role') {
       this.#onRole(event);
@@ -215,7 +232,8 @@ class NodeMonitor {
     }
   }
 
-  #addLogEvent(event: TraceEvent): boolean {
+  /** Applies the rules about logs and commits. Returns false if earlier appends are missing. */
+  #applyLogRules(event: TraceEvent): boolean {
     if (event.event === 'append') {
       return this.#onAppend(event);
     }
@@ -227,6 +245,7 @@ class NodeMonitor {
       this.#log.onDurable(event.index);
     } else if (event.event === 'commit') {
       this.#commits.onCommit(event, this.#log.durableIndex);
+      // Record whether a leader needed its own copy of the entry to reach a majority.
       if (this.#commits.countsOwnCopy(event.commitIndex)) {
         this.#log.onOwnCopyCounted(event.commitIndex);
       }
@@ -338,6 +357,7 @@ function withCauseFirst(violations: readonly RuleViolation[]): RuleViolation[] {
   return violations.toSorted((a, b) => Number(isCause(b)) - Number(isCause(a)));
 }
 
+/** Tells `ProtocolHistory` how to compare traced entries, and how to read their members. */
 const entryKind = {
   /**
    * Whether two entries are equal, as far as their content is known. A trace omits the content of

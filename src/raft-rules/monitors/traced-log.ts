@@ -68,8 +68,9 @@ export class TracedLog implements LogView {
   }
 
   /**
-   * Returns the log that a new leader of `term` can have at any time during that term: a copy of
-   * the current entries' terms, followed by an unlimited number of entries of `term`.
+   * Assuming that the node has just become leader of `term`, returns a view that includes every
+   * entry that it may append in that term. The view is a copy of the current entries' terms,
+   * followed by an unlimited number of entries of `term`.
    */
   continuedIn(term: number): LogView {
     const changes: { readonly index: number; readonly term: number | null }[] = [];

@@ -12,7 +12,10 @@ export interface TracedCluster {
   readonly history: ProtocolHistory<TracedEntry>;
   /** The members to assume if a trace does not list any: all nodes of the run, as voters. */
   readonly defaultMembers: readonly TracedMember[];
-  /** The terms in each leader's log, keyed by its name and term. */
+  /**
+   * The terms of the entries in each leader's log. A key such as `n1 3` means n1 as leader of term
+   * 3.
+   */
   readonly leaderLogs: Map<string, LogView>;
   /** For each term, the highest index that any node committed during that term. */
   readonly commitIndexes: Map<number, number>;
@@ -45,7 +48,10 @@ export class TracedNode {
     this.newMembers = cluster.defaultMembers;
   }
 
-  /** The configurations that the node may be using. A majority in any one of them is enough. */
+  /**
+   * The configurations that the node may be using. The trace does not show exactly when it switches
+   * to `newMembers`, so the checks accept a majority of either configuration.
+   */
   get configurations(): readonly (readonly TracedMember[])[] {
     return this.members === this.newMembers ? [this.members] : [this.members, this.newMembers];
   }

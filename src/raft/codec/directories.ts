@@ -1,6 +1,7 @@
-// The IDs by which nodes recognize each other's data directories, and their codecs. They are stored
-// on disk and exchanged in handshakes; transport/peer-identities.ts explains how they are checked.
-// An *incarnation* is one run of a node's process, from a start to the next stop or crash.
+// The IDs by which nodes recognize each other's data directories, and their codecs. A changed ID
+// shows that a peer has lost its data. The IDs are stored on disk and exchanged in handshakes;
+// transport/peer-identities.ts explains how they are checked. An *incarnation* is one run of a
+// node's process, from a start to the next stop or crash.
 
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
@@ -33,8 +34,9 @@ export interface SharedSettings {
    */
   readonly foundersId: number | null;
   /**
-   * Lease reads rely on a node not voting for this long after it has heard from a leader, even if
-   * it restarts. This is the minimum election timeout, or 0 without lease reads.
+   * How long a node refuses to vote after it has heard from a leader, even if it restarts. Lease
+   * reads rely on this promise. The value is the minimum election timeout, or 0 without lease
+   * reads.
    */
   readonly leaseGrantMs: number;
 }

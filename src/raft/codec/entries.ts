@@ -18,7 +18,11 @@ const stampNumbers = record<SessionStamp>((field) => ({
 }));
 const predecessor = optional(u53);
 
-/** A message's optional session ID and sequence number. */
+/**
+ * Encodes a message's *stamp*, by which the cluster recognizes a retry within a client session. The
+ * stamp is null for a message outside a session. `acknowledged` is the sequence number up to which
+ * the client has its responses, and `after` is that of a message that this one must follow.
+ */
 export const stamp = optional<SessionStamp>({
   minBytes: stampNumbers.minBytes + predecessor.minBytes,
   write: (writer, value) => {
@@ -52,6 +56,7 @@ export const entries: Codec<readonly Entry[]> = list(
   }),
 );
 
+/** For each message that a session remembers, its position among all delivered messages. */
 const delivered = list(record((field) => ({ sequence: field(u53), position: field(u53) })));
 const sessions = list(
   record<SessionRecord>((field) => ({

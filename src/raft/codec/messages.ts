@@ -9,7 +9,10 @@ const applyLag = optional(
   record<ApplyLag>((field) => ({ messages: field(u53), isFull: field(flag), isRestoring: field(flag) })),
 );
 
-/** Messages between peers. The order of kinds and fields is part of the format. */
+/**
+ * The binary codec for messages between peers. `protocol/messages.ts` explains their fields. The
+ * order of kinds and fields is part of the format.
+ */
 export const message = oneOf<Message, 'kind'>('kind', {
   'request-prevote': (field) => ({
     kind: 'request-prevote',

@@ -5,10 +5,15 @@ import type { ClientRequest, ClientResponse, Request, RequestErrorCode, RequestR
 import { configuration, sessionLimits, stamp } from './entries.ts';
 import { type Codec, enumOf, flag, list, oneOf, optional, payload, record, text, u53 } from './values.ts';
 
+/**
+ * The commit index at which the client read the members that it wants to change. It is unrelated to
+ * Raft's ReadIndex reads.
+ */
 const readIndex = optional(u53);
 const request = oneOf<Request, 'type'>('type', {
-  // The `leaderTerm` field is not encoded. It restricts a message to the leader of one term, and
-  // followers never forward such messages.
+  // `stamp` is the message's session ID and sequence number, if any. A broadcast's `leaderTerm`
+  // field is not encoded. It restricts a message to the leader of one term, and followers never
+  // forward such messages.
   broadcast: (field) => ({ type: 'broadcast', stamp: field(stamp), payload: field(payload) }),
   'open-session': (field) => ({ type: 'open-session', limits: field(sessionLimits) }),
   'transfer-leadership': (field) => ({ type: 'transfer-leadership', to: field(text) }),

@@ -57,7 +57,8 @@ export class ApplicationQueue {
   /**
    * Calls `cancel` to end any snapshot that is still reading the application's state, and pauses
    * the queue until that snapshot has ended. Does nothing without a state machine: such a snapshot
-   * reads no state, and may wait indefinitely for the user to call `trim`.
+   * reads no state, and may wait indefinitely for the user to allow compaction by calling
+   * `Raft.trim`.
    */
   endSnapshot(cancel: (done: () => void) => void): void {
     if (this.#application.isStateless) {
@@ -107,7 +108,10 @@ export class ApplicationQueue {
     }
   }
 
-  /** Delivers a batch from offset `start`, and leaves the rest to the next event loop turn. */
+  /**
+   * Delivers messages from offset `start`. Those that exceed the batch size or the time slice are
+   * left to the next event loop turn.
+   */
   #deliverFrom(deliveries: readonly Delivery[], start: number): void {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;

@@ -16,7 +16,9 @@ export class Compactor {
   readonly #application: ApplicationQueue;
   readonly #snapshots: SnapshotStore;
   readonly #random: Random;
-  /** Whether a snapshot is waiting for the application to reach its position. */
+  /**
+   * Whether a snapshot is due, but the application has yet to apply the messages that it covers.
+   */
   #isQueued = false;
   /**
    * The log length that triggers this node's next snapshot as a follower, as a fraction of the
@@ -42,9 +44,9 @@ export class Compactor {
   }
 
   /**
-   * Whether the previous compaction is unfinished: its snapshot is queued or being saved, or some
-   * compacted entries are not durable yet. Such entries stay in memory until they are written, but
-   * no longer count toward the log's size.
+   * Whether the previous compaction is unfinished: its snapshot is queued or being saved, or the
+   * disk has yet to write some of the entries that it removed from the log. Those entries still
+   * take up memory, although they no longer count toward the log's size.
    */
   #isBusy({ durableIndex, logStart }: State): boolean {
     return durableIndex < logStart.index || this.#isQueued || this.#snapshots.saving;

@@ -79,8 +79,8 @@ export class DiskWatchdog {
     return this.#clock.promise((resolve, reject) => {
       this.#stallListeners.add(reject);
       closing.then(resolve, reject).finally(() => this.#stallListeners.delete(reject));
-      // The process may just have resumed from a pause, so completions that are already waiting are
-      // handled first.
+      // Defer the check, so that the callbacks of completed disk calls run first. If the process
+      // has just resumed from a pause, those calls would otherwise appear to be hung.
       this.#clock.soon(() => this.#checkForStall());
     });
   }
@@ -95,8 +95,8 @@ export class DiskWatchdog {
 
     return (outcome) => {
       this.#pending.delete(call);
-      // Exclude writes to the `durable` marker file. They are never synced, so counting them would
-      // understate the disk's latency.
+      // Exclude the marker file that records how far the log is synced. Writes to it are never
+      // synced, so counting them would understate the disk's latency.
       if ((operation === 'write' || operation === 'sync') && !path.endsWith(`/${markFileName}`)) {
         this.writes++;
         this.writesMs += this.#ageMs(call);

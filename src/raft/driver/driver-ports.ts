@@ -40,7 +40,10 @@ export interface DriverSettings {
    * and grow up to this limit.
    */
   readonly maxChunkBytes: number;
-  /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
+  /**
+   * The node takes no new entries while committed messages that the application has not applied yet
+   * occupy more than this many bytes.
+   */
   readonly maxUnappliedBytes: number;
 }
 
@@ -55,7 +58,7 @@ export interface DriverDeps {
 }
 
 export interface DriverEvents {
-  /** A notice for an operator. `count` is the number of events that it covers. */
+  /** A log message for an operator. `count` is the number of occurrences that it stands for. */
   onNotice(message: string, code: NoticeCode, count: number): void;
   /** The node has stopped because its disk failed or an invariant was violated. */
   onFailure(error: ChaosError): void;
@@ -67,8 +70,8 @@ export interface DriverTrace {
   /** Called after every step of the protocol, before its effects are performed. */
   onStep(before: State, after: State, events: readonly Event[], effects: readonly Effect[]): void;
   /**
-   * Called as soon as the writes up to number `write` are durable. On a busy node, the step that
-   * handles the `persisted` event runs much later.
+   * Called as soon as the disk writes up to sequence number `write` are durable. `onStep` also
+   * shows this, as a `persisted` event, but on a busy node it does so much later.
    */
   onDurable?(write: number): void;
   onMessage(event: 'send' | 'receive' | 'drop', from: NodeId, to: NodeId, message: Message, id: string): void;

@@ -7,6 +7,10 @@
 //
 // Steps never nest: an effect's result comes back as an event for a later step. Whatever a step or
 // an effect throws stops the node, and a stopped node performs no more effects.
+//
+// The *application* is the user's state machine. Its *position* is the number of broadcast messages
+// that it has applied, and its *lag* is how far it is behind the committed ones. A *hold* keeps a
+// received snapshot from being replaced on disk while the application may still need it.
 
 import { present, unreachable } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
@@ -51,6 +55,7 @@ export class RaftDriver {
   readonly #pendingCalls: PendingCalls;
   readonly #effects = new EffectQueue((effect) => this.#perform(effect));
   readonly #inbox: Event[] = [];
+  /** Queues client requests until a step takes them, and tracks those in flight. */
   readonly #throttle = new RequestThrottle();
   /** The IDs of requests whose callers have stopped waiting. */
   readonly #abandonedIds: number[] = [];
@@ -60,6 +65,7 @@ export class RaftDriver {
   #state: State | null = null;
   #backoff: ElectionBackoff | null = null;
   #isStepScheduled = false;
+  /** Whether this node has let one election timeout pass because its application lags. */
   #isElectionDeferred = false;
   /**
    * Whether this node knows the log ID, the random ID that identifies its cluster's log. The ID is
@@ -276,6 +282,7 @@ export class RaftDriver {
     this.#scheduleStep();
   }
 
+  /** Returns a `backlog` event for each peer whose outgoing messages are waiting for bandwidth. */
   #backlogEvents(): Event[] {
     const { clock, transport } = this.#ports;
     return transport.backloggedPeers().map((to) => ({ type: 'backlog', to, nowMs: nowMs(clock) }));
@@ -419,7 +426,7 @@ export class RaftDriver {
     });
   }
 
-  /** Tells the transport which log this node has, so that it rejects nodes with another one. */
+  /** Gives the transport the log ID (see `#hasLog`), so that it rejects nodes with another ID. */
   #joinLog(state: State): void {
     const first = state.logStart.index === 0 ? state.log.get(1) : null;
     const logId = first?.kind === 'log-id' ? first.logId : null;
@@ -513,6 +520,7 @@ export class RaftDriver {
     this.#ports.transport.send(to, message, carriesRequest ? (queued) => this.#stillWanted(to, queued) : undefined);
   }
 
+  /** Returns a queued message without the requests that have ended, or null if none is left. */
   #stillWanted(to: NodeId, message: Message): Message | null {
     if (message.kind !== 'forward') {
       // Drop a `timeout-now` if this node is still the leader and has abandoned that transfer. If

@@ -5,7 +5,11 @@ import type { AnyStateMachine, StoredPosition } from '../config.ts';
 import { isIntegerAtLeast } from '../config-validation.ts';
 import type { DeliveredMessage } from '../deliveries.ts';
 
-/** Calls the user's state machine and annotates its errors with the operation that failed. */
+/**
+ * Calls the user's state machine and annotates its errors with the operation that failed. A
+ * message's *position* is its number among the delivered messages. Unlike a log index, it does not
+ * count Raft's own entries.
+ */
 export class GuardedStateMachine<Result> {
   readonly #machine: AnyStateMachine<Result>;
   /**
@@ -45,6 +49,10 @@ export class GuardedStateMachine<Result> {
     );
   }
 
+  /**
+   * Returns what `apply` once returned for a message that the state machine has persisted, or
+   * undefined if the state machine does not know.
+   */
   storedResult(position: number): Result | undefined {
     const machine = this.#machine;
     const action = () => `report the stored result at position ${position}`;

@@ -29,7 +29,10 @@ export class LeaderRetryGate implements RetryGate {
    */
   #generation = 0;
   #hasLeader = false;
-  /** True only while `#wakeWaiters` runs. Every waiting request polled in that time is retried. */
+  /**
+   * True only while `#wakeWaiters` runs. That method makes waiting requests evaluate their `poll`
+   * function (see `waitForChange`), and this flag tells them to retry.
+   */
   #mayRetry = false;
   #nextProbe: Timer | null = null;
 
@@ -109,6 +112,10 @@ function hasLeaderStatusChanged(before: State, after: State): boolean {
   return leader !== leaderOf(before) || after.term !== before.term || (isReady(after) && !isReady(before));
 }
 
+/**
+ * False for a leader that is transferring leadership, or has not yet committed the first entry of
+ * its term. True for any other node, since a follower cannot tell whether its leader is ready.
+ */
 function isReady({ role, commitIndex }: State): boolean {
   return role.name !== 'leader' || (role.transfer === null && commitIndex >= role.termStart);
 }

@@ -5,8 +5,8 @@ import { abortedError, errorFromReply, RaftError } from '../errors.ts';
 import type { RequestReply } from '../protocol/messages.ts';
 
 /**
- * A request's position in the log. `index` counts all entries, while `position` counts only
- * messages.
+ * A request's position in the log. `index` counts all entries, while `position` counts only the
+ * application's messages.
  */
 export interface LogPosition {
   readonly index: number;
@@ -36,6 +36,7 @@ interface Waiter {
 interface WaiterGroup {
   /** The request id; null until the request is submitted to the protocol. */
   requestId: number | null;
+  /** Whether the request has succeeded on the leader, and only waits for this node to apply it. */
   isConfirmed: boolean;
   readonly waiters: Set<Waiter>;
 }

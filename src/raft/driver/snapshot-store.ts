@@ -29,12 +29,16 @@ const initialBufferBytes = 16 * 1024;
 const maxPauseMs = 20;
 /**
  * If a follower acknowledges a snapshot chunk within this many milliseconds, the next chunk is
- * larger. The limit is well above any round trip, because distant followers need large chunks most.
+ * larger. Each chunk costs a round trip, so distant followers gain most from large chunks. The
+ * limit is well above any round trip, so that their chunks grow too.
  */
 const fastAckMs = 2000;
 /** Acknowledgements to the leader are delayed while more received bytes than this are unstored. */
 const maxBacklogBytes = 4 * chunkBytes;
-/** The node fails if a cancelled snapshot holds up a restore for this long. */
+/**
+ * Before a node restores the leader's snapshot, it cancels any save of its own snapshot, and waits
+ * for that save to end. The node fails if the wait takes this long.
+ */
 const cancelTimeoutMs = 60_000;
 
 /** Where a chunk begins in the snapshot at log index `index`, and how large it may be. */
@@ -72,6 +76,7 @@ export class SnapshotStore {
    * the disk.
    */
   readonly #drainCallbacks: (() => void)[] = [];
+  /** Whether a call of `save` is in progress. */
   saving = false;
   /** While the running save is being cancelled, this is the callback of `cancelSave`. */
   #onCancelled: (() => void) | null = null;
@@ -285,8 +290,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Like `readChunks`, but the node fails if the snapshot cannot be read. The disk is then reported
-   * as the cause, and not the state machine.
+   * Like `readChunks`, but a read error fails the node at once. Otherwise the error would surface
+   * in the state machine that consumes the chunks, which would be blamed instead of the disk.
    */
   async *readChunksOrFail(index: number): AsyncGenerator<Uint8Array> {
     try {

@@ -31,7 +31,10 @@ interface RunningTimer {
   readonly timer: Timer;
   /** When `timer` fires. */
   readonly firesMs: number;
-  /** When the timeout is due. A restart may have moved it past `firesMs`. */
+  /**
+   * When the timeout is due. `set` may postpone this beyond `firesMs` without replacing `timer`.
+   * When `timer` then fires, a new one is started for the remaining time.
+   */
   deadlineMs: number;
 }
 
@@ -73,8 +76,8 @@ export class Timers {
   }
 
   /**
-   * Starts the heartbeat timer of a candidate, which resends its vote requests once per maximum
-   * election timeout.
+   * Schedules a candidate to resend its vote requests after the maximum election timeout. A
+   * candidate sends no heartbeats, so the heartbeat timer is reused for this purpose.
    */
   setVoteResend(): void {
     this.cancel('heartbeat');

@@ -1,7 +1,15 @@
 // How a leader handles its followers' responses, and their silence. A response updates the
 // follower's `Progress`, and may commit entries or confirm reads. Responses can be late or
-// reordered, so a follower's `match` and `round` only ever rise, except in rollback.ts. See
-// replication.ts for the sending side.
+// reordered, so they never lower a follower's `match` (Raft's matchIndex) or `round` (the latest
+// numbered round of heartbeats that it has answered). See replication.ts for the sending side.
+//
+// The exception is a *rollback*: a follower has lost entries that it had acknowledged, for example
+// because its disk was restored from a backup. The leader then resets that follower's progress. The
+// follower may also have forgotten a vote, so its responses are ignored until a majority without it
+// has confirmed the leader. Then it is *readmitted* (see rollback.ts).
+//
+// As in etcd, a follower is in one of three modes: `probe` while the leader searches for the point
+// where their logs match, `replicate` while entries are pipelined, and `snapshot`.
 
 import { assert } from '../../base/assert.ts';
 import { advanceCommitIndex } from './commitment.ts';
@@ -61,6 +69,8 @@ export function onFollowerResponse(context: StepContext, from: NodeId, response:
     onSnapshotAck(context, from, response);
   }
 
+  // `applyLag` says how far the follower's state machine is behind. A membership change may be
+  // waiting for that lag to shrink before it makes the follower a voter.
   if (progress.applyLag !== null) {
     advanceChange(context);
   }

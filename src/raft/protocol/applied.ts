@@ -7,6 +7,10 @@
 //   3      message, session 2, sequence 1     delivered at position 1
 //   4      message, session 2, sequence 1     a retry: not delivered, answered with position 1
 //   5      message                            delivered at position 2
+//
+// A message in a session carries a *stamp* with the session's ID and a sequence number. The stamp's
+// `acknowledged` says up to which sequence number the client has received responses. The client
+// will not retry those messages, so the session can forget them.
 
 import type { Delivery } from './events.ts';
 import type { Entry, RequestReply, SessionRecord, SessionStamp } from './messages.ts';
@@ -69,7 +73,12 @@ function applySessionMessage(
   return successResult(after, index, duplicate.position);
 }
 
-/** Returns why delivering a new message now would break its session's order, or null. */
+/**
+ * Returns why delivering a new message now would break its session's order, or null. A client asks
+ * for ordering by setting `after` to the sequence number that the message must follow. The message
+ * is `out-of-order` if that predecessor is still missing, and `overtaken` if a message with a
+ * higher number has already been delivered.
+ */
 function orderViolation(
   session: SessionRecord,
   { sequence, acknowledged, after }: SessionStamp,
@@ -115,9 +124,10 @@ function touchSession(
 /**
  * Returns the ID of the session that the entry with this index and term opens. IDs always increase.
  *
- * The index alone would not be unique, because indexes repeat after `recoverCluster`. A recovered
- * cluster's term is the wall-clock time in milliseconds. So with 1,000 IDs per term, its IDs exceed
- * those of the old cluster, unless that cluster opened a million sessions per second.
+ * The index alone would not be unique: disaster recovery (`recoverCluster`) can lose the end of the
+ * log, whose indexes are then used again. So an ID is also at least about 1,000 times the term.
+ * Recovery sets the term to the wall-clock time in milliseconds, which puts new IDs above all old
+ * ones, unless the old cluster opened more than 1,000 sessions per millisecond.
  */
 export function nextSessionId(previousId: number, index: number, term: number): number {
   return Math.max(previousId + 1, index, 1000 * (term - 1));

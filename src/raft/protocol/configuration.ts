@@ -6,6 +6,9 @@
 //   withLearners        voter  voter  voter     learner
 //   jointConfiguration  voter  voter  outgoing  incoming
 //   finalConfiguration  voter  voter            voter
+//
+// An old voter that stays on as a learner has the role `demoted` in the joint configuration.
+// `State.configurations` lists the last committed configuration, followed by any uncommitted ones.
 
 import type { Configuration, Member, MemberRole, NodeId } from './messages.ts';
 import type { State } from './state.ts';

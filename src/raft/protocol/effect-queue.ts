@@ -1,7 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import type { Effect } from './events.ts';
 
-/** An effect that may have to wait for a write. */
+/**
+ * An effect that may have to wait for a disk write. Writes are numbered in order. `afterWrite` is
+ * the number of the write that must be durable first, or 0 if the effect need not wait.
+ */
 export type DeferredEffect = Extract<Effect, { readonly afterWrite: number }>;
 
 /**
@@ -32,7 +35,7 @@ export class EffectQueue {
     return this.#deferred;
   }
 
-  /** Takes the effects of one call of `step` or `recover`. */
+  /** Takes the effects that the protocol returned for one step, or at startup. */
   submit(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if ('afterWrite' in effect && effect.afterWrite > 0) {

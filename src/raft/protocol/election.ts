@@ -3,9 +3,9 @@
 //
 //   follower --timeout--> pre-candidate --prevotes--> candidate --votes--> leader
 //
-// The prevotes change no term, so a node that cannot win does not disrupt the cluster. A term has
-// at most one leader, because a node votes once per term, and its vote is durable before it is sent
-// or counted.
+// Other section numbers refer to the Raft paper. Asking for prevotes does not increase any term, so
+// a node that cannot win does not disrupt the cluster. A term has at most one leader, because a
+// node votes once per term, and its vote is durable before it is sent or counted.
 
 import { hasQuorum, isVoter, latestConfiguration, votersOf } from './configuration.ts';
 import type { MessageOf, NodeId } from './messages.ts';
@@ -40,6 +40,10 @@ function isPromotable({ configurations, config }: State): boolean {
   return configurations.some(({ configuration }) => isVoter(configuration, config.id));
 }
 
+/**
+ * Asks the other voters for prevotes. The node gives up on the client requests that it has
+ * forwarded to the old leader, but keeps any partly received snapshot (`receiving`).
+ */
 function becomePreCandidate(context: StepContext): void {
   const { role, config, term } = context.state;
   if (role.name === 'follower') {
@@ -104,9 +108,10 @@ export function becomeCandidate(context: StepContext, { transfer }: { readonly t
 }
 
 /**
- * Handles a candidate's heartbeat timeout: resends the vote request to the nodes that have not
- * granted it (section 5.1). A node drops the request if it has just heard from a leader, even if
- * that was a delayed message from a leader that has since stepped down.
+ * Handles the heartbeat timer, which a candidate uses for retries. Resends the vote request to the
+ * nodes that have not granted it (section 5.1). A retry can succeed because a node ignores vote
+ * requests for a while after any message from a leader, even a delayed message from a leader that
+ * has since stepped down.
  */
 export function resendVoteRequests(context: StepContext, votes: readonly NodeId[]): void {
   const { state } = context;
@@ -198,8 +203,9 @@ function countVote(context: StepContext, voter: NodeId): void {
 }
 
 /**
- * Becomes the leader and appends a no-op entry. Committing that entry also commits all entries from
- * earlier terms (sections 5.4.2 and 8).
+ * Becomes the leader and appends a no-op entry. Committing that entry also commits all entries
+ * from earlier terms (sections 5.4.2 and 8). If the log is empty, a `log-id` entry takes the place
+ * of the no-op. It gives the cluster's log a random ID.
  */
 function becomeLeader(context: StepContext): void {
   const { state } = context;

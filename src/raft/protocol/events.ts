@@ -34,7 +34,7 @@ export type Event =
   | { readonly type: 'backlog'; readonly to: NodeId; readonly nowMs: number }
   /** All writes up to and including `write` are durable. */
   | { readonly type: 'persisted'; readonly write: number }
-  /** The application's lag has changed. A driver that applies at once never reports this. */
+  /** Reports how far the application is now behind the commit index; null if it has caught up. */
   | { readonly type: 'apply-lag'; readonly applyLag: ApplyLag | null }
   /** The result of `read-log`. `slice` is null if the disk no longer has the entries. */
   | {
@@ -72,17 +72,19 @@ export interface LogSlice {
   readonly entries: readonly Entry[];
 }
 
+/** A committed message for the application. */
 export interface Delivery {
   readonly index: number;
+  /** Counts only the application's messages, whereas `index` counts all log entries. */
   readonly position: number;
   readonly payload: Uint8Array;
-  /** Whether the message belongs to a session, so that a retry may ask for its result. */
+  /** Whether the message belongs to a client session, whose retries may ask for its result. */
   readonly isInSession: boolean;
 }
 
 /**
- * An instruction from the protocol to the driver, which executes them in order. If `afterWrite` is
- * set, the driver first waits until all writes up to that sequence number are durable.
+ * An instruction from the protocol to the driver, which executes them in order. If an effect has
+ * `afterWrite`, the driver first waits until all writes up to that sequence number are durable.
  */
 export type Effect =
   | { readonly type: 'persist'; readonly write: Write }
@@ -101,6 +103,7 @@ export type Effect =
       readonly term: number;
       readonly snapshot: SnapshotMeta;
       readonly offset: number;
+      /** The number of the leader's latest heartbeat round, which the follower echoes. */
       readonly round: number;
     }
   /**

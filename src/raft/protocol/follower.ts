@@ -1,6 +1,9 @@
 // The follower's side of log replication (section 5.3). A follower accepts entries only if its log
 // has the entry before them, so by induction its log matches the leader's up to the last one
 // accepted. It acknowledges only durable entries, and never truncates committed ones.
+//
+// The leader numbers its heartbeat *rounds*. Responses echo the number, so that the leader can tell
+// how recent they are.
 
 import { assert } from '../../base/assert.ts';
 import { commitTo } from './commitment.ts';
@@ -136,8 +139,9 @@ export function acceptance({ term, applyLag }: State, matchIndex: number, round:
 
 /**
  * Records how far the application is behind the commit index. Every acknowledgement reports this
- * lag to the leader. If the lag appears or disappears, or `isFull` changes, an extra
- * acknowledgement is sent at once, because the leader acts on these changes.
+ * lag to the leader. If the lag appears or disappears, or `isFull` (this node wants no more
+ * entries) changes, the leader must know at once. So an extra acknowledgement is sent, whose index
+ * and round are 0 because it only carries the lag.
  */
 export function onApplyLag(context: StepContext, applyLag: ApplyLag | null): void {
   const { role, applyLag: previous } = context.state;
@@ -149,8 +153,9 @@ export function onApplyLag(context: StepContext, applyLag: ApplyLag | null): voi
 
 /**
  * Responds to a message from the leader of an earlier term, so that it steps down. The response
- * carries this node's term and echoes nothing from the request. The sender may be the leader of the
- * current term too, and rounds and indexes from its earlier term mean nothing in this one.
+ * carries this node's term and echoes nothing from the request. The request may be a delayed one
+ * whose sender has since been elected again, and would mistake an echoed round or index for one of
+ * the current term.
  */
 export function rejectStaleTerm(context: StepContext, to: NodeId): void {
   const { term } = context.state;

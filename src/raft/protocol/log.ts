@@ -5,8 +5,9 @@ import { Sequence } from './sequence.ts';
 const entryOverheadBytes = 64;
 
 /**
- * An immutable run of log entries that counts its bytes. Compaction and backpressure both use this
- * count, which includes the entries that deliver nothing, such as a session's duplicates.
+ * An immutable sequence of log entries that counts its bytes. Compaction and backpressure both use
+ * this count, which includes entries that never reach the state machine, such as the duplicate of a
+ * message that a client has retried.
  */
 export class Log {
   readonly first: number;

@@ -1,6 +1,9 @@
 // Membership changes, as the leader performs them. A configuration takes effect as soon as it is in
 // the log, and the next is appended only after it is committed. Together with joint consensus, that
 // keeps two disjoint majorities from deciding at once. configuration.ts has an example.
+//
+// Time is measured in *quorum checks*: once per election timeout, the leader checks which members
+// have responded. Section numbers refer to the Raft paper, unless they name Ongaro's dissertation.
 
 import { present } from '../../base/assert.ts';
 import {
@@ -31,6 +34,10 @@ import { abandonChange, becomeFollower } from './step-down.ts';
  * 3. In the joint configuration, decisions require separate majorities of the old and the new
  *    voters.
  * 4. Once that configuration is committed, the new voters decide alone.
+ *
+ * A request with `force` skips the roll call. Its `readIndex` is the commit index at which the
+ * client read the current members, and is unrelated to ReadIndex reads. If the log has a later
+ * configuration, the request is based on outdated members, and is rejected.
  */
 export function startChange(
   context: StepContext,
@@ -104,8 +111,10 @@ export function startChange(
 
 /**
  * Whether a new request for the members `target` cancels the `change` in progress, which is waiting
- * to promote a learner. It does if it removes that learner. It also does if it only removes voters
- * while the learner is slow to catch up, because removing a dead voter is urgent.
+ * to promote a learner. There are two such cases:
+ * - The request removes that learner.
+ * - The request only removes voters, and the learner is slow: its current catch-up round has lasted
+ *   more than one quorum check. Removing a dead voter is too urgent to wait for that.
  */
 function cancels(target: Configuration, change: MembershipChange, current: Configuration): boolean {
   const voters = votersOf(target);
@@ -135,7 +144,7 @@ export function advanceChange(context: StepContext): void {
     enterFinalStage(context);
   } else if (role.change?.finalIndex === null && role.transfer === null && areVotersReady(context, role.change)) {
     // Pause the membership change during a leadership transfer. A new entry would leave the
-    // target's log behind, and it would lose the election.
+    // successor's log behind, and the successor would lose the election.
     const next = jointConfiguration(current, role.change.target);
     if (!sameConfiguration(next, current)) {
       appendConfiguration(context, next);
@@ -239,8 +248,8 @@ function haveCaughtUp(context: StepContext, change: MembershipChange): boolean {
 const maxCatchUpRounds = 10;
 
 /**
- * Whether a learner has stored the log up to `index`, and has at most one batch left to apply.
- * Writes go on during a promotion, so its lag may never be zero.
+ * Whether a learner has stored the log up to `index`, and has at most one message's worth of
+ * entries left to apply. Writes go on during a promotion, so its lag may never be zero.
  */
 function canVote(state: State, learner: NodeId, index: number): boolean {
   const { match, applyLag: lag } = progressOf(state, learner);
@@ -253,7 +262,10 @@ function newVoters(state: State, change: MembershipChange): NodeId[] {
   return votersOf(change.target).filter((id) => !isVoter(current, id));
 }
 
-/** Returns the new voters that cannot vote yet. They may lack one message's worth of entries. */
+/**
+ * Returns the new voters that cannot vote yet. A voter that lacks no more entries than fit in one
+ * message counts as ready.
+ */
 function laggingVoters(state: State, change: MembershipChange): NodeId[] {
   const index = Math.max(1, state.log.last - state.config.maxEntriesPerMessage);
   return newVoters(state, change).filter((id) => !canVote(state, id, index));

@@ -1,5 +1,9 @@
 // What nodes send to each other and keep in their logs: messages, client requests, members, entries
-// and sessions. Section numbers refer to the Raft paper, which step.ts cites.
+// and sessions. Section numbers refer to the Raft paper, or where stated to Ongaro's dissertation.
+//
+// The type `Message` is an RPC between nodes. In requests, entries and sessions, a *message* is
+// instead a payload that the application broadcasts. Its *position* is its number in the order of
+// delivery. Unlike a log index, that does not count no-ops, configurations or duplicates.
 
 /** The message type for a given kind. */
 export type MessageOf<Kind extends Message['kind']> = Message & { readonly kind: Kind };
@@ -40,7 +44,7 @@ export type Message =
       readonly leaderCommit: number;
       /**
        * The number of the leader's latest heartbeat round. The follower echoes it, but only in a
-       * response of the same term.
+       * response of the same term. A quorum of echoes confirms the leadership for pending reads.
        */
       readonly round: number;
     }
@@ -147,7 +151,8 @@ export type Request =
       readonly members: Configuration;
       /**
        * The commit index at which the client read the current members. The leader rejects the
-       * request if its log has a later configuration. If null, there is no such precondition.
+       * request if its log has a later configuration. If null, there is no such precondition. It is
+       * unrelated to ReadIndex reads.
        */
       readonly readIndex: number | null;
       /** Whether to go ahead without hearing from a majority of the future voters. */
@@ -197,9 +202,10 @@ export type RequestErrorCode =
    * term. Until it has, an earlier leader's change may still be in progress without its knowledge.
    */
   | 'leader-too-new'
-  /** Another change removed a member that this one was about to make a voter. */
+  /** Another membership change removed a member that this request was about to make a voter. */
   | 'change-replaced'
   | 'bad-membership'
+  /** A new member did not catch up with the log, and remains a learner. */
   | 'not-caught-up'
   | 'membership-changed'
   | 'no-live-majority'
@@ -210,10 +216,11 @@ export type RequestErrorCode =
    * no longer remembers its position, and does not deliver it again.
    */
   | 'already-acknowledged'
-  /** The message arrived before the one that its stamp names in `after`. It can be sent again. */
+  /** The message arrived before its predecessor (`SessionStamp.after`). It can be sent again. */
   | 'out-of-order'
   /** A later message of the session has been delivered, so this one never will be. */
   | 'overtaken'
+  /** The request has a `leaderTerm`, and this node is not the leader of that term. */
   | 'deposed';
 
 /** A node's name, which is unique within its cluster. */
@@ -278,8 +285,8 @@ export interface SessionStamp {
    */
   readonly acknowledged: number;
   /**
-   * The sequence number that this message must follow, or 0 if there is none. If it is set, the
-   * message is also never delivered after one with a higher number.
+   * The sequence number that this message must follow, or 0 if there is none. If the field is
+   * present, the message is also never delivered after one with a higher number.
    */
   readonly after?: number;
 }

@@ -13,7 +13,8 @@ import { definiteFailure, reply, type StepContext, sendReadIndex, serveRead, tak
  * 3. The node that the client contacted serves the read once it has applied the log up to that
  *    index.
  *
- * Reads that arrive during a round wait for the next round, which confirms them all together.
+ * Reads that arrive during a round wait for the next round, which confirms them all together. A
+ * follower forwards a read to the leader, unless the leader is being removed from the cluster.
  */
 export function onRead(context: StepContext, requestId: number): void {
   const { role, config, term } = context.state;
@@ -47,7 +48,10 @@ export function onReadIndex(context: StepContext, requestId: number, index: numb
   }
 }
 
-/** Releases a read at once under a lease, and otherwise queues it for the next round. */
+/**
+ * Confirms a read at once if the leader holds a lease, and otherwise queues it for the next
+ * heartbeat round. `role.termStart` is the index of the leader's no-op.
+ */
 function registerRead(context: StepContext, origin: NodeId, requestId: number): void {
   const { role, commitIndex } = context.state;
   if (role.name !== 'leader') {
@@ -120,7 +124,9 @@ export function confirmReads(context: StepContext): void {
 /**
  * Returns the lease's expiry after a quorum has acknowledged a heartbeat round. The nodes in that
  * quorum will not elect another leader for at least an election timeout after the round began. Only
- * the latest round renews the lease, because only its start time is known.
+ * the latest round renews the lease, because only its start time is known. A null `leaseUntilMs` is
+ * never renewed: it means that a leadership transfer has given up the lease for the rest of the
+ * term.
  */
 function leaseExpiryMs({ state, leader }: StepContext, confirmedRound: number): number | null {
   const { leaseMs } = state.config;

@@ -7,8 +7,8 @@
 // - `snapshot`: the entries that the follower needs have been compacted (section 7). The leader
 //   sends its snapshot, one chunk at a time.
 //
-// In the first two modes, entries that have left memory are read from disk if they are still there,
-// and a follower whose application is too far behind gets none.
+// In the first two modes, entries that have left memory are read from disk if they are still there.
+// A follower whose application is too far behind (`applyLag.isFull`) is sent no entries.
 //
 // See acknowledgement.ts for the responses, and follower.ts for the follower's side.
 
@@ -285,8 +285,12 @@ function batchFrom({ config }: State, { log }: LogPart, from: number): Entry[] {
 
 /**
  * Sends heartbeats to all followers. A heartbeat refers to the last entry sent, so the follower
- * rejects it if entries were lost. Silence is not taken for loss, because a large entry on a slow
- * link would then be sent again and again.
+ * rejects it if entries were lost. Entries are not resent merely because no response has come,
+ * since a large entry on a slow link would then be sent again and again.
+ *
+ * A new round begins in two cases. If a follower seems to have lost entries that it acknowledged (a
+ * *rollback*), only its response in a later round can prove that. And a leader that uses a lease
+ * renews it with a new round whenever a quorum has confirmed the last one.
  */
 export function onHeartbeatTimeout(context: StepContext): void {
   const { role, config } = context.state;
@@ -330,8 +334,8 @@ function sendHeartbeat(context: StepContext, peer: NodeId): void {
 }
 
 /**
- * Sends a heartbeat that refers to index 0. It matches every log, so it may arrive before entries
- * that were sent earlier.
+ * Sends a heartbeat that refers to index 0. That index matches every log, so the follower accepts
+ * the heartbeat even if it overtakes entries that were sent earlier.
  */
 function sendBareHeartbeat(context: StepContext, peer: NodeId): void {
   const { term, commitIndex: leaderCommit } = context.state;
@@ -379,7 +383,10 @@ export function sendSnapshotChunk(context: StepContext, peer: NodeId): void {
   context.emit({ type: 'send-snapshot', to: peer, term, snapshot, offset, round: context.leader.round });
 }
 
-/** Counts a heartbeat for the chunk in flight, and resends it if it is overdue. */
+/**
+ * Called at each heartbeat. Resends the snapshot chunk in flight if it has gone unacknowledged for
+ * `chunkTimeoutHeartbeats`.
+ */
 function resendLostChunk(context: StepContext, peer: NodeId): void {
   const progress = progressOf(context.state, peer);
   const { mode } = progress;
@@ -428,7 +435,8 @@ export function progressOf(state: State, peer: NodeId): Progress {
 
 /**
  * Whether a follower has stored the log up to `index`, and its application has nothing left to
- * restore or apply. This decides whether it may take over.
+ * restore or apply. Such a follower could serve clients at once if leadership were transferred to
+ * it.
  */
 export function canServe(state: State, follower: NodeId, index: number): boolean {
   const { match, applyLag } = progressOf(state, follower);

@@ -1,6 +1,7 @@
 // Client requests: forwarding them to the leader, appending them to its log, and leadership
 // transfers. A request's *origin* is the node whose client made it, and gets the response. Every
-// rejection in this file is definite, because the request has not been appended.
+// rejection in this file is *definite*: the request has not been appended, so the client knows that
+// it had no effect.
 
 import { isVoter, latestConfiguration, leavingMembers } from './configuration.ts';
 import { becomeCandidate } from './election.ts';
@@ -115,8 +116,8 @@ function forward(context: StepContext, leader: NodeId, requests: readonly Client
 
 /**
  * Whether the leader is being removed from the cluster. Followers forward neither requests nor
- * reads to such a leader. It would reject the requests, and they disconnect from it once the
- * removal is committed, so a response might never arrive.
+ * reads to such a leader. It would reject the requests anyway. Its responses might also never
+ * arrive, because the followers disconnect from it once the removal is committed.
  */
 export function isLeaving(state: State, leader: NodeId): boolean {
   return leavingMembers(state).some(({ id }) => id === leader);
@@ -136,8 +137,10 @@ function rejectRequests(
 }
 
 /**
- * Handles requests on the leader. Appends message and session entries to the log first, then starts
- * any leadership transfers and membership changes.
+ * Handles requests on the leader. First appends an entry for each broadcast message and each new
+ * client session, then starts any leadership transfers and membership changes. The leader is
+ * overloaded if too much of its log is waiting to be applied or compacted (`applyLag.isFull`), or
+ * to be stored.
  */
 function handleAsLeader(context: StepContext, origin: NodeId, requests: readonly ClientRequest[]): void {
   if (isSteppingDown(context)) {
@@ -250,7 +253,7 @@ function startTransfer(context: StepContext, requester: Requester, to: NodeId, a
 /**
  * Tells the target of a leadership transfer to start an election, once the target has the entire
  * log and that log is committed. Waiting for the commit means that no request is left with an
- * unknown outcome. The target's application must not lag either, or it could not serve.
+ * unknown outcome. The target's application must normally have caught up too (see `canTakeOver`).
  *
  * This leader also gives up its read lease. The lease assumes that nodes refuse to vote while they
  * hear from a leader, but in a transfer they vote anyway (dissertation, section 6.4.1).
@@ -268,6 +271,11 @@ export function maybeSendTimeoutNow(context: StepContext): void {
   context.send(to, { kind: 'timeout-now', term });
 }
 
+/**
+ * Whether the follower has the entire log, and its application has caught up, so that it could
+ * serve clients at once. `acceptsLag` waives the second condition. A leader that is shutting down
+ * sets it, because a slow successor is better than none.
+ */
 function canTakeOver(state: State, follower: NodeId, acceptsLag: boolean): boolean {
   const { last } = state.log;
   return acceptsLag ? progressOf(state, follower).match >= last : canServe(state, follower, last);

@@ -17,6 +17,11 @@ import { beginRound, broadcastHeartbeat, initialProgress, progressOf, setProgres
 import type { State } from './state.ts';
 import type { StepContext } from './step-context.ts';
 
+/**
+ * Performs steps 1 and 2 for a rejection. `hintIndex` is the highest index at which the follower's
+ * log may still match, so a hint below `match` means that it lacks entries that it acknowledged. On
+ * detection, `missedQuorumChecks: 2` marks the follower as unresponsive.
+ */
 export function detectRollback(context: StepContext, from: NodeId, rejection: MessageOf<'append-rejected'>): void {
   const { match, rollback } = progressOf(context.state, from);
   if (rejection.hintIndex >= match || rejection.round < (rollback?.round ?? 0)) {

@@ -29,9 +29,10 @@ export function snapshotOf(state: State): SnapshotMeta | null {
 }
 
 /**
- * Returns the indexes after which followers need the log, so that the leader keeps it on disk. A
- * follower that is in the middle of catching up counts even while it is silent, because restoring a
- * snapshot may block it.
+ * Returns the indexes after which followers still need the log, so that the leader keeps those
+ * entries on disk. An unresponsive follower is left out, unless it is in the middle of catching up:
+ * it has received part of a snapshot, or needs entries that have left the leader's memory. Such a
+ * follower may be silent only because it is busy restoring a snapshot.
  */
 export function catchUpIndexes({ role, logStart }: State): number[] {
   if (role.name !== 'leader') {
@@ -110,8 +111,8 @@ export function onLocalSnapshot(context: StepContext, snapshot: SnapshotMeta): v
 
 /**
  * Returns the index of the last log entry to drop after a snapshot. Some recent entries are
- * retained even though the snapshot covers them, because a follower that lacks them would otherwise
- * need the disk, or the entire snapshot.
+ * retained even though the snapshot covers them, because for a follower that lacks them, the leader
+ * would otherwise have to read them from disk, or send the entire snapshot.
  */
 function compactionIndex(state: State, index: number): number {
   const { logStart, log, config } = state;

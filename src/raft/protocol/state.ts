@@ -6,6 +6,12 @@
 //
 // The commit index may be ahead of the durable index, because a majority need not include this
 // node. Only `DurableState` survives a crash.
+//
+// A leader numbers its heartbeats in *rounds*, and responses repeat the number. This tells the
+// leader that a response was sent after that round began. Once per election timeout, the leader
+// also runs a *quorum check*, which looks at which followers have responded.
+//
+// Figures and sections refer to the Raft paper, and "dissertation" to Diego Ongaro's.
 
 import type { Log } from './log.ts';
 import type { ApplyLag, Configuration, Entry, NodeId, SessionRecord, SnapshotMeta } from './messages.ts';
@@ -38,7 +44,7 @@ export interface ProtocolConfig {
   readonly maxInflightMessages: number;
   /**
    * The limit, in bytes, for a leader's entries that are uncommitted or not yet on its own disk.
-   * Above it, the leader rejects new messages.
+   * Above it, the leader rejects new broadcasts.
    */
   readonly maxUncommittedBytes: number;
   /**
@@ -51,8 +57,8 @@ export interface ProtocolConfig {
    */
   readonly keptEntries: number;
   /**
-   * Whether the driver performs `read-log`. If not, a follower gets a snapshot as soon as its next
-   * entry has left the leader's memory.
+   * Whether a leader can read old entries back from its disk (the effect `read-log`). If not, a
+   * follower gets a snapshot as soon as its next entry has left the leader's memory.
    */
   readonly readsLogFromDisk: boolean;
   /**
@@ -99,13 +105,23 @@ export interface Progress {
   readonly sentCommitIndex: number;
   /** The latest heartbeat round that this follower has acknowledged. */
   readonly round: number;
-  /** The lag of the follower's application, as of its last acknowledgement. */
+  /**
+   * How far the follower's state machine was behind its commit index at its last acknowledgement.
+   * Null if it was not behind.
+   */
   readonly applyLag: ApplyLag | null;
   readonly rollback: Rollback | null;
 }
 
-/** A leader's evidence that a follower has lost entries. See rollback.ts. */
+/**
+ * A leader's evidence that a follower has lost acknowledged entries, for example because its disk
+ * was restored from a backup. See rollback.ts.
+ */
 export interface Rollback {
+  /**
+   * `suspected` once the follower rejects entries that it had acknowledged. That rejection may be a
+   * delayed old message, so the loss is `detected` only if it is repeated in a later round.
+   */
   readonly stage: 'suspected' | 'detected';
   /** The follower had acknowledged the log up to this index before `round` began. */
   readonly match: number;
@@ -192,8 +208,9 @@ export interface MembershipChange {
   /** Whether to skip `rollCall`, the check that a majority of the future voters is alive. */
   readonly force: boolean;
   /**
-   * The entry that a majority of the future voters must store, and the number of quorum checks
-   * since it was appended. Null until the new voters have caught up.
+   * The future voters prove that they are alive by storing a new entry. `index` is that entry,
+   * which a majority of them must store, and `checks` counts the quorum checks since it was
+   * appended. Null until the new voters have caught up.
    */
   readonly rollCall: { readonly index: number; readonly checks: number } | null;
   /**
@@ -202,8 +219,9 @@ export interface MembershipChange {
    */
   readonly finalIndex: number | null;
   /**
-   * The number of catch-up rounds that have begun. In each, the new voters receive the entries that
-   * were in the log when the round began.
+   * The number of catch-up rounds that have begun (dissertation, section 4.2.1). They are unrelated
+   * to heartbeat rounds. In each, the new voters receive the entries that were in the log when the
+   * round began.
    */
   readonly rounds: number;
   /**
@@ -277,7 +295,8 @@ export type Role =
       readonly reads: readonly PendingRead[];
       /**
        * The leadership transfer in progress, if any. `timeoutNowSent` is true once the target has
-       * been asked to start an election.
+       * been asked to start an election. With `acceptsLag`, the leader does not wait for the
+       * target's state machine to catch up first.
        */
       readonly transfer:
         | (Requester & { readonly to: NodeId; readonly acceptsLag: boolean; readonly timeoutNowSent: boolean })
@@ -290,6 +309,7 @@ export type Leader = Extract<Role, { readonly name: 'leader' }>;
 
 /** A disk write that is not yet known to be durable. */
 export interface UnsyncedWrite {
+  /** The write's sequence number. */
   readonly write: number;
   /**
    * The index of the last log entry at the time of this write. Once the write is durable, so is the
@@ -330,7 +350,7 @@ export interface State {
   readonly configurations: readonly { readonly index: number; readonly configuration: Configuration }[];
   readonly commitIndex: number;
   readonly applied: AppliedState;
-  /** The lag of this node's application, as the driver last reported it. */
+  /** How far this node's state machine is behind the commit index. Null if it is not behind. */
   readonly applyLag: ApplyLag | null;
   readonly role: Role;
   /**
@@ -344,7 +364,10 @@ export interface State {
   readonly lastWrite: number;
   /** The sequence number of the last durable write. All earlier writes are durable too. */
   readonly durableWrite: number;
-  /** The sequence number of the write that persists the current term, or 0 if it was recovered. */
+  /**
+   * The sequence number of the write that persists the current term, or 0 if the term was read from
+   * disk at startup.
+   */
   readonly termWrite: number;
   readonly unsynced: readonly UnsyncedWrite[];
   /** The index of the last durable log entry. */

@@ -1,6 +1,10 @@
 // What all of the protocol's handlers share: the `StepContext` that they work on, and helpers for
 // reading the log and responding to clients. A new term, vote or entry goes through a `persist…`
 // method, which changes the state and emits the matching write together.
+//
+// Writes are numbered from 1. An effect's `afterWrite` is the number of the write that must be
+// durable before the effect is performed, or 0 if it need not wait. `state.unsynced` lists the
+// writes in progress, each with the last log index that it will make durable.
 
 import { assert, present } from '../../base/assert.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -271,7 +275,8 @@ export function sendReadIndex(context: StepContext, origin: NodeId, requestId: n
 }
 
 /**
- * Responds to a local client's confirmed read once all entries up to `index` have been delivered.
+ * Responds to a local client's read once all entries up to `index` have been delivered. `index` is
+ * the read index, for which the leader has already confirmed its leadership.
  */
 export function serveRead(context: StepContext, requestId: number, index: number): void {
   context.update({ waitingReads: [...context.state.waitingReads, { requestId, index }] });
@@ -293,7 +298,8 @@ export function serveWaitingReads(context: StepContext): void {
 
 /**
  * Stops waiting for responses to these forwarded requests. Returns the IDs that this node was still
- * waiting for.
+ * waiting for. `role.forwarded` has the requests that went to the current leader, and `draining`
+ * those that the previous leader may still answer.
  */
 export function takeForwarded(context: StepContext, requestIds: readonly number[]): ReadonlySet<number> {
   const { role, draining } = context.state;

@@ -63,7 +63,10 @@ function abandonPending(context: StepContext, pending: readonly PendingRequest[]
   );
 }
 
-/** Fails the unconfirmed reads. The error is definite, because a read has no side effects. */
+/**
+ * Fails the unconfirmed reads. The error is definite, because a read has no side effects. A
+ * follower that forwarded a read learns of the failure from a null read index.
+ */
 function abandonReads(context: StepContext, reads: readonly PendingRead[]): void {
   for (const { origin, requestId } of reads) {
     if (origin !== context.state.config.id) {
@@ -78,7 +81,8 @@ function abandonReads(context: StepContext, reads: readonly PendingRead[]): void
  * Handles the requests that this node forwarded to its former leader. If that leader has gone
  * silent, they fail with an unknown outcome, because it may have appended them to its log. A leader
  * that was heard from recently has probably transferred its leadership, and its responses are on
- * their way. This node waits for them until the minimum election timeout after the last contact.
+ * their way. This node waits for them until one minimum election timeout has passed since it last
+ * heard from that leader.
  */
 export function abandonForwarded(context: StepContext, forwarded: readonly number[]): void {
   if (forwarded.length === 0) {
@@ -91,8 +95,8 @@ export function abandonForwarded(context: StepContext, forwarded: readonly numbe
 }
 
 /**
- * Extends the wait for the former leader's responses to forwarded requests, because a large request
- * may still be in transit.
+ * Extends the wait for the former leader's responses to forwarded requests. Called when outgoing
+ * messages are waiting for bandwidth, since a large request may then still be in transit.
  */
 export function extendDraining(context: StepContext): void {
   const { draining, config } = context.state;
@@ -102,7 +106,9 @@ export function extendDraining(context: StepContext): void {
 }
 
 /**
- * Fails the requests that the former leader has not responded to in time. Called after every event.
+ * Fails the requests that the former leader has not responded to in time. The wait also ends after
+ * an election timeout without any leader, which resets `lastContactMs` to null. Called after every
+ * event.
  */
 export function expireDraining(context: StepContext): void {
   const { draining, lastContactMs, config } = context.state;

@@ -61,7 +61,12 @@ import { adoptTerm, expireDraining, extendDraining } from './step-down.ts';
  */
 export const step: Step = (state, event) => stepBatch(state, [event]);
 
-/** Handles several events in order. A leader sends its entries only once, at the end. */
+/**
+ * Handles several events in order. A leader sends its entries only once, at the end.
+ *
+ * After a leader change, a node waits a while for responses to the requests that it had forwarded
+ * to the former leader. This is called *draining*, and each event may find that the time is up.
+ */
 export function stepBatch(state: State, events: readonly Event[]): Transition {
   const context = new StepContext(state);
   for (const event of events) {
@@ -258,6 +263,11 @@ function dispatchMessage(
   }
 }
 
+/**
+ * Handles the news that all writes up to number `write` are durable. That may win an election,
+ * commit entries, or complete the *roll call* of a membership change: the wait for a majority of
+ * the future voters to store a given entry.
+ */
 function onPersisted(context: StepContext, write: number): void {
   const { unsynced, durableWrite, lastWrite } = context.state;
   assert(

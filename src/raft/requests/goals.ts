@@ -42,14 +42,19 @@ export function leaderCondition(node: NodeId): ClusterCondition {
 
 /**
  * Returns the completion condition for a membership change: the committed configuration has become
- * `target`. `current` must come from a linearizable read, because a node that catches up goes
- * through old configurations. A request that changes nothing cannot be observed.
+ * `target`.
+ *
+ * `current` is the configuration before the request. It must come from a linearizable read, so that
+ * this node has caught up. Otherwise the node might replay an old configuration that equals
+ * `target`, and mistake that for the change. If `current` already equals `target`, the state cannot
+ * show whether the request succeeded, so only the response counts.
  */
 export function membershipCondition(current: Configuration, target: Configuration): ClusterCondition {
   const isObservable = !sameConfiguration(current, target);
   return {
     isReached: (state) =>
       isObservable && isConfigurationCommitted(state) && sameConfiguration(latestConfiguration(state), target),
+    // `configurations` holds the last committed configuration, followed by any uncommitted ones.
     isInProgress: (state) => state.configurations.length > 1 || isJoint(latestConfiguration(state)),
     isConfirmedByReply: true,
     timeoutMessage: 'this node did not see the new membership commit',

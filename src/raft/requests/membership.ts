@@ -11,8 +11,9 @@ import type { State } from '../protocol/state.ts';
 import { type ClusterCondition, membershipCondition } from './goals.ts';
 
 /**
- * Computes the future members from the current ones, sorted by name. Throws a definite `RaftError`
- * if the change is not possible.
+ * Computes the future members from the current ones, sorted by name. Throws a `RaftError` if the
+ * change is not possible. The error is *definite* (its third argument is true), which tells the
+ * caller that the request certainly had no effect.
  */
 export type MembershipPlan = (current: Configuration) => Configuration;
 
@@ -39,6 +40,10 @@ export function planRole(id: NodeId, role: 'voter' | 'learner'): MembershipPlan 
   };
 }
 
+/**
+ * Plans to replace the members with `target`, provided that they still are `expected`. A change
+ * first adds new nodes as learners, so that intermediate configuration is accepted too.
+ */
 export function planReplacement(expected: Configuration, target: Configuration): MembershipPlan {
   // An earlier attempt may have added the learners, or completed the change.
   const start = finalConfiguration(sortById(expected));
@@ -53,7 +58,9 @@ export function planReplacement(expected: Configuration, target: Configuration):
 
 interface ChangeDeps {
   readonly clock: Clock;
+  /** The factor by which delays shrink in a cluster with short election timeouts. */
   readonly timeScale: number;
+  /** The local node. */
   readonly member: {
     checkDirectory(member: Member, isMember: boolean, timeoutMs: number, signal?: AbortSignal): Promise<void>;
     read(timeoutMs: number, signal?: AbortSignal): Promise<unknown>;
@@ -72,8 +79,13 @@ const retryDelayMs = 50;
 
 /**
  * Carries out a plan, and retries while other changes conflict with it. Before each attempt, it
- * checks that no node to be added or promoted has lost its data directory. The node `named`, which
- * the user asked to add or promote, is checked even if it already has that role.
+ * checks that no node to be added or promoted has lost the data directory that it had as a member,
+ * because the other members would reject its connections. The node `named`, which the user asked to
+ * add or promote, is checked even if it already has that role.
+ *
+ * The current members come from `configurations[0]`, the last committed configuration. If that is a
+ * joint one, `finalConfiguration` gives its successor. With `force`, the leader goes ahead without
+ * hearing from a majority of the future voters.
  */
 export async function changeMembers(
   { clock, timeScale, member, state }: ChangeDeps,

@@ -1,5 +1,11 @@
 // Runs a user's request from its first attempt to its final outcome. An error is *definite* if the
 // request can never take effect; otherwise its outcome is unknown. retry.ts has the retry policy.
+//
+// Each attempt times out after `remainingMs`. It may take `graceMs` longer if the request has
+// succeeded on the leader, and only waits for this node to apply the log.
+//
+// A request is *admitted* if the user made the call before the node began to stop gracefully. A
+// stopping node rejects new requests, but still makes one attempt at an admitted request.
 
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { RaftDriver } from '../driver/driver.ts';
@@ -16,7 +22,7 @@ import { Waiters } from './waiters.ts';
 
 export interface RequestRunnerDeps {
   readonly clock: Clock;
-  /** The factor for retry delays. See `timeScaleOf`. */
+  /** Multiplies retry delays. It is below 1 in a cluster with short election timeouts. */
   readonly timeScale: number;
   /**
    * Returns the node's driver. Throws `stopped` if the node no longer accepts requests. With
@@ -47,13 +53,17 @@ const noLeaderCodes = ['no-leader', 'leadership-lost'];
 /** Sends this node's user requests to the cluster, retrying as needed. */
 export class RequestRunner {
   readonly #ports: RequestRunnerDeps;
+  /** Holds back the retries of requests that are waiting for a leader. */
   readonly #retryGate: LeaderRetryGate;
   /**
    * Callers waiting for this node to observe a requested change, or for all in-flight requests to
    * finish.
    */
   readonly #waiters: Waiters;
-  /** The number of unanswered attempts and session calls, which `drain` waits for. */
+  /**
+   * The number of things that `drain` waits for: unanswered attempts, and messages that a client
+   * session is still sending (see `delayDrain`).
+   */
   #inFlight = 0;
   #endError: RaftError | null = null;
 
@@ -63,6 +73,7 @@ export class RequestRunner {
     this.#waiters = new Waiters(ports.clock);
   }
 
+  /** Called after each step of the protocol, to wake the requests that wait for a new state. */
   onStep(before: State, after: State): void {
     this.#waiters.check();
     this.#retryGate.onStep(before, after);
@@ -95,6 +106,7 @@ export class RequestRunner {
     });
   }
 
+  /** Resolves once this node has applied enough of the log to serve a linearizable read. */
   read(timeoutMs: number, signal?: AbortSignal): Promise<LogPosition> {
     return this.#withRetries({ timeoutMs, signal, isIdempotent: true }, (remainingMs, graceMs) =>
       toPromise<LogPosition>(this.#ports.clock, (done) =>
@@ -231,7 +243,8 @@ export class RequestRunner {
   /**
    * Makes one attempt at a request. If the attempt fails for a session message, this node looks up
    * the message's sequence number in its own copy of the session. If the message was delivered
-   * after all, the attempt succeeds with that position.
+   * after all, the attempt succeeds with the message's position in the order of delivery. A
+   * request's `stamp` holds its session ID and sequence number.
    */
   #attempt(
     driver: () => RaftDriver,

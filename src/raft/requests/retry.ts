@@ -32,13 +32,14 @@ export interface RequestOptions {
   /** Whether the request is safe to retry even if an earlier attempt may have taken effect. */
   readonly isIdempotent: boolean;
   /**
-   * Whether the request belongs to a call that began before any graceful stop. A node that is
-   * stopping still makes one attempt at such a request.
+   * Whether the user made the call before the node began to stop gracefully. A stopping node
+   * rejects new requests, but still makes one attempt at such a request. The caller of
+   * `withRetries` implements this.
    */
   readonly isAdmitted?: boolean;
   /** The size of the request's payload. A large request gets more time before it is sent again. */
   readonly payloadBytes?: number;
-  /** The factor for the first attempt's timeout. See `timeScaleOf`. */
+  /** Multiplies the first attempt's timeout. It is below 1 if election timeouts are short. */
   readonly timeScale?: number;
 }
 
@@ -58,9 +59,9 @@ const slowLinkBytesPerMs = 250;
  * request is also retried if its response is late; any other request keeps waiting for the
  * response.
  *
- * `attempt` gets its own timeout, and as `graceMs` the time from that timeout to the overall
- * deadline. It may use the extra time if the leader has confirmed the request and only this node's
- * application is behind, because a retry would not be faster.
+ * `attempt` should time out after `remainingMs`. The overall deadline is another `graceMs` later.
+ * An attempt may wait until that deadline if the leader has confirmed the request and this node
+ * only has yet to apply it, because a retry would not be faster.
  *
  * When time runs out, rejects with the last error if no attempt could have taken effect, and with
  * `timeout` otherwise.

@@ -1,4 +1,5 @@
-// Keeps a session's pipelined messages in order, like Go-Back-N. Each message names its
+// Keeps a session's pipelined messages in order, like Go-Back-N. A message's *call* is the
+// application's request to broadcast it, which lasts through all retries. Each message names its
 // predecessor: the latest earlier message whose call is still in progress. The cluster refuses a
 // message that arrives before its predecessor.
 //
@@ -55,6 +56,7 @@ export class SendOrder {
     await waiters.until(() => !this.#held.has(sequence) || null, limit);
   }
 
+  /** Releases the held messages in order, if no other message is still in flight. */
   #resumeIfAllHeld(): void {
     if (!this.isHolding || this.#held.size < this.#active.size) {
       return;

@@ -2,6 +2,10 @@
 // sequence number, by which the cluster recognizes a retry. The cluster remembers only the last
 // `maxPendingMessages` numbers, so a session never runs further than that ahead of its oldest
 // unanswered message. send-order.ts keeps the messages in the order of their numbers.
+//
+// A message's *position* is its number in the order in which the cluster delivers messages. An
+// error is *definite* if the message has not been delivered and never will be. The third argument
+// of `RaftError` says so.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { CallOptions } from '../config.ts';
@@ -30,8 +34,10 @@ export interface SessionDeps<Result> {
   trackPending<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
   /**
    * Sends a message with its stamp (session and sequence number), retrying until it is answered.
-   * Resolves to the message's position. No error is `definite` if the message `mayBeDelivered`
-   * because of an earlier call.
+   * Resolves to the message's position.
+   *
+   * `mayBeDelivered` says that an earlier attempt may have taken effect, so that no error is
+   * definite. `isAdmitted` says that `admit` succeeded, so that a graceful stop lets the send pass.
    */
   send(
     payload: Uint8Array,
@@ -53,7 +59,7 @@ export interface SessionDeps<Result> {
 
 /**
  * A session delivers each of its messages exactly once, no matter how many times it is sent
- * (dissertation, section 6.3), and in the order of their first calls.
+ * (dissertation, section 6.3), and in the order in which they were first broadcast.
  */
 export class Session<Result = unknown> {
   readonly id: number;
@@ -121,7 +127,12 @@ export class Session<Result = unknown> {
     });
   }
 
-  /** Sends a message, and sends it again whenever it has arrived before its predecessor. */
+  /**
+   * Sends a message. Its stamp names its predecessor, the latest earlier message that is still
+   * being sent. If it arrives before that predecessor, the cluster refuses it as `out-of-order`. It
+   * is then *held* until no message is in flight, and sent again. While any message is held, new
+   * messages are held too.
+   */
   async #sendInOrder(
     payload: Uint8Array,
     sequence: number,
@@ -216,6 +227,7 @@ export class Session<Result = unknown> {
     return sequence;
   }
 
+  /** Stops counting a message as pending, and wakes the broadcasts for which there is now room. */
   #release(sequence: number): void {
     this.#unacknowledged.delete(sequence);
     this.#order.end(sequence);

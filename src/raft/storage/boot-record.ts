@@ -4,8 +4,8 @@
 //   | initial members (configuration) | directoryId (u53)
 //   | number of peer directories (u32) | node id and directoryId (u53) of each
 //
-// The IDs of the log and of the node's incarnations (process starts) are in a second file: see
-// identity.ts. `BootInfo` combines the two.
+// A second file, `identity` (identity.ts), holds the random IDs of the cluster's log and of the
+// node's incarnations (process starts). `BootInfo` combines the contents of both files.
 
 import { ChaosError } from '../../base/errors.ts';
 import { directoryIds, type KnownCluster, type KnownPeer } from '../codec/directories.ts';
@@ -48,6 +48,11 @@ export interface BootInfo {
    * recognize it as a copy.
    */
   readonly incarnationIds: readonly number[];
+  /**
+   * What the node remembers about its cluster: the log's ID, its peers' directories and
+   * incarnations, a checksum of the initial members' names (`foundersId`), and how long it must not
+   * vote after hearing from a leader, for the sake of lease reads (`leaseGrantMs`).
+   */
   readonly cluster: KnownCluster;
 }
 
@@ -175,8 +180,9 @@ export function decodeBoot(path: string, bytes: Uint8Array): BootRecord & { owne
 }
 
 /**
- * Throws if the directory is a backup, complete or not. Call this before locking the directory,
- * because locking would leave a lock file in the backup.
+ * Throws if the directory is a backup, complete or not. A backup is recognized by its placeholder
+ * owner or by its manifest file. Call this before locking the directory, because locking would
+ * leave a lock file in the backup.
  */
 export async function assertNotBackup(directory: Directory): Promise<void> {
   const owner = (await readBoot(directory))?.owner;
@@ -217,7 +223,7 @@ async function createEmptyLog(directory: Directory, names: readonly string[]): P
 /**
  * Throws if the directory has log records or a snapshot although the file `missing` is absent. A
  * node writes that file before any data, so either the file was lost, or a backup or recovery was
- * interrupted.
+ * interrupted. Log records are written in numbered groups, so `lastGroup` is 0 for an empty log.
  */
 async function requireNoData(directory: Directory, names: readonly string[], missing: string): Promise<void> {
   const missingFileError = (description: string) =>

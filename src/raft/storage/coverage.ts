@@ -11,7 +11,10 @@ import type { Checkpoint, LoggedWrite } from './groups.ts';
 export class SegmentCoverage {
   readonly #segments: { readonly number: number; firstIndex: number }[] = [];
 
-  /** Adds a new log segment once its first write group is durable. */
+  /**
+   * Adds a new log segment once its first record is durable. That record's checkpoint has the log's
+   * last index before the segment began.
+   */
   addSegment(number: number, { lastIndex }: Checkpoint): void {
     this.#segments.push({ number, firstIndex: lastIndex + 1 });
   }

@@ -5,7 +5,7 @@ export function isLockName(name: string): boolean {
   return /^lock-[0-9]+(\.[0-9a-f]+)?$/.test(name);
 }
 
-/** A promise-based wrapper around a node's directory. Log writes use callbacks instead. */
+/** Wraps the callback-based disk port in promises, for the files in a node's data directory. */
 export class Directory {
   readonly path: string;
   readonly #clock: Clock;

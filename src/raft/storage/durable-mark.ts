@@ -26,7 +26,9 @@ export type DurableMark = Awaited<ReturnType<typeof openMark>>;
 
 /**
  * Opens the `durable` file. It holds the *mark*: a position up to which the log is known to be
- * synced. Without it, a truncated log would look like a torn write.
+ * synced. Without the mark, a log that has lost synced data at its end would look like a log whose
+ * last, unsynced write was torn by a crash, which is harmless. The log is synced in batches of
+ * writes called groups. The file's layout is:
  *
  *   preamble | checksum of the rest (u32) | segment number (u53)
  *   | offset of the end of a synced group (u53)
@@ -94,8 +96,8 @@ export async function readMark(directory: Directory): Promise<SegmentOffset | nu
 }
 
 /**
- * Throws `corrupt-log` if the log ends before the position known to be synced. Compaction may
- * delete that segment, but only if later ones exist.
+ * Throws `corrupt-log` if the log ends before the position known to be synced. The segment with
+ * that position may be missing if a later segment exists, because compaction deletes old segments.
  */
 export function checkMark(directory: Directory, { segment, offset }: SegmentOffset, { segments }: LogReplay): void {
   const marked = segments.find(({ number }) => number >= segment);

@@ -48,7 +48,9 @@ export const bootFile = fileKind(
   'This file stores the node ID, the initial members and the boot count.',
 );
 
+/** The file with the random IDs that identify this data directory and the cluster's log. */
 export const identityFile: FileKind = { ...bootFile, magic: 'RAFTIDEN' };
+/** The file that records how far the log has been synced. */
 export const markFile: FileKind = { ...logFile, magic: 'RAFTMARK' };
 
 /** Encodes a complete file: preamble | checksum of the content (u32) | content. */

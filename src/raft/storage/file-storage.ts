@@ -1,13 +1,13 @@
 // A node's data directory, and its recovery after a crash. It holds these files:
 //
-//   boot, identity     the owner, the boot count and random IDs (boot-record.ts, identity.ts)
+//   boot, identity     the owning node, its boot count and random IDs (boot-record.ts, identity.ts)
 //   log-N.wal          the log's segments: term, vote and entries (segmented-log.ts)
 //   durable            how far the log is known to be synced (durable-mark.ts)
 //   snapshot-N.snap    the two newest snapshots, and those being sent (snapshot-files.ts)
 //
 // A segment is deleted only after a snapshot that covers it is durable, and followers can do
-// without it (retained-log.ts). Log writes start at once; all other operations run one at a
-// time, in a `JobQueue`.
+// without it. Entries that are kept only for lagging followers are *retained* (retained-log.ts).
+// Log writes start at once; all other operations run one at a time, in a `JobQueue`.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, ChaosError, errorCode, failure, success } from '../../base/errors.ts';
@@ -69,6 +69,7 @@ export class FileStorage implements Storage {
   #log: SegmentedLog | null = null;
   #retained: RetainedLog | null = null;
   #events: StorageEvents | null = null;
+  /** The open `durable` file. */
   #mark: DurableMark | null = null;
   #closed = false;
 
@@ -139,6 +140,7 @@ export class FileStorage implements Storage {
     this.#enqueue('reading a snapshot', () => this.#snapshots.read(index, offset, maxBytes), done);
   }
 
+  /** The entries after this index are still on disk, even if a snapshot covers them. */
   get retainedIndex(): number {
     return this.#retained?.index ?? 0;
   }
@@ -274,6 +276,11 @@ export class FileStorage implements Storage {
     resetEvents = null;
   }
 
+  /**
+   * Deletes old snapshots, and the segments that the newest snapshot covers. Keeps about
+   * `maxRetainedBytes` of those segments at most, if lagging followers need them. Reports each
+   * follower whose entries do not fit.
+   */
   async #deleteObsoleteFiles(maxRetainedBytes: number): Promise<void> {
     const retained = present(this.#retained, 'storage is open');
     const needed = (this.#events?.catchUpIndexes?.() ?? []).filter((index) => index >= retained.index);
@@ -299,7 +306,7 @@ export class FileStorage implements Storage {
   }
 }
 
-/** Returns the names of files that an interrupted run was in the middle of creating or deleting. */
+/** Returns the names of files that a crashed process was in the middle of creating or deleting. */
 function leftoverFiles(names: readonly string[]): string[] {
   const tempFiles = [segmentTempName, ...snapshotTempNames].filter((name) => names.includes(name));
   const needed = liveSegmentNumbers(names);
@@ -310,6 +317,7 @@ function leftoverFiles(names: readonly string[]): string[] {
 interface StoredState {
   readonly names: readonly string[];
   readonly snapshot: SnapshotMeta | null;
+  /** The result of reading the segments. Its `image` has the recovered term, vote and entries. */
   readonly replay: LogReplay;
   /**
    * The log entries after the snapshot, or `stale` if the log does not contain the snapshot's last

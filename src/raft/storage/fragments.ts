@@ -39,8 +39,8 @@ export interface SegmentOffset {
 }
 
 /**
- * Splits a record into fragments. `segment` and `offset` specify where they will be written. The
- * record must not be empty.
+ * Splits a record into fragments. They will be written at `offset` in the log file with the number
+ * `segment`. `number` is the record number for their headers. The record must not be empty.
  */
 export function encodeFragments(record: Uint8Array, { segment, offset }: SegmentOffset, number: number): Uint8Array {
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
@@ -103,9 +103,11 @@ export class FragmentReader {
   readonly #segment: number;
   /** The offset in the segment at which `next` looks for a fragment. */
   position: number;
+  /** The offset of the fragment's header. */
   start = 0;
   dataStart = 0;
   dataEnd = 0;
+  /** The number of the record that the fragment belongs to. */
   number = 0;
   isFirst = false;
   isLast = false;

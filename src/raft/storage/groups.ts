@@ -7,7 +7,8 @@ import type { NodeId } from '../protocol/messages.ts';
 import type { LogStart } from '../protocol/state.ts';
 
 /**
- * A log record: a group of writes that become durable together.
+ * A log record: a group of writes that become durable together. The log is stored in a series of
+ * files, called segments.
  *
  *   flags (u8) | optional checkpoint | writes, to the end of the record
  */
@@ -32,6 +33,7 @@ export interface Checkpoint {
   readonly lastIndex: number;
 }
 
+/** A write as it is stored, without its sequence number (the field `write`). */
 export type LoggedWrite = Omit<Write, 'write'>;
 
 const votedFor = orNull(text, '');

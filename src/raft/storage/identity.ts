@@ -7,7 +7,11 @@ import { decodeFile, encodeFile, identityFile } from './file-format.ts';
 
 /**
  * The contents of the `identity` file: random IDs that distinguish a directory from its copies, and
- * the cluster's log from other logs. It also has the settings that peers compare.
+ * the cluster's log from other logs. It also has the settings that must match those of the peers: a
+ * checksum of the initial members' names (`foundersId`), and how long a node withholds its vote for
+ * the sake of the leader's read lease (`leaseGrantMs`).
+ *
+ * An *incarnation* is one start of a node. Each gets a new random ID.
  */
 export interface StoredIdentity extends SharedSettings {
   /**
@@ -18,7 +22,7 @@ export interface StoredIdentity extends SharedSettings {
   readonly incarnationIds: readonly number[];
   readonly logId: number | null;
   /**
-   * For each member, the boot count and random ID of the latest incarnation that this node has
+   * For each member, the start count and random ID of the latest incarnation that this node has
    * seen.
    */
   readonly peerIncarnations: ReadonlyMap<NodeId, Incarnation>;
@@ -52,9 +56,9 @@ export function newId(random: IdSource): number {
  * Returns the contents of the `identity` file with a new random ID for this start, which is number
  * `count`.
  *
- * The file may lag several starts behind, because a node can crash after writing `boot` and before
- * writing this file. Each missed start also gets a random ID. This is safe because no peer has
- * recorded an ID for those starts.
+ * The file may lag several starts behind, because a node can crash after counting a start in the
+ * file `boot` and before writing this file. Each missed start also gets a random ID. This is safe
+ * because no peer has recorded an ID for those starts.
  */
 export function nextIdentity(count: number, previous: StoredIdentity | null, random: IdSource): StoredIdentity {
   const known = previous ?? emptyIdentity;

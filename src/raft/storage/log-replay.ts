@@ -4,9 +4,9 @@
 //   group      the writes that were synced together, as one numbered record (groups.ts)
 //   fragment   the part of a record that lies in one sector (fragments.ts)
 //
-// Replaying all writes in order gives a `LogImage`: the term, the vote and the entries. A *torn*
-// last group was never acknowledged, and is dropped. Any other damage may have lost acknowledged
-// data, and is an error.
+// Replaying all writes in order gives a `LogImage`: the term, the vote and the entries. If a crash
+// left the last group partly written (*torn*), it was never acknowledged, and is dropped. Any other
+// damage may have lost acknowledged data, and is an error.
 //
 // The first group of a segment has a *checkpoint*: the term, the vote and the last index at that
 // point. It lets the replay begin there once the earlier segments have been deleted.
@@ -55,6 +55,7 @@ interface GroupLocation {
  */
 const groupWriter = new ByteWriter(64 * 1024);
 
+/** `addInSlices` yields each time that it has replayed about this many bytes. */
 const sliceBytes = 256 * 1024;
 
 /**
@@ -64,6 +65,7 @@ const sliceBytes = 256 * 1024;
 export class LogReplay {
   image = new LogImage();
   readonly segments: ReplayedSegment[] = [];
+  /** Tracks which entries each segment holds, to tell which segments a snapshot makes obsolete. */
   readonly coverage = new SegmentCoverage();
   /**
    * The sequence number of the last group read so far, modulo 2^32. It is null before the first
@@ -190,7 +192,8 @@ export class LogReplay {
 
 /**
  * Checks the rest of a segment after a torn fragment. Only fragments of the same group may follow,
- * and they may be torn as well.
+ * and they may be torn as well. `first` is the status of that fragment: `cut` if the file ends
+ * inside its data, and `torn` if its header is incomplete or the rest of its sector is zeros.
  */
 function checkTail(reader: FragmentReader, path: string, group: number | null, first: 'torn' | 'cut'): void {
   let fragmentStatus: ReturnType<FragmentReader['next']> = first;
@@ -309,6 +312,7 @@ class LogImage {
     }
   }
 
+  /** Empties the log, which continues after an entry that a snapshot covers. */
   #restart(after: LogStart): void {
     this.start = after;
     this.entries = [];
@@ -327,7 +331,7 @@ class LogImage {
 /** A log that has been replayed and is open for writing. */
 export interface ResumedLog {
   readonly current: OpenSegment;
-  /** The empty next segment if an earlier run created it ahead of time, otherwise null. */
+  /** The empty next segment if it was created before the node restarted, otherwise null. */
   readonly next: OpenSegment | null;
   readonly nextGroup: number;
 }

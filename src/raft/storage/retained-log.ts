@@ -5,6 +5,8 @@
 // The size limit of the retained log grows with the snapshot's size. If a follower's connection can
 // keep up with new writes at all, the log grows by less than the snapshot's size during a transfer.
 // A follower that needs more log than the limit allows gets a newer snapshot instead.
+//
+// A *segment* is one file of the log. `SegmentCoverage` knows which entries each segment holds.
 
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { LogSlice } from '../protocol/events.ts';
@@ -47,8 +49,9 @@ export class RetainedLog {
   }
 
   /**
-   * Advances `index` after a snapshot. `catchUpIndexes` are the indexes after which followers need
-   * the log. Returns the ones for which compacted entries are kept, within `maxSegments` segments.
+   * Advances `index` after a snapshot. Each of `catchUpIndexes` says that a follower needs the
+   * entries after that index. They are kept if they still exist, and if at most `maxSegments`
+   * segments lie between that index and the snapshot. Returns the indexes whose entries are kept.
    */
   advance(snapshotIndex: number, catchUpIndexes: readonly number[], maxSegments: number): number[] {
     const kept = catchUpIndexes
@@ -60,7 +63,11 @@ export class RetainedLog {
     return kept;
   }
 
-  /** See `Storage.readLog`. Throws `corrupt-log` if a segment is damaged. */
+  /**
+   * Reads up to `maxEntries` entries after `prevLogIndex`, or returns null if they are no longer
+   * kept. Only entries up to `stableIndex` are read and cached, because those are committed and
+   * durable. Throws `corrupt-log` if a segment is damaged.
+   */
   async read({ prevLogIndex, maxEntries, stableIndex }: LogRange): Promise<LogSlice | null> {
     if (prevLogIndex < this.index) {
       return null;

@@ -12,8 +12,11 @@ import { createSegment, type OpenSegment, segmentHeaderBytes, segmentNameOf } fr
 import type { StorageEvents } from './storage.ts';
 
 export interface OpenedLog {
+  /** What was read from the log's files, called segments, at startup. */
   readonly replay: LogReplay;
+  /** The open segments, and the place at which writing continues. */
   readonly resumed: ResumedLog;
+  /** Records in a separate file how far the log is synced, so that truncation can be detected. */
   readonly mark: DurableMark;
 }
 
@@ -24,8 +27,8 @@ export interface OpenedLog {
  * writes.
  *
  * The next segment is created in the background once the current one is half full. The group that
- * fills a segment is marked as the segment's last group, so switching segments needs no extra
- * write.
+ * fills a segment is marked as the segment's last group, which *seals* the segment. So switching
+ * segments needs no extra write.
  *
  * Segments are not preallocated with zeros. Preallocation would make syncs 25% faster, but a torn
  * write would be indistinguishable from corruption, and every startup would have to read the zeros.
@@ -33,15 +36,20 @@ export interface OpenedLog {
 export class SegmentedLog {
   readonly #directory: Directory;
   readonly #segmentBytes: number;
+  /** Counts the disk operations in progress, so that the storage can wait for them. */
   readonly #jobs: JobQueue;
   readonly #events: StorageEvents;
+  /** Tracks each segment's first log index, to tell which segments a snapshot makes obsolete. */
   readonly #coverage: SegmentCoverage;
   readonly #mark: DurableMark;
   #current: OpenSegment;
   #next: OpenSegment | null;
   #isCreatingSegment = false;
   #nextGroup: number;
-  /** The state of the log after all groups so far, including the one currently being written. */
+  /**
+   * The term, vote and last index after all groups so far, including the group being written. Each
+   * segment begins with such a checkpoint, so that it can be read after earlier ones are deleted.
+   */
   #checkpoint: Checkpoint;
   #waiting: Write[] = [];
   #busy = false;
@@ -210,6 +218,10 @@ export class SegmentedLog {
   }
 }
 
+/**
+ * Returns the checkpoint after a write. Before it appends its entries, a write may truncate the
+ * log, or clear it and continue after a snapshot's last entry (`restartAfter`).
+ */
 function advanceCheckpoint(
   { lastIndex }: Checkpoint,
   { term, votedFor, restartAfter, truncateFrom, entries }: Write,

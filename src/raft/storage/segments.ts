@@ -10,6 +10,9 @@ import { sectorBytes } from './fragments.ts';
  *
  *   preamble | segment number (u53) | checksum of the number (u32) | zeros
  *
+ * The preamble identifies the file's type and format version. A u53 is a non-negative safe integer,
+ * stored in 8 bytes.
+ *
  * A segment gets its final name only after its header is durable. An incomplete header therefore
  * indicates corruption, not a torn write.
  */

@@ -17,8 +17,8 @@ const maxSnapshots = 2;
 
 /**
  * Manages the `snapshot-<index>.snap` files in a directory. A file gets its final name only after
- * it is complete and durable. Calls must not overlap, because opening a file while it is being
- * removed would recreate it.
+ * it is complete and durable. Calls must not overlap, because opening a missing file creates it: a
+ * read during `prune` could recreate a removed file.
  */
 export class SnapshotFiles {
   readonly #directory: Directory;

@@ -14,6 +14,7 @@ import type { SnapshotChunk } from './storage.ts';
  *   | header: data length (u53), chunk length (u32), snapshot meta | checksum of the header (u32)
  *   | data chunks: checksum (u32), bytes; the last chunk may be shorter
  *
+ * The preamble identifies the file's type and format version. A u53 is a JavaScript safe integer.
  * Each chunk's checksum also covers the chunk number, so swapped chunks are detected.
  */
 export interface SnapshotHeader {
@@ -129,7 +130,10 @@ function decodeChunks(
   return data;
 }
 
-/** Makes a checksum depend on the chunk's number. The odd factor keeps all numbers distinct. */
+/**
+ * Makes a checksum depend on the chunk's number. Multiplying by an odd number is reversible modulo
+ * 2^32, so the same data gets a different checksum in each chunk.
+ */
 function mixChunkNumber(dataChecksum: number, chunk: number): number {
   return (dataChecksum ^ Math.imul(chunk, 0x9e3779b1)) >>> 0;
 }

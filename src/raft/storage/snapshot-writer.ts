@@ -9,7 +9,10 @@ import { checksumBytes, encodeHeader, type SnapshotHeader, sealChunk } from './s
  */
 const syncBatchBytes = 1024 * 1024;
 
-/** Writes a snapshot file. The header is written last because it contains the data length. */
+/**
+ * Writes a snapshot file, which consists of a header and chunks. Each chunk is a checksum followed
+ * by up to `chunkBytes` of data. The header is written last because it contains the data length.
+ */
 export class SnapshotWriter {
   readonly #file: OpenFile;
   readonly #snapshot: SnapshotMeta;

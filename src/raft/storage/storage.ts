@@ -18,8 +18,9 @@ export interface Storage {
    */
   saveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
-   * Like `saveSnapshot`, but for a snapshot received from the leader. The two may run concurrently.
-   * Only the first and the last chunk have the session table in their metadata.
+   * Like `saveSnapshot`, but for a snapshot received from the leader. A node may save one snapshot
+   * while it receives another. The table of client sessions, which is part of `chunk.snapshot`, is
+   * present only in the first and the last chunk.
    */
   receiveSnapshot(chunk: SnapshotChunkWrite, done: Callback<void>): void;
   /**
@@ -60,16 +61,16 @@ export interface SnapshotChunk {
 
 export interface StorageEvents {
   /**
-   * Reports that all writes up to and including this one are durable. Writes that are synced
-   * together produce a single call, for the last of them.
+   * Reports that all writes up to and including the one with the sequence number `write` are
+   * durable. Writes that are synced together produce a single call, for the last of them.
    */
   onDurable(write: number): void;
   /** Reports that no further write will become durable, so the node must stop. */
   onFailure(error: ChaosError): void;
   /**
-   * Returns the indexes after which followers still need the log. The storage calls this before it
-   * deletes files. It keeps those entries, and any snapshots at these indexes, unless they take too
-   * much space.
+   * Returns the indexes after which lagging followers still need the log. The storage calls this
+   * before it deletes files. It keeps the entries after these indexes, and any snapshots that end
+   * at them, unless that takes too much space.
    */
   catchUpIndexes?(): readonly number[];
   /** Reports that the storage no longer keeps entries that a follower needs to catch up. */

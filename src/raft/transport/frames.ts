@@ -1,3 +1,7 @@
+// The wire format between Raft nodes. Several frames carry a *directory id*, which identifies a
+// node's data directory. Peers remember it, to notice a node that has lost its data and come back
+// under the same name.
+
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, readU32, unpinned, writeU32 } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
@@ -19,7 +23,7 @@ export const protocolVersion = 6;
  *
  *   body length (u32) | body checksum (u32) | body: kind (u8), content
  *
- * A connection carries messages in one direction only:
+ * A connection carries Raft messages in one direction only, from the node that opened it:
  * 1. The connecting node sends `hello`, which names its protocol version.
  * 2. The accepting node replies with `understands`, which names the newest version it supports. If
  *    the `hello` was too new, it then closes the connection.
@@ -28,14 +32,15 @@ export const protocolVersion = 6;
  * 4. After the first `pong`, the connecting node sends messages.
  *
  * The connecting node also sends a `ping` every 250 ms, and more often between large messages. The
- * `pong` echoes the sequence number of the last ping received. Pongs open the send window
- * (send-window.ts), and missing pongs indicate a dead connection.
+ * `pong` echoes the sequence number of the last ping received. That confirms the bytes sent before
+ * the ping, so more may be sent (send-window.ts). Missing pongs indicate a dead connection.
  *
  * So that any two versions can recognize each other, `hello` and `understands` must start with the
  * same fields in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Hello)
+  /** The sender numbers its messages, so that the receiver can drop duplicates. */
   | { readonly kind: 'message'; readonly number: number; readonly message: Message }
   | { readonly kind: 'ping'; readonly sequence: number }
   | ({ readonly kind: 'pong'; readonly sequence: number } & KnownDirectories)
@@ -43,13 +48,14 @@ export type Frame =
   | { readonly kind: 'refused'; readonly reason: string; readonly isRemoved: boolean }
   | { readonly kind: 'understands'; readonly newest: number }
   /**
-   * Announces a part of an encoded `message` frame. Its `bytes` follow outside of any frame, so
-   * they are neither copied nor checksummed again.
+   * Large `message` frames are sent in parts, and this frame announces one part. `bytes` is the
+   * part's length. The data follows directly, outside of any frame, so that it need not be copied
+   * or checksummed a second time.
    */
   | ({ readonly kind: 'fragment'; readonly bytes: number } & FragmentPosition)
   /**
-   * Relays the addresses of members that the receiver may be unable to find. While there are any,
-   * this frame follows each `pong` (see `Roster.addressesToRelay`).
+   * Passes on the addresses of members that the connecting node may be unable to find. As long as
+   * the accepting node knows such addresses, it sends this frame after each `pong`.
    */
   | { readonly kind: 'addresses'; readonly members: readonly AdvertisedAddress[] }
   /** Takes the place of `hello` to ask for a directory id. The node `to` sends one `pong`. */
@@ -75,6 +81,7 @@ const u32: Codec<number> = {
   read: (reader) => reader.u32(),
 };
 
+// Codecs for the fields of the same names. `Hello` in roster.ts documents the fields of a hello.
 const toDirectoryId = optional(u53);
 const incarnationIds = list(u53);
 const toIncarnation = optional(incarnation);

@@ -1,7 +1,7 @@
 // The receiving end of a connection between peers; peer-link.ts is the sending end, and frames.ts
-// describes the handshake. It checks the hello, answers pings, and passes messages on. A large
-// message arrives in *fragments*, so that urgent frames can come in between, and is reassembled
-// here.
+// describes the handshake. The receiver checks the *hello*, the frame in which the sender
+// introduces itself. It then answers pings and passes messages on. A large message arrives in
+// *fragments*, so that urgent frames can come in between, and is reassembled here.
 
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
@@ -22,15 +22,18 @@ export interface InboundEvents {
   onMessage(frame: Frame & { kind: 'message' }, connection: InboundConnection): void;
   /**
    * Returns the directory ids of this node and the other members, for inclusion in replies to hello
-   * frames and pings.
+   * frames and pings. A directory id is the random id of a node's data directory, by which its
+   * peers notice if it has lost that directory.
    */
   directories(): KnownDirectories;
+  /** Returns the addresses of members that the remote node may not find, because a node moved. */
   addressesToRelay(connection: InboundConnection): readonly AdvertisedAddress[];
   onNotice(message: string, code: NoticeCode): void;
   /** Called when the connection closes, regardless of which side closed it. */
   onClose(connection: InboundConnection): void;
 }
 
+/** Tells the remote node the newest protocol version that this node understands. */
 const versionFrame: Frame = { kind: 'understands', newest: protocolVersion };
 
 /** A connection opened by another node. It is closed on a malformed or unexpected frame. */
@@ -44,7 +47,10 @@ export class InboundConnection {
   from: NodeId | null = null;
   #isAccepted = false;
   #ended = false;
-  /** The stream number, offset and remaining length of the fragment that is being received. */
+  /**
+   * The fragment that is being received. All fragments of one frame have the same `stream` number.
+   * `offset` is the position in that frame of the next byte, and `bytes` is how many are still due.
+   */
   #fragment = { stream: 0, offset: 0, bytes: 0 };
   /** The frame that is being reassembled. `offset` is where its next fragment must start. */
   #reassembly: { readonly stream: number; readonly reader: FrameReader; offset: number } | null = null;
@@ -186,6 +192,10 @@ export class InboundConnection {
     }
   }
 
+  /**
+   * Handles the first frame, which is normally a hello. It may instead be `identify`, which only
+   * asks for this node's directory id. A single pong carries the answer.
+   */
   #onFirstFrame(frame: Frame): void {
     if (frame.kind === 'identify') {
       if (this.#events.isLocalNode(frame.to)) {

@@ -3,6 +3,9 @@ import type { Timing } from '../driver/timers.ts';
 
 // Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting
 // its memory.
+//
+// Peers exchange *frames*. The first frame on a connection is the *hello*, in which the connecting
+// node identifies itself. That node then sends regular pings, which the peer answers with pongs.
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -12,14 +15,14 @@ export const maxFrameBytes = 16 * MiB;
 /** The maximum length of the first frame on a connection. */
 export const maxHelloBytes = 8 * KiB;
 /**
- * The maximum length of a reply to a hello or ping. Such a reply contains the directory ids of all
- * members.
+ * The maximum length of a reply to a hello or ping. Such a reply contains the random ID of every
+ * member's data directory.
  */
 export const maxReplyBytes = MiB;
 
 /**
- * The maximum total size of the frames queued for one peer. Further messages are dropped. Urgent
- * messages are counted separately.
+ * The maximum total size of the frames queued for one peer. Further messages are dropped. Messages
+ * that may overtake the queue, such as votes, are counted separately.
  */
 export const maxQueuedBytes = 8 * MiB;
 /**
@@ -34,8 +37,8 @@ export const maxUnreadReplyBytes = 64 * KiB;
  */
 export const maxPendingHandshakes = 256;
 /**
- * The maximum number of non-members that this node remembers. Above this limit, the oldest is
- * evicted.
+ * The maximum number of nodes that this node remembers because they have connected to it, although
+ * they are not in its configuration. Above this limit, the oldest is evicted.
  */
 export const maxUnknownNodes = 16;
 
@@ -43,12 +46,13 @@ export const handshakeTimeoutMs = 5000;
 export const pingIntervalMs = 250;
 /**
  * While a large frame is arriving, the receiver sends a pong after this long even without a ping.
- * The value is below any peer's `idleMs`, so that the sender keeps the connection open.
+ * The value is below any peer's idle timeout (`LinkTimeouts.idleMs`), so that the sender keeps the
+ * connection open.
  */
 export const maxPongGapMs = 300;
 /**
- * How long a peer may be disconnected before a notice is issued, in milliseconds. Most restarts
- * finish sooner.
+ * How long a peer may be disconnected before the application is notified, in milliseconds. Most
+ * restarts finish sooner.
  */
 export const outageNoticeMs = 5000;
 
@@ -74,7 +78,8 @@ export interface LinkTimeouts {
 
 /**
  * Derives the peer connection timeouts from the election timeouts, which reflect how far apart and
- * how slow the nodes are.
+ * how slow the nodes are. `scale` is between 0.2 and 1, and is smaller for shorter election
+ * timeouts.
  */
 export function linkTimeouts([minElectionMs, maxElectionMs]: Timing['electionTimeoutMs']): LinkTimeouts {
   const maxMs = 10_000;

@@ -87,8 +87,13 @@ export class OutageTracker {
   #attempt: ConnectionProblem | null = null;
   /** The last failure at each address. */
   readonly #failures = new Map<string, ConnectionProblem>();
+  /**
+   * Whether the current attempt was rejected. The connection then closes, and that failure must not
+   * overwrite the reason for the rejection.
+   */
   #isRejected = false;
   #timer: Timer | null = null;
+  /** Whether the outage has lasted long enough to be reported to the operator. */
   #isReported = false;
 
   constructor(clock: Clock, peer: string, notify: (message: string, code: NoticeCode) => void) {
@@ -125,8 +130,8 @@ export class OutageTracker {
   }
 
   /**
-   * Records that either side refused the connection. The rejection is reported in a separate
-   * notice.
+   * Records that this node or the peer rejected the other after connecting. The rejection is
+   * reported in a separate notice.
    */
   onRejected(address: string, message: string): void {
     this.#isRejected = true;

@@ -1,3 +1,7 @@
+// A *hello* is the handshake message in which a node introduces itself on a new connection. An
+// *incarnation* is one lifetime of a node's process. For each peer, a node remembers the latest
+// incarnation that it has seen, in the field `start`.
+
 import { type Callback, success } from '../../base/errors.ts';
 import type { Incarnation, KnownCluster, KnownPeer } from '../codec/directories.ts';
 import type { ConnectionRejection } from '../notices.ts';
@@ -41,6 +45,7 @@ export class PeerIdentities {
   readonly #boot: number;
   readonly #incarnationIds: readonly number[];
   #cluster: KnownCluster;
+  /** Whether `foundersId`, the checksum of the initial members' names, is stored on disk. */
   #hasDurableFounders: boolean;
 
   constructor(store: IdentityStore, boot: number) {
@@ -197,7 +202,8 @@ export class PeerIdentities {
 
   /**
    * Records the latest incarnation of a member that this node has seen, and calls `done` once the
-   * record is durable. `done` is not called if the start was already known.
+   * record is durable. `done` is not called if the incarnation was already recorded, or if the
+   * member is unknown.
    */
   recordIncarnation(id: NodeId, incarnation: Incarnation, done: Callback<void>): void {
     const peer = this.#cluster.peers.get(id);
@@ -222,9 +228,9 @@ function rejoinRemedy(id: NodeId): string {
 }
 
 /**
- * Whether a node's directory includes the start that a peer remembers. If not, the
- * directory is a copy or an old backup. `boot` is the directory's boot count, and `incarnationIds`
- * holds the ids of its most recent incarnations. A start that is too old to be in `incarnationIds`
+ * Whether a node's directory includes the incarnation that a peer remembers. If not, the directory
+ * is a copy or an old backup. `boot` is the directory's boot count, and `incarnationIds` holds the
+ * ids of its most recent incarnations. An incarnation that is too old to be in `incarnationIds`
  * cannot be checked and is accepted.
  */
 function includesIncarnation(

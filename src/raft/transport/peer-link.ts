@@ -24,9 +24,14 @@ export interface PeerLinkDeps {
   readonly clock: Clock;
   readonly network: Network;
   readonly createHello: () => Hello;
-  /** Handles a reply from the peer. Returns a rejection if the peer has the wrong directory id. */
+  /**
+   * Checks the ids of data directories in a pong. Returns a rejection if the peer does not have the
+   * directory that this node remembers for it, for example because it has lost its data.
+   */
   readonly onPong: (directories: KnownDirectories) => ConnectionRejection | null;
+  /** Receives the addresses of other members, which the peer has passed on. */
   readonly onAddresses: (members: readonly AdvertisedAddress[]) => void;
+  /** Reports a notice (a warning for the operator), but suppresses repetitions. */
   readonly notice: (message: string, code: NoticeCode) => void;
   /** Reports a notice, even if the same one was reported before. */
   readonly noticeUnfiltered: (message: string, code: NoticeCode) => void;
@@ -35,9 +40,9 @@ export interface PeerLinkDeps {
 
 /**
  * The outbound connection to one peer. The link reconnects when the connection breaks or goes
- * silent. Frames are flushed at the end of an event loop turn. Large ones are paced (see
- * `SendQueue`). They are held until the peer has answered `hello`, so that they never reach the
- * wrong node.
+ * silent. All frames are held until the peer has answered `hello`, so that they never reach the
+ * wrong node. After that, they are flushed at the end of each event loop turn. Bulk data is
+ * *paced*: it is sent only as fast as the peer's pongs confirm its arrival (see `SendQueue`).
  */
 export class PeerLink {
   readonly #ports: PeerLinkDeps;
@@ -49,7 +54,10 @@ export class PeerLink {
   #connection: Connection | null = null;
   #phase: 'waiting' | 'connecting' | 'greeting' | 'open' | 'stopped' = 'waiting';
   #queue: SendQueue;
-  /** Whether the last connection has closed, and nothing suggests that the next one will open. */
+  /**
+   * Set when a connection closes, and cleared when the next one is open or `retryNow` is called.
+   * While it is set, `send` refuses frames.
+   */
   #isDown = false;
   #isFlushScheduled = false;
   /**
@@ -58,10 +66,11 @@ export class PeerLink {
    */
   #onDrained: (() => void) | null = null;
   /**
-   * Whether the last attempt ended in a rejection or a wrong certificate. Only then may the
-   * reconnect delay grow to the higher limit.
+   * Whether the last attempt ended in a rejection or a wrong certificate. The reconnect delay may
+   * then grow beyond its usual limit, up to `maxRejectedDelayMs`.
    */
   #wasRejected = false;
+  /** The delay before the next reconnect. It doubles after each failed handshake. */
   #delayMs: number;
   #reconnectTimer: Timer | null = null;
   #idleTimer: Timer | null = null;
@@ -105,7 +114,10 @@ export class PeerLink {
     return this.#outage.problems;
   }
 
-  /** Queues an encoded `message` frame. Returns false if the peer is down or the queue is full. */
+  /**
+   * Queues an encoded `message` frame. An urgent frame may overtake the others, and is not paced.
+   * Returns false if the peer is down or the queue is full.
+   */
   send(frame: QueuedFrame, isUrgent: boolean): boolean {
     if (this.#isDown || this.#onDrained !== null || this.#phase === 'stopped') {
       return false;

@@ -9,9 +9,12 @@
 // `#onHello`). These checks enforce one rule: a member that may have lost its votes or entries must
 // never count toward a majority.
 //
-// A *hello* is the first frame on a connection. It carries the ids that reveal such a loss: the
-// *directory id* of the sender's data directory, the *incarnation ids* of its latest starts, and
-// the *log id* of its cluster's log.
+// A *hello* is the first frame on a connection. It carries the ids that reveal such a loss:
+// - The *directory id* of the sender's data directory changes if the directory is wiped.
+// - The *incarnation ids* of its latest starts reveal a directory restored from an old copy.
+// - The *log id* tells its cluster's log from the logs of other clusters.
+//
+// A *peer* is another member. A *notice* is a diagnostic message for the operator.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';
@@ -63,11 +66,12 @@ export interface PeerTransportSettings {
 interface Sender {
   readonly boot: number;
   /**
-   * Urgent messages may overtake any number of ordered ones, so each kind has its own window for
-   * detecting duplicates.
+   * The recently received message numbers, for detecting duplicates. Urgent messages, such as
+   * votes, may overtake any number of ordered ones, such as entries, so each kind has its own
+   * window.
    */
   readonly windows: { readonly urgent: ReplayWindow; readonly ordered: ReplayWindow };
-  /** The log id from the node's last hello; null if the node is not bound to a log yet. */
+  /** The log id from the node's last hello; null if the node did not know it yet. */
   logId: number | null;
   /** The connection on which a duplicate message was last reported. */
   duplicateReportedOn: InboundConnection | null;
@@ -150,6 +154,11 @@ export class PeerTransport implements Transport {
     }
   }
 
+  /**
+   * Permanently records the cluster's log id, and disconnects the nodes that have another. Called
+   * once this node has committed entries. `idInLog` is the id in the log's first entry. If it is
+   * null, the id from the leader's hello is used. Returns whether the log id is now known.
+   */
   joinLog(idInLog: number | null, leader: NodeId | null): boolean {
     if (this.#identities.logId !== null) {
       return true;
@@ -167,6 +176,7 @@ export class PeerTransport implements Transport {
     return true;
   }
 
+  /** Queues a message. `revise` may shorten or cancel it just before it leaves the queue. */
   send(to: NodeId, message: Message, revise?: Revise): void {
     const { id, boot } = this.#settings;
     const events = present(this.#events, 'the transport must be started before it sends');
@@ -358,7 +368,8 @@ export class PeerTransport implements Transport {
 
   /**
    * Returns the ID of the node that opened a connection. Also works during the handshake, before
-   * `connection.from` is set. If it has not been admitted, returns '', which is no node's name.
+   * `connection.from` is set. If the node has not been admitted, returns '', which is no node's
+   * name.
    */
   #nodeIdOf(connection: InboundConnection): NodeId {
     if (connection.from !== null) {
@@ -485,8 +496,8 @@ export class PeerTransport implements Transport {
   }
 
   /**
-   * Tries the addresses that a member has relayed, but never gives up a working connection for
-   * them.
+   * Handles the addresses of other members that `sender` has passed on, which help to find a member
+   * that has moved. They are tried only for members to which this node has no connection.
    */
   #onAddresses(sender: NodeId, members: readonly AdvertisedAddress[]): void {
     if (!this.#roster.isPeer(sender)) {
@@ -507,7 +518,8 @@ export class PeerTransport implements Transport {
    * not, so the other node's record is more reliable.
    *
    * This node may have first seen a member after that member lost its directory. Without the
-   * correction, the two could form a majority and start a second log.
+   * correction, this node and that member could form a majority that has none of the committed
+   * entries, and start a second log.
    */
   #correctDirectoryIds(peerDirectoryIds: ReadonlyMap<NodeId, number>): void {
     const mismatched = [...peerDirectoryIds].filter(
@@ -586,6 +598,7 @@ export class PeerTransport implements Transport {
   }
 }
 
+/** Returns the message to send in place of a queued one, or null to send nothing. */
 type Revise = NonNullable<Parameters<Transport['send']>[2]>;
 
 /** Applies `revise` to a frame, which is encoded again only if its message has changed. */

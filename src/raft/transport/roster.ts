@@ -5,6 +5,9 @@
 //   configured   this node's `peers` setting
 //   advertised   that node's own hello
 //   relayed      its hello to another member, which has passed the address on
+//
+// An *incarnation* is one start of a node, and its *boot count* is the number of that start. A
+// *notice* is a log message for the operator.
 
 import { parseAddress } from '../../base/ports/network.ts';
 import type { Incarnation, SharedSettings } from '../codec/directories.ts';
@@ -13,6 +16,7 @@ import type { NodeId } from '../protocol/messages.ts';
 import { maxUnknownNodes, staleHelloWindowMs } from './limits.ts';
 import type { Peer } from './transport.ts';
 
+/** The part of a hello that says who is connecting to whom. */
 export interface NodeInfo {
   readonly clusterId: string;
   readonly from: NodeId;
@@ -33,6 +37,7 @@ export interface NodeInfo {
 
 /** The first frame on a connection. */
 export interface Hello extends NodeInfo, SharedSettings {
+  /** The random id of the sender's data directory. A new id shows that its data was lost. */
   readonly directoryId: number;
   /** The receiver's directory id, if the sender knows it. */
   readonly toDirectoryId: number | null;
@@ -47,7 +52,10 @@ export interface Hello extends NodeInfo, SharedSettings {
    * sender has not seen the receiver.
    */
   readonly toIncarnation: Incarnation | null;
-  /** The cluster's log id; null until the sender has committed an entry. */
+  /**
+   * The random id that tells this cluster's log from others; null until the sender has committed an
+   * entry.
+   */
   readonly logId: number | null;
 }
 
@@ -83,12 +91,14 @@ export class Roster {
    */
   #configurationIndex: number | null = null;
   #configurationTerm = 0;
+  /** The other members of the latest configuration, with their logged addresses. */
   #peers: ReadonlyMap<NodeId, string> = new Map();
   /**
    * Whether this node's address differs from the one recorded for it in the log. If so, the
    * addresses in the `peers` setting replace those in the log. The node has either been moved or
-   * been started from a copy, and a copy must not connect to the original cluster at the old
-   * addresses. A non-member has no recorded address, so it must assume that it is a copy.
+   * been started from a copy of a data directory, and a copy must not connect to the original
+   * cluster at the old addresses. A non-member has no recorded address, so it must assume that it
+   * is a copy.
    */
   #hasMoved = false;
   /** The latest hello from each accepted node, oldest first. */
@@ -226,7 +236,7 @@ export class Roster {
 
   /**
    * Records a member's address that another member has relayed, unless it is outdated. Returns
-   * whether it is a new candidate.
+   * whether the address is a new one to try.
    */
   recordRelayed(relayed: AdvertisedAddress): boolean {
     const { from, boot, address } = relayed;

@@ -32,9 +32,10 @@ interface Lane {
 }
 
 /**
- * The frames that wait for one connection. Urgent frames are sent at once. The others are sent
- * in order, as fast as the `SendWindow` allows, and in fragments if they are large. An urgent frame
- * therefore never waits for more than one window of data.
+ * The frames that wait for one connection. Urgent frames are sent at once. The others are sent in
+ * order, as fast as the `SendWindow` allows, and in fragments if they are large. The window limits
+ * the unacknowledged bytes, so an urgent frame never waits behind more than one window of data. The
+ * peer acknowledges bytes by answering a ping that was sent after them.
  */
 export class SendQueue {
   readonly #clock: Clock;
@@ -42,23 +43,23 @@ export class SendQueue {
   readonly #urgent: Lane = { frames: [], bytes: 0 };
   readonly #ordered: Lane = { frames: [], bytes: 0 };
   readonly #window: SendWindow;
-  /**
-   * The stream number of the last fragmented frame, and how many bytes of the frame at the head of
-   * the queue have been sent.
-   */
+  /** Counts the fragmented frames. All fragments of a frame carry its number as their `stream`. */
   #stream = 0;
+  /** How many bytes of the first ordered frame have been sent. */
   #headOffset = 0;
   /**
-   * The current period of saturation. `scoreMs` rises while the link is saturated and falls
-   * otherwise, and the period ends at 0.
+   * The current period in which the link is saturated, that is, too slow for the data. `scoreMs` is
+   * the time spent saturated minus the time spent unsaturated. The period is reported when the
+   * score reaches `saturationNoticeMs`, and ends when it falls to 0.
    */
   #saturation = { scoreMs: 0, elapsedMs: 0, acknowledgedBytes: 0, isReported: false };
   /** The bytes that the peer has acknowledged since the last `tick`. */
   #tickBytes = 0;
 
   /**
-   * `onSaturated` is called with a description and a remedy, once for each period in which the link
-   * is too slow for the data.
+   * `queueDelayMs` is how much the data in flight may add to the round-trip time before the window
+   * shrinks. `onSaturated` is called with a description and a remedy, once for each period in which
+   * the link is too slow for the data.
    */
   constructor(clock: Clock, queueDelayMs: number, onSaturated: (message: string) => void) {
     this.#clock = clock;
@@ -92,8 +93,9 @@ export class SendQueue {
   }
 
   /**
-   * Dequeues the data that may be sent now, as arguments for `write` calls. A link that is closing
-   * is not paced: it ignores the send window.
+   * Dequeues the data that may be sent now, as arguments for `write` calls. If `isPaced` is false,
+   * the send window is ignored and everything is dequeued. That is for a connection that is
+   * closing.
    */
   take({ isPaced }: { readonly isPaced: boolean }): Uint8Array[][] {
     const writes: Uint8Array[][] = [];

@@ -1,3 +1,8 @@
+// Flow control for a connection between two Raft nodes. The *send window* is the number of bytes
+// that may be *in flight*: sent, but not yet acknowledged. The sender puts *pings* between its
+// data, and the peer answers each with a *pong*, which acknowledges all bytes before the ping. The
+// connection is *backlogged* while more data waits to be sent.
+
 /**
  * The initial and minimum send window in bytes, which is about TCP's initial congestion window (RFC
  * 6928).
@@ -5,18 +10,17 @@
 const minWindowBytes = 16 * 1024;
 const maxWindowBytes = 4 * 1024 * 1024;
 /**
- * The speed to which a fast link may suddenly drop without causing an election (10 Mbit/s), as it
- * does when a token bucket runs empty.
+ * A fast link may suddenly slow down, for example when a rate limiter sets in. Down to this speed
+ * (10 Mbit/s), the bytes in flight should not delay a heartbeat enough to cause an election.
  */
 const degradedBytesPerMs = 1250;
 /**
- * The throughput (400 Mbit/s) for which the send window may grow on links with a long round-trip
- * time.
+ * On a link with a long round trip, the window may grow enough to reach this rate (400 Mbit/s).
  */
 const wanBytesPerMs = 50_000;
 /**
- * The send window shrinks after this many idle round trips. Regrowing it takes little time by
- * comparison.
+ * An underused window shrinks once per this many round-trip times. Regrowing it takes little time
+ * by comparison.
  */
 const idleRoundTrips = 100;
 /** One pong can grow the window to at most this multiple of the bytes in flight. */
@@ -44,6 +48,9 @@ interface Ping {
  * `#growthLimitBytes`), because a heartbeat cannot overtake bytes that are already in the socket.
  */
 export class SendWindow {
+  /**
+   * How long data may wait in buffers on its way. It is a sixth of the minimum election timeout.
+   */
   readonly #queueDelayMs: number;
   readonly #pings: Ping[] = [];
   #limitBytes = minWindowBytes;
@@ -59,6 +66,7 @@ export class SendWindow {
   #acknowledgedMs = 0;
   /** The peak number of bytes in flight since the send window last shrank for lack of use. */
   #peakBytes = 0;
+  /** The time and the acknowledged offset at which `decay` last took effect. */
   #lastDecay = { atMs: 0, position: 0 };
   /**
    * The bytes sent in `sustainedMs` at the recent throughput. With a smaller send window, sender
@@ -76,8 +84,8 @@ export class SendWindow {
   }
 
   /**
-   * The fragment size in bytes. Several fragments fit in the send window, so the link stays busy
-   * while acknowledgements are in transit.
+   * The size of the fragments into which large messages are split. Several fragments fit in the
+   * send window, so the link stays busy while acknowledgements are in transit.
    */
   get fragmentBytes(): number {
     return Math.ceil(this.#limitBytes / 4);
@@ -150,8 +158,8 @@ export class SendWindow {
     const isAtMinWindow = inFlightBytes <= minWindowBytes + this.fragmentBytes && this.#limitBytes === minWindowBytes;
     this.#baseRttMs = isAtMinWindow ? rttMs : Math.min(this.#baseRttMs, rttMs);
 
-    // If all pings are acknowledged while data is queued, the delay came from a busy event loop and
-    // the link is idle, so grow the window.
+    // If no ping is outstanding although data waits to be sent, the link is idle and only the
+    // window holds the data back. Any delay then came from a busy event loop, so grow the window.
     const isIdle = isBacklogged && this.#pings.length === 0;
     const allowedRttMs = this.#baseRttMs + this.#queueDelayMs;
     const factor = isIdle ? maxGrowthFactor : Math.min(maxGrowthFactor, allowedRttMs / rttMs);
@@ -163,8 +171,9 @@ export class SendWindow {
     const bytes = position - this.#acknowledgedOffset;
     // The extra millisecond avoids a division by zero.
     const sinceLastPongMs = nowMs - this.#acknowledgedMs + 1;
-    // Without a backlog the send window was not filled, so estimate its size from the measured
-    // delivery rate. A larger window needs fewer pings.
+    // Without a backlog the send window was not filled, so the bytes in flight do not show the
+    // link's capacity. Use the bytes that it delivers in `queueDelayMs` instead. Growing is still
+    // useful then, because a larger window needs fewer pings.
     const measuredBytes = wasBacklogged ? factor * inFlightBytes : (bytes * this.#queueDelayMs) / sinceLastPongMs;
     const maxBytes = this.#growthLimitBytes(isIdle ? rttMs : this.#baseRttMs);
     this.#resize(Math.min(maxBytes, Math.max(this.#limitBytes, measuredBytes)));

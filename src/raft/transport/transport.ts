@@ -16,8 +16,9 @@ export interface Transport {
    */
   setPeers(peers: readonly Peer[], configurationIndex: number | null, configurationTerm?: number): void;
   /**
-   * Permanently records the id of the cluster's log. From then on, this node refuses nodes with a
-   * different log id. Call this once the node has committed entries.
+   * Permanently records the log id, a random number that tells this cluster's log from the logs of
+   * other clusters. From then on, this node refuses nodes with a different log id. Call this once
+   * the node has committed entries.
    *
    * `logId` is the id stored in the log's first entry. Pass null if that entry has been compacted,
    * in which case the id announced by `leader` is used. Returns whether the log id is now known.
@@ -32,8 +33,8 @@ export interface Transport {
    */
   send(to: NodeId, message: Message, revise?: (queued: Message) => Message | null): void;
   /**
-   * The connected peers for which messages are waiting for bandwidth. Only urgent messages reach
-   * them promptly.
+   * The connected peers for which messages are waiting for bandwidth. Only urgent messages (see
+   * `isUrgent`) reach them promptly.
    */
   backloggedPeers(): readonly NodeId[];
   stop(): void;
@@ -51,8 +52,8 @@ export interface TransportEvents {
   onSent(to: NodeId, message: Message, id: string): void;
   /**
    * Reports that a message was not sent: the peer is unknown or down, or its queue is full. A
-   * `forward` message is also reported here after `onSent`, if its connection closes before it has
-   * been written in full.
+   * `forward` message, which carries client requests to the leader, is also reported here after
+   * `onSent`, if its connection closes before it has been written in full.
    */
   onDropped(to: NodeId, message: Message, id: string, isQueueFull: boolean): void;
   /**
@@ -75,8 +76,8 @@ export function isUrgent(message: Message): boolean {
 }
 
 /**
- * Returns a unique id for a message. `number` is the message's sequence number since the node
- * started.
+ * Returns a unique id for a message. `boot` counts the sender's starts, and `number` counts its
+ * messages since the latest start.
  */
 export function messageId(from: NodeId, boot: number, number: number): string {
   return `${from}.${boot}.${number}`;

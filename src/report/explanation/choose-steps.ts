@@ -1,8 +1,10 @@
 // Reduces the thousands of steps before an anomaly to an explanation that a person can read, and
 // names the step that caused the anomaly.
 //
-// A *wrong step* (`isViolation`) is one that a correct system would not take. The *focus* is the
-// anomaly to explain, with its operations and its time range.
+// A *step* is one event in an explanation, such as a message or a commit. Priority 1 is the most
+// important. A step is *cited* if the anomaly is directly about it. A *wrong step* (`isViolation`)
+// is one that a correct system would not take. The *focus* is the anomaly to explain, with its
+// operations and its time range.
 
 import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
@@ -15,10 +17,10 @@ export const maxSteps = 60;
 const preVoteWindowNs = 100e6;
 
 /**
- * Chooses the steps that the explanation shows. It starts at the last leader election before the
- * anomaly. Earlier steps are included only if the anomaly is about them or they start a fault that
- * is still active. If there are too many steps, the most important ones are kept, with ties going
- * to the most recent.
+ * Chooses the steps that the explanation shows. The explanation starts at the last leader election
+ * before the anomaly. Earlier steps are included only if the anomaly is about them or they start a
+ * fault that is still active. If there are too many steps, the most important ones are kept, with
+ * ties going to the most recent.
  *
  * `violation` is the run's first violation of a Raft invariant. It becomes the cause, unless a node
  * took a wrong step at the same time or earlier.
@@ -47,9 +49,11 @@ export function chooseSteps(
 }
 
 /**
- * Chooses the steps again, with a missing fsync as the cause. If the missing fsync is uncertain and
- * `explanation` already has a cause, that cause is kept, unless it is merely a read that ran into
- * the data loss.
+ * Chooses the steps again, with a missing fsync as the cause. `write` is the step of the disk write
+ * that a power cut has undone.
+ *
+ * If the missing fsync is only suspected, an existing cause in `explanation` is kept. But a data
+ * loss or a wrong response to a read is replaced even then, since it may be a mere symptom.
  */
 export function withMissingSync(
   explanation: Explanation,
@@ -110,7 +114,7 @@ function selectSteps(
 
 /**
  * Makes `stall`, the step that explains a lack of progress, the cause. If the previous cause was a
- * wrong step, its text is appended.
+ * wrong step, its text is appended to that of `stall`.
  */
 export function withStallCause(explanation: Explanation, stall: ExplanationStep): Explanation {
   const { cause } = explanation;

@@ -4,7 +4,8 @@
 import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
 
 /**
- * The steps of a whole run, as far as they fit in the page. Times are in nanoseconds since the
+ * The steps (diagram rows, such as messages and crashes) of a whole run. To limit the page's size,
+ * steps that are far from any of `momentsNs` may be dropped. Times are in nanoseconds since the
  * start of the run.
  */
 export interface RunSteps {
@@ -15,8 +16,8 @@ export interface RunSteps {
    */
   readonly momentsNs: readonly number[];
   /**
-   * How far from the nearest of `momentsNs` important steps and routine steps are kept. Null if no
-   * step of that class was dropped.
+   * A step is kept if it is within this time of one of `momentsNs`. Routine steps (see `isRoutine`)
+   * and important ones each have their own radius, which is null if none of them was dropped.
    */
   readonly radiusNs: { readonly important: number | null; readonly routine: number | null };
   /**
@@ -24,11 +25,14 @@ export interface RunSteps {
    * the run has no traces.
    */
   readonly tracedUntilNs: number | null;
-  /** Whether the run has traces that cannot be read without the system's module. */
+  /**
+   * Whether the run has traces that are not shown, because only the module that defines the system
+   * can parse them.
+   */
   readonly hasUnreadTraces: boolean;
   /**
-   * Whether the traces report elections. If so, the important steps explain the run, and routine
-   * steps are hidden at first.
+   * Whether the traces report elections. If so, the important steps are enough to follow the run,
+   * and routine steps are hidden at first.
    */
   readonly tracesRoles: boolean;
 }

@@ -5,13 +5,17 @@ import { anomalyId } from '../timeline/timeline.ts';
 import type { DiagramData, ShownExplanation } from './diagram-data.ts';
 
 /**
- * Renders the frame and the data of the sequence diagram. The page's script draws it for the
- * selected moment.
+ * Renders the controls of the report's sequence diagram, and embeds its data, from which the page's
+ * script draws it. The diagram shows *steps*, which here are events on nodes and messages between
+ * them. The user chooses either the steps around the timeline's cursor (`runSteps`), or those that
+ * led to a *finding*, a group of related anomalies. `explanations[i]` has the steps for finding
+ * `i`.
  */
 export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
   const shown = explanations
     .slice(0, results.findings.length)
     .map(({ steps, cause, omitted }, index): ShownExplanation => {
+      // A finding is labelled with the ID of its first anomaly, such as `A1`.
       const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
       const causeIndex = cause === null ? -1 : steps.indexOf(cause);
       return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted };

@@ -2,8 +2,8 @@
 // the history records: faults, crashes, roles and client operations. The system's own
 // `TraceExplainer` describes what the nodes traced, such as messages.
 //
-// There are usually more steps than fit, so each has a priority, of which 1 is the most important.
-// choose-steps.ts selects by it.
+// There are usually more steps than fit, so choose-steps.ts selects them by priority. Priority 1 is
+// the most important.
 //
 // The *focus* is the anomaly to explain, and the time `untilNs` at which its explanation ends. A
 // step is *cited* if it directly concerns that anomaly, and a *violation* if a node misbehaves in
@@ -67,13 +67,15 @@ export class ExplanationBuilder {
     this.#traceExplainer?.addEvent(timeNs, event);
   }
 
+  /** Notes that lines are missing from a trace. A gap after the anomaly does not matter. */
   markTraceGap(): void {
     this.#hasTraceGap ||= !this.#isPastAnomaly;
   }
 
   /**
-   * Describes the failed request's call to one of `dependencies`. Returns null if the traces have a
-   * gap, because a call could then wrongly seem to have no response.
+   * If the anomaly is a failed request, describes the call that its handler made to one of
+   * `dependencies`. Returns null if the traces have a gap, because a call could then wrongly seem
+   * to have no response.
    */
   describeCall(dependencies: readonly string[]) {
     return this.#hasTraceGap ? null : (this.#traceExplainer?.describeCall?.(dependencies) ?? null);
@@ -131,10 +133,11 @@ export class ExplanationBuilder {
     const detail = reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`;
     this.#emphasizeMessages(node, { count: messagesBeforeCrash, sinceNs: Number.NEGATIVE_INFINITY });
 
-    // A crash is the node's own fault, unless something outside it was the cause.
+    // The node is to blame for a crash, unless something outside it was the cause.
     const isViolation = externalCause === null;
     const { anomaly, untilNs } = this.#focus;
     const isExplainedCrash = timeNs === untilNs && anomaly.nodes?.[0] === node;
+    // If this crash is the anomaly, the anomaly's details may name the line of code that crashed.
     const source = isExplainedCrash ? anomaly.details?.['source'] : undefined;
     const step: ExplanationStep = {
       timeNs,
@@ -150,8 +153,8 @@ export class ExplanationBuilder {
   }
 
   /**
-   * Notes that a node was running at this time. The history does not record when a crashed node is
-   * restarted.
+   * Notes that a node was running at this time. If it had crashed, this adds a step for its
+   * restart, which the history does not record.
    */
   addSignOfLife(node: string, timeNs: number): void {
     const crashedNs = this.#crashedNs.get(node);
@@ -221,7 +224,7 @@ export class ExplanationBuilder {
 
   /**
    * Ends the explanation at the anomaly, with the violated protocol rule if there is one. Later
-   * trace events only tell which messages still arrived.
+   * trace events are used only to find out whether the messages then in flight arrived.
    */
   reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
@@ -259,9 +262,11 @@ export class ExplanationBuilder {
    */
   #describeStaleRead(pair: Pair, response: ExplanationStep): string {
     const { anomaly } = this.#focus;
+    // In a workload on a log, such as broadcast, this is the position that the log had reached
+    // before the read. Otherwise it is null.
     const reached = logPositionOf(anomaly);
-    // `unplaced` is the operation for which the checker found no place in any valid order. For an
-    // anomaly in a log, the stale read is the last operation that it cites.
+    // With a log, the stale read is the anomaly's last operation. Otherwise it is `unplaced`, the
+    // operation that the checker could not linearize.
     const staleIndex = reached === null ? anomaly.details?.['unplaced'] : anomaly.operations.at(-1);
     if (anomaly.kind !== 'stale-read' || !indicesOf(pair).some((index) => index === staleIndex)) {
       return '';
@@ -334,9 +339,10 @@ export class ExplanationBuilder {
 }
 
 /**
- * Appends the clause `conflict` to the text of a response. A response may name a message's
- * position, which counts only messages, and the clause a log index, which counts all entries. Side
- * by side they would look like an off-by-one error, so one of the two numbers is dropped.
+ * Appends the clause `conflict` to the text of a response. A response may name a broadcast's
+ * position, which counts only broadcasts. The clause may name a Raft log index, which counts all
+ * entries. Side by side they would look like an off-by-one error, so one of the two numbers is
+ * dropped.
  */
 function withConflict(response: string, conflict: string): string {
   const position = /, at position \d+$/;

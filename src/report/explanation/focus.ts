@@ -1,5 +1,10 @@
-// A focus says what a diagram is about: which operations it follows, and over which time. The
-// explainers of traces use it to tell the steps that matter from routine ones.
+// The report explains an anomaly with a diagram of what the nodes did, drawn from their traces.
+// Traces are too long to show in full, so this file chooses a *focus*: the client operations and
+// the time range that matter for the diagram.
+//
+// An anomaly *cites* the operations that prove it, by their indices in the history. A *finding* is
+// a group of anomalies with one cause. A *stall* is a period in which nodes made no progress. A
+// `Pair` is an invocation with its completion.
 
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
@@ -17,7 +22,7 @@ import { stallOf, stallOfUnknown } from './stall.ts';
 const maxOperations = 8;
 /** The number of earlier writes that are shown to explain a read. */
 const maxRelatedWrites = 6;
-/** The number of a finding's operations that the diagram of the whole run follows. */
+/** The maximum number of each finding's operations in the diagram of the whole run. */
 const maxSampled = 16;
 
 /**
@@ -29,7 +34,7 @@ export function chooseFocus(
   operations: readonly Operation[],
   allPairs: readonly Pair[],
 ): AnomalyFocus {
-  const isRead = readTestOf(operations);
+  const isRead = createIsRead(operations);
   const cited = new Set(anomaly.operations);
   const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
@@ -43,7 +48,8 @@ export function chooseFocus(
   const ends = clientPairs.flatMap(({ completion }) => completion?.time ?? []);
   const lastNs = operations.at(-1)?.time ?? 0;
   const timestamps = [...times, ...starts, ...ends];
-  // In a log, no write replaces another, so the other writes to a key explain nothing.
+  // Only anomalies of append-only workloads, such as Kafka's, have a log position. An append
+  // overwrites nothing, so the other writes to the key would not help to explain them.
   const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs, isRead) : [];
 
   const untilNs = timestamps.length === 0 ? lastNs : Math.max(...timestamps);
@@ -62,8 +68,8 @@ export function chooseFocus(
 }
 
 /**
- * Returns a focus on the stall (a period without progress) that made the verdict unknown. The list
- * is empty if there is no such stall.
+ * Returns a focus on the stall that made the verdict unknown. The list is empty if there is no such
+ * stall.
  */
 export function unknownVerdictFocus(results: Results, operations: readonly Operation[]): AnomalyFocus[] {
   const isUnknown = results.valid === 'unknown' && results.findings.length === 0;
@@ -74,13 +80,13 @@ export function unknownVerdictFocus(results: Results, operations: readonly Opera
   const anomaly = { kind: 'unknown', sentence: results.summary, operations: [] };
   const { fromNs, untilNs } = stall;
   return [
-    { anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set(), isRead: readTestOf(operations) },
+    { anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set(), isRead: createIsRead(operations) },
   ];
 }
 
 /**
- * Returns the focus for the diagram of the whole run. It follows a sample of each finding's
- * operations as closely as an explanation would.
+ * Returns the focus for the diagram of the whole run. It contains an evenly spaced sample of the
+ * client operations that each finding cites.
  */
 export function wholeRunFocus(
   findings: readonly Finding[],
@@ -102,11 +108,11 @@ export function wholeRunFocus(
     rule: null,
     operations,
     cited,
-    isRead: readTestOf(history),
+    isRead: createIsRead(history),
   };
 }
 
-function readTestOf(history: readonly Operation[]): AnomalyFocus['isRead'] {
+function createIsRead(history: readonly Operation[]): AnomalyFocus['isRead'] {
   const traits = traitsOf(history);
   return (operation) => traits.isRead(operation);
 }
@@ -118,8 +124,8 @@ function sampleEvenly(indices: readonly number[]): number[] {
 
 /**
  * Returns the most recent writes to an anomaly's key that the anomaly does not cite itself. They
- * show where the values in its reads came from. If the anomaly already cites writes, another write
- * is added only if a cited read returned its value.
+ * show where the values in its reads came from. If the anomaly already cites several writes, or one
+ * write that has a `key` field, another write is added only if a cited read returned its value.
  */
 function relatedWrites(
   { details }: Anomaly,
@@ -129,9 +135,9 @@ function relatedWrites(
 ): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
   const writes = cited.filter(({ invocation }) => !isRead(invocation));
-  const citesWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
+  const citesEnoughWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
   // Without keys, a write is related to a read only if the read returned the written value.
-  const needsValue = key === undefined || citesWrites;
+  const needsValue = key === undefined || citesEnoughWrites;
   const valuesRead = new Set(
     cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
   );

@@ -8,6 +8,12 @@
 // For example, n1 writes "7" to /data/set, acknowledges `add 7`, and loses power before it syncs
 // the file. A later read lacks 7. The disk write is matched to the operation by its time, and by
 // the *words* (runs of letters and digits) that both contain.
+//
+// An anomaly *cites* the operations that prove it. Its *focus* holds the period and the operations
+// that the report shows for it. A `Pair` is an operation's invocation and completion. A *family*
+// groups related kinds of anomalies. These `details` of an anomaly matter here: `element` is the
+// affected element of a set or queue, `missing` says by how much a read fell short, as of a
+// counter, and `id` is a supposedly unique ID that was handed out twice.
 
 import { plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';
@@ -22,8 +28,9 @@ import { formatRequest, maxValueLength } from './operations.ts';
 export interface MissingSync {
   /** The operation that was acknowledged before it was durable. */
   readonly operation: Pair;
+  /** The row of the report's sequence diagram that shows the disk write. */
   readonly write: ExplanationStep;
-  /** This step has the time of the power cut. */
+  /** The row that describes the mistake. It is placed at the time of the power cut. */
   readonly cause: ExplanationStep;
   readonly isCertain: boolean;
 }
@@ -38,7 +45,9 @@ interface Evidence {
 interface Suspect {
   readonly operation: Pair;
   readonly write: StoredLostWrite;
+  /** Whether the disk write contains all words of the operation's value. */
   readonly hasValue: boolean;
+  /** Clauses that complete the sentence "The run does not show whether ...". */
   readonly doubts: readonly string[];
   /** The other nodes that have lost the same operation. */
   readonly others: readonly string[];
@@ -66,7 +75,8 @@ export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evid
   const { focus } = evidence;
   const { kind, details } = focus.anomaly;
   const isSymptom = symptoms.includes(familyOf(kind) ?? kind) || details?.['missing'] !== undefined;
-  // A forgotten write can make a node repeat itself, but cannot put a value into a read twice.
+  // A node that has lost a write may hand out the same ID again. But the loss cannot explain why a
+  // single read contains a value twice, nor why the cluster stalls.
   const isReadTwice = kind === 'duplicated' && focus.operations.some(({ invocation }) => focus.isRead(invocation));
   if (!isSymptom || isReadTwice || focus.stall !== undefined) {
     return null;
@@ -118,6 +128,7 @@ function periodOfLoss({ anomaly, operations, cited, isRead, fromNs, untilNs }: A
     return { fromNs, untilNs: Number.POSITIVE_INFINITY };
   }
   if (anomaly.details?.['missing'] !== undefined && reads.length === proof.length) {
+    // Only reads are cited, and they fell short. Any earlier write may be the one that was lost.
     return { fromNs: 0, untilNs };
   }
   // If a read still returned the element, only a power cut after that read began can have lost it.
@@ -134,7 +145,7 @@ function hasElement({ completion }: Pair, { details }: Anomaly): boolean | null 
     : null;
 }
 
-/** Returns the acknowledged writes whose loss would explain the anomaly, latest first. */
+/** Returns the acknowledged operations whose loss would explain the anomaly, latest first. */
 function operationsBefore(cutNs: number, { focus, pairs }: Evidence): Pair[] {
   const { details = {}, kind } = focus.anomaly;
   const isCandidate = (pair: Pair): boolean =>
@@ -166,33 +177,39 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
       write,
       keyWords.filter((word) => !wordsIn(write.path).includes(word)),
     );
-  const isInTime = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
+  const isBeforeAck = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
   // A write may hold the value in a form that is not recognized: as binary data, or as a derived
   // number such as a sum or the next id. Anomalies about such numbers belong to no family.
   const mayEncode = ({ isText }: StoredLostWrite) => !isText || familyOf(focus.anomaly.kind) === undefined;
 
+  // A disk write during the operation may belong to it even if the value is not recognized. A write
+  // after the acknowledgement must contain both the value and the key.
   const related = lost
     .filter(({ timeNs }) => timeNs >= startOf(operation) - toleranceNs)
-    .filter((write) => (isInTime(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasKey(write)));
+    .filter((write) => (isBeforeAck(write) ? hasValue(write) || mayEncode(write) : hasValue(write) && hasKey(write)));
+  // The nodes that have lost such a write.
   const losers = [...new Set(related.map(({ node }) => node))];
-  const timelyLosers = new Set(related.filter(isInTime).map(({ node }) => node));
+  const losersBeforeAck = new Set(related.filter(isBeforeAck).map(({ node }) => node));
   const unaffected = spec.nodes.filter((node) => !losers.includes(node));
 
   // Blame a write only if the acknowledgement depended on it: it was on the responding node or on a
   // database, or a majority lost it. Replication must survive the loss of any other copy.
   const isDatabase = (node: string) => !spec.nodes.includes(node);
   const isResponsible = ({ node }: StoredLostWrite) =>
-    node === nodeOf(operation) || isDatabase(node) || timelyLosers.size > spec.nodes.length / 2;
+    node === nodeOf(operation) || isDatabase(node) || losersBeforeAck.size > spec.nodes.length / 2;
 
   return related
     .filter((write) => isResponsible(write) && !wasGoneBefore(write, operation, evidence))
     .map((write) => {
+      // `entry` is set if the cut undid the file's creation or renaming in an unsynced directory.
       const { node, isReadBack, entry, otherSyncNs = -Infinity, nextSyncNs = Infinity } = write;
       const isRecognized = hasValue(write) && hasKey(write) && !mayMatchByChance(write, [...words, ...keyWords]);
+      // Another sync during the operation may have saved the data elsewhere, as in a write-ahead
+      // log. `otherSyncNs` is such a sync before the write, and `nextSyncNs` one after it.
       const mayHaveCopy = otherSyncNs >= startOf(operation) || nextSyncNs <= endOf(operation) + toleranceNs;
       const doubts = [
         !isRecognized && 'this write belongs to that operation',
-        !isInTime(write) && 'the value had been written before',
+        !isBeforeAck(write) && 'the value had been written before',
         !isProvenLost(operation, focus) && 'this loss led to the anomaly',
         isReadBack === null && `${node} reads that file when it starts`,
         entry === undefined && mayHaveCopy && `other data that ${node} synced has a copy`,
@@ -261,7 +278,10 @@ function describe({ operation, write, hasValue, doubts, others }: Suspect): stri
   ].join('. ');
 }
 
-/** Names the mistake, and describes the state of the sync in a clause that leads to the cut. */
+/**
+ * Names the mistake. `unsynced` is the text that precedes "the power cut" in the description, such
+ * as "had not synced the file when".
+ */
 function describeSync({ entry, isSyncing, failedSyncNs }: StoredLostWrite, acknowledgedNs: number) {
   const target = entry === undefined ? 'the file' : `the directory ${entry.directory}`;
   const earlyResponse = 'response before the end of fsync';

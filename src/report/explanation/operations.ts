@@ -1,4 +1,5 @@
-// Turns a client's operation into steps of the diagram: one for its request, one for its response.
+// Turns a client's operation into steps (rows) of the report's sequence diagram: one for its
+// request, one for its response.
 
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
@@ -32,7 +33,8 @@ export function requestStep({ invocation, completion }: Pair, { isRead }: Focus)
 }
 
 /**
- * Returns the step in which an operation completes. Only a success proves that a node responded.
+ * Returns the step in which an operation completes. It is marked as a response to the client only
+ * if the operation succeeded, because an error need not have come from a node.
  */
 export function responseStep(pair: Pair, focus: Focus): ExplanationStep {
   const { invocation, completion } = pair;
@@ -41,6 +43,7 @@ export function responseStep(pair: Pair, focus: Focus): ExplanationStep {
   return completion?.type === 'ok' ? { ...step, client: 'response', text } : { ...step, text };
 }
 
+/** `operation` is a history index. The priority is low, because 1 is the most important. */
 function operationStep(operation: number, timeNs: number, node: string | undefined): Omit<ExplanationStep, 'text'> {
   return { timeNs, kind: 'event', nodes: node === undefined ? [] : [node], priority: 5, operation };
 }
@@ -109,7 +112,8 @@ function formatResult({ invocation, completion }: Pair, isRead: boolean): string
     return isRead ? logResult : `ok, ${logResult}`;
   }
 
-  // A result that only repeats the request says nothing, unless it is the null that a read found.
+  // Omit a result that only repeats the request's value. Reads are exempt: their request has the
+  // value null, and a result of null is worth showing.
   const isEcho = invocation.f !== 'read' && JSON.stringify(value) === JSON.stringify(invocation.value);
   if (value === undefined || isEcho) {
     return 'ok';

@@ -1,6 +1,9 @@
 // Blames the outage of an optional dependency for a request that failed or timed out. An unrelated
 // bug may strike during an outage too, so the history must show that such failures come and go with
-// the outage. Traces then add the handler, its call to the dependency, and the line of that call.
+// the outage. The explanation then uses traces to name the request's handler, its call to the
+// dependency, and the source line of that call.
+//
+// A dependency is *optional* if the service must keep working without it, as with a cache.
 
 import { formatCount, plural } from '../../base/format.ts';
 import type { ServiceRun } from '../../checker/health/errors.ts';
@@ -32,6 +35,7 @@ import type { TraceExplainer } from '../../system/observer.ts';
  */
 const maxChance = 0.01;
 
+/** The effects of a fault that make a dependency unavailable, each with its word in the report. */
 const outageStates = [
   ['down', 'down'],
   ['paused', 'paused'],
@@ -39,8 +43,8 @@ const outageStates = [
 ] as const;
 
 /**
- * Returns a step that blames the anomaly's failed request on the outage of an optional dependency,
- * or null if the evidence is insufficient.
+ * Returns an entry for the anomaly's explanation that blames the failed request on the outage of an
+ * optional dependency, or null if the evidence is insufficient.
  */
 export function optionalOutageStep(
   { kind, operations }: Anomaly,
@@ -115,7 +119,7 @@ function describeCorrelation(
   // Requests may rightly fail while the nodes start, and once the harness stops them at the end.
   const { beginNs } = timeUnderLoad(history);
   const stop = history.find((operation) => isEvent(operation, 'final-shutdown') || isEvent(operation, 'final-restart'));
-  const needsFault = failures
+  const failsOnlyAroundFaults = failures
     .filter((failure) => failure.beginNs >= beginNs && failure.endNs < (stop?.time ?? Infinity))
     .every((failure) => disruptions.some((fault) => fault.excuses(failure) || overlap(withBackoff(fault), failure)));
 
@@ -126,7 +130,7 @@ function describeCorrelation(
   const failedDuring = during.filter(hasFailed);
   const chance = failedDuring.reduce((product, _, drawn) => (product * (during.length - drawn)) / (total - drawn), 1);
 
-  return spansOutage && needsFault && chance <= maxChance
+  return spansOutage && failsOnlyAroundFaults && chance <= maxChance
     ? `${formatCount(failedDuring.length)} of ${plural(during.length, 'such request')}`
     : null;
 }

@@ -1,12 +1,13 @@
-// Collects the steps of a run's sequence diagram. A step is one row, such as a message, an
-// election, a fault or a client's request. There are two kinds of view:
+// Collects the steps of a run's sequence diagram. A step here is not a step of the Raft protocol,
+// but one row of the diagram, such as a message, an election, a fault or a client's request. There
+// are two kinds of view:
 //
 // - An explanation has the steps that led to one anomaly (focus.ts, choose-steps.ts).
 // - The view of the whole run has as many steps as fit in the page (run-steps.ts).
 //
-// Traces can be very large, so they are read once, and each line is fed to the builders of all
-// views. Each view has a *focus*, which says what it is about and when it ends, and a `ViewFeed`,
-// which interleaves the history's events with the trace lines.
+// Traces can be very large, so they are read once, and each line is fed to all views. A view's
+// *focus* says which operations it is about and when it ends. Its `ViewFeed` interleaves the
+// history's events with the trace lines, and its *builder* turns both into steps.
 
 import { serviceOf } from '../../controller/check/check-service.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
@@ -34,16 +35,20 @@ const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
 const maxClockSkewNs = 50e6;
 /**
- * The number of trace lines that are read beyond the last explained anomaly, or in a valid run.
- * Reading them takes about a second.
+ * The maximum number of trace lines to read after the last explained anomaly, or in total if there
+ * is no anomaly. Reading this many takes about a second.
  */
 const maxExtraLines = 250_000;
-/** After this many trace lines, the steps of the whole run are handed to the sampler. */
+/**
+ * After this many trace lines, the steps of the whole run are handed to the `StepSampler`, which
+ * selects those that fit in the page.
+ */
 const linesPerBatch = 10_000;
 
 /**
- * Explains a run's first findings and samples the steps of the whole run, all in one pass over the
- * traces. Without traces, or if `usesTraces` is false, the steps come from the history alone.
+ * Explains a run's first findings (groups of anomalies with one cause) and samples the steps of the
+ * whole run, all in one pass over the traces. Without traces, or if `usesTraces` is false, the
+ * steps come from the history alone.
  */
 export async function readDiagram(
   folder: string,
@@ -57,7 +62,8 @@ export async function readDiagram(
   const traces = merged?.nodes.length ? merged : undefined;
 
   const pairs = pairOperations(operations);
-  // Nodes that trace their roles tell more than the status requests do.
+  // The history has the roles that the harness saw by polling the nodes. Use those only if the
+  // traces, which are more precise, do not provide the roles.
   const tracesRoles = traces !== undefined && observer?.summarize !== undefined;
   const events = runEvents(run, pairs).concat(tracesRoles ? [] : roleEvents(run));
 
@@ -78,9 +84,12 @@ export async function readDiagram(
   const exampleIndices = findings.flatMap(({ anomalies }) => anomalies.slice(0, 1));
   const examples = exampleIndices.flatMap((index) => results.anomalies[index] ?? []);
   const focuses = examples.map((anomaly) => chooseFocus(anomaly, operations, pairs));
+  // An anomaly may be due to a missing sync: a node acknowledged an operation, and a power cut then
+  // lost its unsynced disk write. If so, extend the focus to include those two events.
   const lostWrites = focuses.length === 0 ? [] : readLostWrites(folder);
   const missingSyncs = focuses.map((focus) => findMissingSync(lostWrites, { focus, pairs, spec: test.options }));
   const extended = focuses.map((focus, index) => focusOn(missingSyncs[index] ?? null, focus));
+  // If a lack of progress made the verdict unknown, explain that too.
   const explained = [...extended, ...unknownVerdictFocus(results, operations)].map(createFeed);
   const wholeRun = createFeed(wholeRunFocus(results.findings, operations, pairs));
   const sampler = new StepSampler(run, wholeRun.focus);
@@ -93,6 +102,7 @@ export async function readDiagram(
   sampler.addOperations(pairs);
   const explanations = explained.map((feed, index) => {
     const { focus } = feed;
+    // Only the first explanation shows the run's earliest violation of a protocol invariant.
     const violation = index === 0 ? earliestViolationStep(operations) : undefined;
     const steps = feed.finish({ isComplete });
     const explanation = chooseSteps(steps, focus, violation);
@@ -119,7 +129,8 @@ export function hasUnreadTraces(folder: string, { test: { options }, observer }:
 
 /**
  * Looks for a cause that must be inferred from many events: the reason for a lack of progress, a
- * restart behind a repeated id, or the outage of an optional dependency.
+ * restart that made the system hand out an ID twice, or the outage of a dependency that the system
+ * claims to work without.
  */
 function withInferredCause(
   explanation: Explanation,
@@ -220,6 +231,10 @@ class ViewFeed {
     this.builder.addTraceEvent(timeNs, event);
   }
 
+  /**
+   * Whether the next history event must be added before a trace line with this time. On a tie, the
+   * trace line goes first, unless a restart is pending at the same instant.
+   */
   #hasEventDueBefore(timeNs: number): boolean {
     const dueNs = timeNs - this.#delayNs;
     const next = this.#pending.findLast((event) => event.timeNs !== dueNs || event.isRestart);
@@ -280,7 +295,8 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
     );
   }
 
-  // A restart is not recorded, but the node's next successful response proves it.
+  // The history does not record when a node restarts after crashing by itself. The node's next
+  // successful response shows that it is up again.
   for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));
     const firstServed = pairs.find(

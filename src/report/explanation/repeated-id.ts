@@ -1,10 +1,11 @@
-// Blames a restart for an id that a generator of unique ids returned twice, from the history alone.
-// In a run with many faults, some restart lies between almost any two operations, so all of these
-// conditions must hold:
+// When a generator of unique ids has returned an id twice, this file decides from the history
+// whether a restart is to blame. In a run with many faults, some restart lies between almost any
+// two operations, so all of these conditions must hold:
 //
-// - The repeat is the node's first id after the restart. A counter that wraps around fails this.
-// - The node repeats an id of its own. Nodes whose separate counters collide fail this.
-// - No id in the run repeats without a restart in between. A race or a coarse clock fails this.
+// - The repeat is the node's first id after the restart. This rules out a counter that wraps
+//   around.
+// - The node repeats an id of its own. This rules out collisions between different nodes.
+// - No id in the run repeats without a restart in between. This rules out races and coarse clocks.
 
 import { formatElapsed } from '../../base/format.ts';
 import { type Request, requestsOf } from '../../checker/health/failed-requests.ts';
@@ -22,7 +23,10 @@ interface Restart extends Period {
   readonly reason: string;
 }
 
-/** Returns a step for the restart that explains a repeated id, or null if none does. */
+/**
+ * Returns a step of the report's explanation that blames a restart for a repeated id, or null if no
+ * restart is to blame.
+ */
 export function repeatedIdStep(
   { kind, details, operations }: Anomaly,
   history: readonly Operation[],
@@ -39,6 +43,7 @@ export function repeatedIdStep(
   }
 
   const allRestarts = restartsOf(history);
+  // Finds the restarts between two requests that hit the later request's node or a dependency.
   const restartsBetween = (earlier: Request, later: Request): Restart[] =>
     allRestarts
       .filter(

@@ -1,5 +1,8 @@
 // Collapses the repeated steps of a sequence diagram. The page's script imports this file too.
 //
+// Here a *step* is one row of the diagram, such as a message or a crash. Steps that are expected to
+// repeat, such as election attempts, carry a `groupKey`.
+//
 // Steps are *similar* if they have the same `groupKey`, or else the same text. Similar steps form a
 // *series*, of which only the first and the last are shown. Series may interleave, so 74 requests
 // that alternate with 74 rejections become four rows. A step that does not repeat ends every
@@ -14,7 +17,10 @@ const minSeriesLength = 4;
 /** A step without a `groupKey` repeats if its text recurs within this many steps. */
 const maxPeriod = 8;
 
-/** Returns the steps to show, in their order. `cause` is always among them, unchanged. */
+/**
+ * Returns the steps to show, in their order. `cause`, the step that caused the anomaly, is always
+ * among them, unchanged.
+ */
 export function collapseRepeats(steps: readonly ExplanationStep[], cause: ExplanationStep | null): ExplanationStep[] {
   const shown: (ExplanationStep | null)[] = [...steps];
   for (const series of findSeries(steps, cause).filter(({ length }) => length >= minSeriesLength)) {
@@ -44,8 +50,8 @@ function findSeries(steps: readonly ExplanationStep[], cause: ExplanationStep | 
 }
 
 /**
- * Whether a step must never be collapsed. That includes crashes and restarts, because the diagram
- * derives from them when a node is down.
+ * Whether a step must never be collapsed: it has the highest priority (1), or is a crash or a
+ * start. The diagram needs every crash and start to draw the periods in which a node is down.
  */
 function isEssential({ priority, kind }: ExplanationStep): boolean {
   return priority === 1 || kind === 'crash' || kind === 'start';

@@ -1,3 +1,9 @@
+// Chooses what the report's diagram of the whole run shows. A *step* is one item in that diagram,
+// such as a message or an election. Steps have two *levels*, which are limited separately:
+// *routine* steps are ordinary traffic, such as heartbeats, and all others are *important*.
+//
+// The *focus* holds the operations that the report's anomalies are about.
+
 import { gzipSync } from 'node:zlib';
 import { eventsOf } from '../../history/events.ts';
 import type { Pair } from '../../history/operation.ts';
@@ -7,7 +13,7 @@ import { distanceFrom } from '../rows/embed.ts';
 import { isRoutine, type RunSteps } from './diagram-data.ts';
 import { requestStep, responseStep } from './operations.ts';
 
-/** The number of important steps, and of routine steps, that the page holds. */
+/** The maximum number of important steps, and of routine steps, that the page holds. */
 const maxStepsPerLevel = 10_000;
 /**
  * The diagram's data may take `perSecond` bytes for each second of a run, within `min` and `max`.
@@ -48,8 +54,8 @@ export class StepSampler {
   }
 
   /**
-   * Adds the clients' requests and responses. Skips the operations that the focus cites, because
-   * the `ExplanationBuilder` has already made steps for them.
+   * Adds the clients' requests and responses. Skips the operations that an anomaly cites as
+   * evidence, because their steps have already been made for its explanation.
    */
   addOperations(pairs: readonly Pair[]): void {
     const isNear = (timeNs = 0): boolean => this.#distanceNs(timeNs) < this.#routine.radiusNs;

@@ -1,6 +1,7 @@
 // Names the cause of a *stall*, a period in which the system makes no progress. It uses the best
-// evidence that a run has: crashes, then traces, then the nodes' statuses. If that evidence is
-// missing or inconclusive, it also quotes the clients' most common error.
+// evidence that a run has: an operator action that failed in the closing phase, then a conclusive
+// cause from the traces, then a crash. If there is none of these, it reports what the traces or
+// else the nodes' statuses suggest, together with the clients' most common error.
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -14,7 +15,11 @@ import type { ExplanationStep, Stall, StallCause } from '../../system/explanatio
 
 const maxErrorLength = 120;
 
-/** Returns the step that explains a stall, or null if nothing does. */
+/**
+ * Returns the cause of a stall as a *step*, which here means one entry in the report's explanation
+ * of an anomaly. Returns null if no cause is known. `traced` is the cause that the nodes' traces
+ * show, if any.
+ */
 export function stallStep(
   stall: Stall,
   history: readonly Operation[],
@@ -28,6 +33,7 @@ export function stallStep(
     return null;
   }
   const text = known.map((cause) => cause.text).join('; ');
+  // Priority 1 is the highest. `isCited` marks the step that the anomaly is about.
   return { timeNs: stall.untilNs, kind: 'event', nodes: known[0].nodes, text, priority: 1, isCited: true };
 }
 
@@ -42,9 +48,12 @@ function describeFailedAction(history: readonly Operation[]): StallCause | null 
 
 /**
  * Describes the last crash that can explain a stall. If the node was restarted, its crash counts
- * only in the second half of the stall, because it otherwise had time to recover.
+ * only in the second half of the stall, because it otherwise had time to recover. If it was not
+ * restarted, its crash counts if it happened during the stall, or if the node was still down in
+ * the recovery phase.
  */
 function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operation[]): StallCause | null {
+  // The nodes that did not respond in the recovery phase.
   const { silent = {} } = eventsOf(history, 'recovery').at(-1)?.value ?? {};
   const crashes = eventsOf(history, 'node-crash').filter(({ time = 0, value }) =>
     value.restart === undefined ? time >= fromNs || silent[value.node]?.exited : time >= (fromNs + untilNs) / 2,
@@ -55,11 +64,16 @@ function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operati
   }
   const others = [...new Set(crashes.map(({ value }) => value.node))].filter((node) => node !== last.node).sort();
   const also = others.length === 0 ? '' : `; ${formatList(others)} exited too`;
+  // Null if the process exited by itself. `slice` below removes the sentence's full stop.
   const external = externalCauses[last.cause ?? 'itself'];
   const exit = external === null ? describeCrash(last).slice(0, -1) : `${last.node} is down: ${external}`;
   return { nodes: [last.node], text: `${exit}${also}` };
 }
 
+/**
+ * Describes what is wrong according to the latest statuses of the nodes that no fault affects: no
+ * response, no leader, a node that stays behind, several leaders, or repeated elections.
+ */
 function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly Operation[]): StallCause | null {
   const reports = eventsOf(history, 'node-role').filter(({ value }) => !faulted.includes(value.node));
   const latest = [...new Map(reports.map(({ value }) => [value.node, value])).values()];

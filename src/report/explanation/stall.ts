@@ -1,5 +1,9 @@
 // A liveness failure has no single wrong step, but a *stall*: a period in which the system makes no
 // progress. This file finds that period, and stall-step.ts finds its cause.
+//
+// A stall lists two kinds of nodes: `lagging` nodes served clients but lacked data, and `faulted`
+// nodes were not expected to make progress because a fault affected them. A *healthy window* is a
+// period in which a majority was healthy and the active faults did not change.
 
 import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
@@ -8,10 +12,13 @@ import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import type { Stall } from '../../system/explanation.ts';
 
-/** A shorter pause may be an ordinary election. */
+/** The shortest pause that counts as a stall. A shorter one may be an ordinary election. */
 const minStallNs = 2e9;
 
-/** Returns the stall that an anomaly reports, if any. `untilNs` is its last operation's time. */
+/**
+ * Returns the stall that an anomaly reports, if any. `untilNs` is the time of the anomaly's last
+ * operation.
+ */
 export function stallOf(
   { kind, nodes = [], details }: Anomaly,
   history: readonly Operation[],
@@ -30,8 +37,8 @@ export function stallOf(
 }
 
 /**
- * Returns the stall behind an unknown verdict. There is none if, for example, a checker ran out of
- * time, which its own reason explains.
+ * Returns the stall that caused an `unknown` verdict. Returns undefined if the verdict has another
+ * cause, such as an interrupted run or a checker that ran out of time.
  */
 export function stallOfUnknown({ checkers }: Results, history: readonly Operation[]): Stall | undefined {
   const recovery = lastEvent(history, 'recovery');
@@ -39,6 +46,9 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
     return undefined;
   }
   const convergence = lastEvent(history, 'convergence');
+  // After healing the faults, the harness waits for four things: the nodes serve clients again (and
+  // do not just decline every operation), their commit indexes catch up, the replicas agree, and
+  // the final reads succeed. Find the first of these waits that failed.
   const failedWait = [
     recovery.value.recovered && recovery.value.declining === undefined ? undefined : recovery,
     lastEvent(history, 'commit-lag'),
@@ -69,12 +79,16 @@ function stallAfterFaults(
   const start = history.findLast(
     (operation) => isEventStart(operation, 'recovery') && (operation.time ?? 0) <= untilNs,
   );
-  // The stall begins with the recovery phase. If a node lagged before that phase, the stall begins
-  // with the last period in which a majority was healthy.
+  // The stall begins with the recovery phase. If that phase had not begun by `untilNs`, the stall
+  // begins with the last period in which a majority was healthy.
   const fromNs = start?.time ?? healthyWindows(history, 0).findLast(({ beginNs }) => beginNs < untilNs)?.beginNs;
   return fromNs === undefined ? undefined : { fromNs, untilNs, lagging, faulted: [] };
 }
 
+/**
+ * Returns the long gaps between successful operations in a window. Local operations, which involve
+ * only one node, are ignored because they do not show that the cluster makes progress.
+ */
 function pausesIn({ beginNs, endNs, hit }: HealthyWindow, history: readonly Operation[]): Stall[] {
   const traits = traitsOf(history);
   const successTimes = history

@@ -1,5 +1,6 @@
-// Turns violations of Raft's invariants into steps of the sequence diagram. The earliest violation
-// is taken as the cause of a failed run, even if its first finding is of another kind.
+// Turns violations of Raft's invariants into steps (rows) of the sequence diagram. The earliest
+// violation is taken as the cause of a failed run, even if the report lists another anomaly first,
+// such as a lost write.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { eventsOf } from '../../history/events.ts';
@@ -17,8 +18,9 @@ export function violationStep({ sentence, nodes }: Omit<RuleViolation, 'rule'>, 
  */
 export function earliestViolationStep(history: readonly Operation[]): ExplanationStep | undefined {
   const events = eventsOf(history, 'broken-rule').filter(({ value }) => value.rule !== 'stalled');
-  // Of the violations found in traces, which have a `timeNs`, use only the first recorded. Their
-  // order in the history allows for clock skew, whereas their timestamps do not.
+  // Violations that were found in the nodes' traces have a `timeNs`. Clock skew can put those times
+  // in the wrong order, whereas the order in the history is corrected for it. So of these
+  // violations, only the first in the history is a candidate.
   const firstInTraces = events.find(({ value }) => value.timeNs !== undefined);
   return events
     .filter((event) => event === firstInTraces || event.value.timeNs === undefined)

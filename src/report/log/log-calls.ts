@@ -1,5 +1,10 @@
-// Translates the calls of the checkers `total-order`, `log` and `watch` into one form, so that the
-// report describes and draws them all alike. See "Ordered logs" in docs/concepts/checkers.md.
+// Translates clients' calls on ordered logs into one form, so that the report describes and draws
+// them all alike. See "Ordered logs" in docs/concepts/checkers.md.
+//
+// There are three kinds of logs, each with its own checker and its own word for a place in the log:
+// - `total-order` checks broadcast messages, which have *positions*.
+// - `log` checks Kafka-style sends and polls, whose records have *offsets*.
+// - `watch` checks etcd-style updates and watches, whose changes have *revisions*.
 
 import { isRecord, ownValue, recordOf } from '../../base/value-checks.ts';
 import { isMarkedFinal } from '../../checker/invariants/values.ts';
@@ -20,11 +25,11 @@ export interface Fact {
    * request to compact the log.
    */
   readonly kind: 'ack' | 'delivery' | 'end' | 'start' | 'progress' | 'compacted' | 'compact';
-  /** The log's key, if it has one. */
+  /** Identifies the log, if the history has several. */
   readonly key?: string | undefined;
   readonly position: number;
   readonly value?: unknown;
-  /** For a watch event or an update, the key that changed to `value`. */
+  /** For a watch event or an update, the key in the key-value store that changed to `value`. */
   readonly changed?: string;
   /**
    * An `events` call returns several watch responses. This is the index of the one with this fact.
@@ -34,8 +39,12 @@ export interface Fact {
 
 export interface LogCall {
   readonly unit: 'position' | 'offset' | 'revision';
-  /** The reader, as the checker names it. Undefined for a write or a read of the log's end. */
+  /**
+   * The name of the node, consumer or watcher that read. Undefined for a write or a read of the
+   * log's end.
+   */
   readonly reader?: string | undefined;
+  /** Whether the call is one of the final reads at the end of the run. */
   readonly isFinal?: boolean;
   /** The facts, in the order in which the response has them. */
   readonly facts: readonly Fact[];
@@ -51,8 +60,8 @@ const parsers: Readonly<Record<string, Parser>> = {
   seek,
   update,
   events,
-  // A `send` with a list of steps is Kafka's. Any other `send` is a client session's attempt to
-  // broadcast a message.
+  // A `send` whose value is a list of micro-operations is a Kafka-style transaction. Any other
+  // `send` is a client session's attempt to broadcast a message.
   send: (invocation, completion) => (Array.isArray(invocation.value) ? transaction : broadcast)(invocation, completion),
   'read-end': ({ key }, { value }) => ({ unit: 'position', facts: factAt(value, 'end', key) }),
   compact: ({ value }) => ({ unit: 'revision', facts: factAt(value, 'compact') }),
@@ -109,6 +118,7 @@ function broadcast({ key }: Operation, completion: Operation): LogCall | null {
   return { unit: 'position', facts: [{ kind: 'ack', key: logKey(key), position, value: message }] };
 }
 
+/** Parses a read of the messages that a node has delivered. `boot` counts the node's starts. */
 function deliveries(invocation: Operation, completion: Operation): LogCall {
   const { node, boot, from, messages } = parseDeliveries(completion);
   const key = logKey(invocation.key);
@@ -120,6 +130,7 @@ function deliveries(invocation: Operation, completion: Operation): LogCall {
   };
 }
 
+/** Parses a Kafka-style call, which is a list of steps: sends and polls. */
 function transaction(invocation: Operation, completion: Operation): LogCall | null {
   const steps = withResults(parseSteps(invocation), completion);
   const facts = steps.flatMap(stepFacts);
@@ -152,6 +163,7 @@ function seek(invocation: Operation, completion: Operation): LogCall {
   };
 }
 
+/** Parses an etcd-style update. If it changed nothing, its revision only shows the log's end. */
 function update(_invocation: Operation, completion: Operation): LogCall | null {
   const { revision: position, changes } = recordOf(completion.value);
   if (!isIntegerFrom(0, position) || !isRecord(changes)) {

@@ -1,10 +1,15 @@
-// Draws an anomaly of the checkers `total-order`, `log` and `watch` as a table. Columns are
-// positions in the log, and rows are responses (log-rows.ts), with marks from log-marks.ts:
+// Draws an anomaly in an ordered log that clients use, such as a Kafka partition, as a table.
+// Columns are positions in the log, and rows are responses to clients. A *mark* (✗) shows what is
+// wrong:
 //
 //   offset                 3     4           6
 //   acknowledged           "a"   "b"         "c"
 //   consumer 1, poll #7    "a"
 //   consumer 1, poll #9          ✗ skipped   "c"
+//
+// A cell shows *facts*: what the response says about that position, usually which entry is there. A
+// row is *cited* if the anomaly names its operation as proof; the other rows give context. `unit`
+// is the system's word for a position, such as `offset` or `revision`.
 
 import { truncateText } from '../../base/format.ts';
 import { ownValue, recordOf } from '../../base/value-checks.ts';
@@ -21,7 +26,9 @@ import type { LogIndex, Row } from './log-rows.ts';
 const maxFactsPerCell = 4;
 const maxNameLength = 60;
 
-/** The words for the facts that are not entries. */
+/**
+ * The text for each kind of fact that is not a log entry, such as a watch's progress notification.
+ */
 const signs: Readonly<Record<string, string>> = {
   end: 'log ends here',
   start: 'starts here',
@@ -32,7 +39,10 @@ const signs: Readonly<Record<string, string>> = {
 
 interface Column {
   readonly position: number;
-  /** Narrow screens leave out the `far` columns, so that the marks need no scrolling. */
+  /**
+   * Narrow screens leave out the columns that are `far` from the anomaly, so that the marks need no
+   * scrolling.
+   */
   readonly className: 'near' | 'far';
   /** Whether known positions are left out between the previous column and this one. */
   readonly followsBreak: boolean;
@@ -58,6 +68,7 @@ export function logDiagram(anomaly: Anomaly, logs: LogIndex): Html | null {
   const headers = columns.map(
     (column) => html`<th scope="col" class="${column.className}">${column.followsBreak && '… '}${column.position}</th>`,
   );
+  // If a whole range of entries is missing, it runs from `position` to `details.last`.
   const marksRange = marks.some((mark) => mark.position !== position && mark.position === anomaly.details?.['last']);
   const rangeNote = marksRange && ` Only the first and the last missing ${unit} are marked.`;
   const shown = rows.filter((row) => row.isCited || isInformative(row, columns));
@@ -73,6 +84,7 @@ ${shown.map((row) => responseRow(row, columns, marks))}</tbody></table></div>
  * Returns the *anchors*: the log positions that the anomaly names, around which the table is drawn.
  */
 function anchorsOf({ details = {} }: Anomaly, position: number): number[] {
+  // Each kind of anomaly has its own names for the positions in its details.
   const { last, end, reached, expected, compacted, positions } = details;
   const copies: unknown[] = Array.isArray(positions) ? positions.slice(0, 2) : [];
   const named = [position, last, end, reached, expected, compacted, ...copies];
@@ -89,6 +101,7 @@ function chooseColumns(anchors: readonly number[], facts: readonly Fact[]): Colu
   const isSingle = anchors.length === 1;
   const isWithin = (radius: number, rank: number) => ranks.some((anchor) => Math.abs(anchor - rank) <= radius);
   const isShown = (rank: number) => isWithin(isSingle ? 3 : 1, rank);
+  // Narrow screens always keep the column before the first anchor, as context.
   const isNear = (rank: number) => isWithin(isSingle ? 1 : 0, rank) || rank === Math.min(...ranks) - 1;
 
   return [...known.keys()].filter(isShown).map((rank, column) => ({
@@ -103,6 +116,10 @@ function isInformative({ facts }: Row, columns: readonly Column[]): boolean {
   return facts.some((fact) => isRequested(fact) || columns.some(({ position }) => position === fact.position));
 }
 
+/**
+ * Whether the client chose the fact's position, by asking to read from it or to compact up to it.
+ * Such a position appears in the row's heading.
+ */
 function isRequested({ kind }: Fact): boolean {
   return kind === 'start' || kind === 'compact';
 }

@@ -1,7 +1,12 @@
-// Chooses the responses that the picture of a log anomaly shows: those that the anomaly cites, what
-// their readers had got just before, and a few other readers for comparison.
+// The report draws a picture of each anomaly in a log that clients see: a broadcast order, a Kafka
+// partition or an etcd watch stream. This file chooses the responses in that picture: those that
+// the anomaly cites, the previous response of each of their readers (nodes, consumers or watchers),
+// and the responses of a few other readers for comparison.
 //
-// A *fact* is what a response says about one position in a log, such as "offset 4 holds b".
+// A *fact* is what a response says about one position in a log, such as "offset 4 holds b". Its
+// kind is, among others, `ack` for an acknowledged write, `delivery` for an entry that a reader
+// got, `start` for where a seek or watch begins, `compact` for a compaction, or `compacted` for a
+// watch that a compaction cancelled. A *call* is a successful operation, and a `key` names a log.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -60,7 +65,7 @@ export class LogIndex {
   rowsOf(anomaly: Anomaly, position: number): Row[] {
     const key = logKey(anomaly.details?.['key']);
     const pairs = new Set(anomaly.operations.flatMap((index) => this.#pairOf(index) ?? []));
-    // An anomaly may cite many attempts to send one message. Keep the last, which matter most.
+    // An anomaly may cite many attempts to send one message. The latest attempts matter most.
     const succeeded = [...pairs].filter(({ completion }) => completion?.type === 'ok').slice(-maxCitedCalls);
     const cited = succeeded.flatMap((pair) => splitCall(pair, key, position, true));
     if (cited.length === 0) {
@@ -104,7 +109,8 @@ function indexSpans(operations: readonly Operation[], pairOf: PairLookup): Map<s
       const { acks, others } = getOrCreate(byKey, key, (): Spans => ({ acks: [], others: [] }));
       const spans = kind === 'ack' ? acks : others;
       const span = spans.at(-1);
-      // The sends of a transaction may be far apart, so each has its own span.
+      // The writes of one transaction may get positions that are far apart, so each has its own
+      // span.
       if (span?.pair === pair && kind !== 'ack') {
         span.first = Math.min(span.first, position);
         span.last = Math.max(span.last, position);
@@ -132,6 +138,7 @@ function leadingTo({ reader, pair, index, unit, facts }: Row, spans: readonly Sp
     spans.findLast((span) => matches(span) && span.pair !== pair && span.pair.invocation.index < index);
 
   const found = [latest((span) => span.reader === reader)];
+  // Only watches count positions in revisions.
   if (unit === 'revision') {
     found.push(latest((span) => span.reader === reader && span.kind === 'start'));
   }
@@ -141,6 +148,9 @@ function leadingTo({ reader, pair, index, unit, facts }: Row, spans: readonly Sp
   return found.filter((span) => span !== undefined);
 }
 
+/**
+ * Returns responses in which readers that the anomaly does not cite got the entry at `position`.
+ */
 function otherReaders(cited: readonly Row[], spans: readonly Span[], position: number): Span[] {
   const byReader = new Map<string, Span>();
   for (const span of spans) {

@@ -1,4 +1,9 @@
-// Puts calls on logs into words, for the tables of operations and the steps of an explanation.
+// Describes client operations on an ordered log, such as a Kafka partition or the updates that an
+// etcd watch follows, for the report's tables and sequence diagrams.
+//
+// A call's result is parsed into *facts*. Each says something about one position in the log, such
+// as that a write was acknowledged there (`ack`) or that a reader received the entry (`delivery`).
+// The call's `unit` is the system's word for a position, such as `offset` or `revision`.
 
 import { isDeepStrictEqual } from 'node:util';
 import { formatCount } from '../../base/format.ts';
@@ -12,7 +17,10 @@ import { type Fact, formatEntry, type LogCall, logKey, parseLogCall, unlessMalfo
 
 const maxListedFacts = 4;
 
-/** Describes the steps of a Kafka `send`, `poll` or `txn`. Returns null for other operations. */
+/**
+ * Describes the sends and polls in a Kafka `send`, `poll` or `txn`. Returns null for other
+ * operations.
+ */
 export function describeLogRequest(invocation: Operation): string | null {
   const { f } = invocation;
   const steps = transactionFunctions.includes(f) ? unlessMalformed(() => parseSteps(invocation)) : null;
@@ -26,7 +34,7 @@ export function describeLogRequest(invocation: Operation): string | null {
 
 /**
  * Describes a result, such as `key "k": 7 at offset 12, 8 at offset 14`. Returns null if the call
- * is not one on a log, or if its value reads well as it is.
+ * does not use a log, or is of a kind whose raw result is readable enough.
  */
 export function describeLogResult(pair: Pair): string | null {
   const call = [...transactionFunctions, 'update', 'events', 'read-end'].includes(pair.invocation.f)
@@ -41,6 +49,7 @@ export function describeLogResult(pair: Pair): string | null {
   const listed = facts.toSpliced(maxListedFacts - 1, omitted);
   const parts = listed.map((fact, index) => {
     const isNewKey = unit === 'offset' && fact.key !== listed[index - 1]?.key;
+    // If the call also reads, distinguish the entries that it sent from those that it received.
     const verb = fact.kind === 'ack' && call.reader !== undefined ? 'sent ' : '';
     return `${isNewKey ? `key ${quote(fact.key)}: ` : ''}${verb}${describeFact(fact, unit)}`;
   });
@@ -80,8 +89,8 @@ export function logHighlights(pair: Pair, anomaly: Anomaly): string[] {
   const there = delivered.filter((fact) => fact.position === position);
   const entries = abbreviate(there, maxListedFacts, formatEntry).join(', ');
   const notes = [`at ${call.unit} ${position}: ${entries || 'nothing'}`];
-  // Do not search a watch's result for the entry. An update arrives as one event per key, so no
-  // single delivery equals it.
+  // `message` is the entry that the anomaly is about. Do not look for it in the result of a watch,
+  // whose unit is `revision`: an update arrives as one event per key, so no delivery equals it.
   if (message === undefined || call.unit === 'revision') {
     return notes;
   }

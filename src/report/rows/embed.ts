@@ -9,10 +9,11 @@ import { faultId } from '../timeline/timeline.ts';
 import type { PanelData, Row } from './row.ts';
 
 /**
- * All rows of a panel in time order. They are only formatted if they are embedded, since there may
- * be millions.
+ * All rows of a panel (a list in the report, such as the history) in time order. They are only
+ * formatted if they are embedded, since there may be millions.
  */
 export interface RowSource {
+  /** What a row is called in the notes, such as `operation`. */
   readonly noun: string;
   /** In seconds. Null for a row without a time. */
   readonly times: readonly (number | null)[];
@@ -23,8 +24,8 @@ export interface RowSource {
    */
   readonly cited: readonly number[];
   /**
-   * The positions of other rows that a finding concerns. They get narrower windows, like faults and
-   * both ends of the run.
+   * The positions of other rows that relate to a reported problem. They get narrower windows, like
+   * faults and both ends of the run.
    */
   readonly notable: readonly number[];
   readonly faults: readonly FaultRecord[];

@@ -1,9 +1,11 @@
-// The Operations and Logs panels. This file renders their frames and embeds their rows as data
-// (embed.ts). The page's script filters and draws the rows (browser/report/rows.ts).
+// The Operations and Logs panels of the HTML report. This file renders their frames and embeds
+// their rows as data (embed.ts). The page's script filters and draws the rows
+// (browser/report/rows.ts).
 //
-// An *index* refers to the history, and a *position* to the rows of a panel. If not all rows fit in
-// the page, those near *cited* rows (the proof of an anomaly) and *notable* rows (others that a
-// finding concerns) are preferred.
+// An *index* refers to the history, and a *position* to the rows of a panel. A *finding* is a group
+// of anomalies with one cause. A row is *cited* if it is part of an anomaly's proof, and *notable*
+// if a finding involves it. If not all rows fit in the page, those near cited and notable rows are
+// preferred.
 
 import { stripVTControlCharacters } from 'node:util';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
@@ -27,8 +29,8 @@ const maxNameLength = 80;
 const shortRunNs = 120e9;
 
 /**
- * The bytes that each panel may add to the page. With them, the report of a short run stays below
- * 1.5 MB, and any report below 5 MB.
+ * The bytes that each panel may add to the page. These limits ensure that the report of a short run
+ * stays below 1.5 MB, and any report below 5 MB.
  */
 function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
   const endNs = operations.at(-1)?.time;
@@ -38,8 +40,8 @@ function budgets({ operations }: AnalyzedHistory): { readonly operations: number
 }
 
 /**
- * Renders the searchable list of client operations. `file` names the history, which has what the
- * page leaves out.
+ * Renders the searchable list of client operations. `file` is the name of the history file, to
+ * which the page refers the reader for the rows that do not fit.
  */
 export function operationsPanel(history: AnalyzedHistory, file: string): Html {
   const { faults } = history.results;
@@ -70,7 +72,10 @@ function operationPositions(pairs: readonly ClientOperation[], indices: Readonly
   });
 }
 
-/** The contents of the `anomaly` column, by history index: kinds of findings, and ids like `A1`. */
+/**
+ * The contents of the `anomaly` column, by history index: kinds of findings, and ids of anomalies,
+ * such as `A1`.
+ */
 function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, readonly string[]> {
   const labels = new Map<number, string[]>();
   for (const finding of findings) {
@@ -86,6 +91,10 @@ function operationLabels({ findings, anomalies }: Results): ReadonlyMap<number, 
   return labels;
 }
 
+/**
+ * `isUnitless` means that the times in the history's file have no known unit. Each unit is then
+ * stored as one second, and durations are shown as bare numbers.
+ */
 function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonly string[]>, isUnitless = false): Row {
   const { invocation, completion, outcome, latencyNs } = pair;
   const indices = indicesOf(pair);
@@ -93,6 +102,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
   const error = completion?.error;
   const formatLatency = isUnitless ? (ns: number) => String(Math.round(ns / 1e9)) : formatDuration;
   return {
+    // The names by which other parts of the page can select this row.
     items: indices.map((index) => `op${index}`),
     time: seconds(invocation.time),
     end: seconds(completion?.time) ?? undefined,

@@ -2,6 +2,9 @@
 // with one probable cause. Each finding is explained by its clearest anomaly, and its other
 // anomalies are collapsed. An anomaly's *proof* is the diagram or table of the operations that show
 // it.
+//
+// In the code, a `cause` is the event in the nodes' traces that led to an anomaly, or null if the
+// traces show none. The timeline has a *mark* for each listed anomaly, and a *band* for each fault.
 
 import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';
@@ -35,7 +38,9 @@ interface AnomalyContext {
   readonly pairOf: PairLookup;
   readonly logs: LogIndex;
   readonly timeline: Timeline;
+  /** The periods in which two nodes both claimed to be leader. */
   readonly twoLeaders: readonly TwoLeaders[];
+  /** Whether to collapse more details than usual, to save space. */
   readonly isBrief: boolean;
   /**
    * Whether any finding has a known cause. If so, proofs are collapsed, so that the cause is
@@ -46,7 +51,7 @@ interface AnomalyContext {
 
 /**
  * Renders the findings: what broke, its cause, the faults at the time, and the proof. The first
- * finding is open, and so is the first that has a cause. `explanations` are in the order of the
+ * finding is expanded, and so is the first that has a cause. `explanations` are in the order of the
  * findings. `isBrief` collapses more details, so that the nodes' timelines below are visible
  * without scrolling.
  */
@@ -64,6 +69,7 @@ export function findingsSection(
   const firstExplained = explanations.findIndex(({ cause }) => cause !== null);
   const logs = new LogIndex(operations, pairOf);
   const context = { results, pairOf, logs, timeline, twoLeaders, isBrief, hasCause: firstExplained >= 0 };
+  // For each finding that the page shows, the indices of its anomalies, with the clearest first.
   const listed = listedAnomalies(results);
   const entries = results.findings.slice(0, listed.length).map((finding, index) => {
     const [first, ...others] = listed[index] ?? [];
@@ -105,6 +111,8 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
   const leaders = leadersLine(subject, context);
   const list = (...lines: Content[]): Content => lines.some(Boolean) && html`<dl class="lines">${lines}</dl>`;
 
+  // The brief form shows the cause, and moves the anomaly's sentence into the collapsed proof.
+  // Without a cause, it shows the sentence instead.
   const parts = context.isBrief
     ? [list(causeLine ?? sentence, faults), folded(proofSummary, [list(causeLine && sentence, leaders), evidence])]
     : [list(causeLine, sentence, faults, leaders), context.hasCause ? folded(proofSummary, evidence) : evidence];

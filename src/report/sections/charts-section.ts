@@ -8,12 +8,17 @@ import type { Timeline } from '../timeline/timeline.ts';
 import { citedIndices } from './cited-operations.ts';
 
 /**
- * A chart is drawn only if an average interval has at least this many operations. With fewer, it
- * would add nothing to the chart of single operations.
+ * The throughput and quantile charts group operations into time intervals. Each is drawn only if an
+ * average interval has at least this many operations. With fewer, it would add nothing to the chart
+ * "Latency per operation".
  */
 const minPerInterval = { throughput: 2, quantiles: 10 };
 
-/** Renders the charts, along with the data for them and for the time cursor. */
+/**
+ * Renders empty canvases for the charts, and embeds the data from which the page's script draws
+ * them and the time cursor, which marks the selected moment. `bands` are the periods of faults, and
+ * `ticks` mark the anomalies.
+ */
 export function chartsSection(results: Results, pairs: readonly ClientOperation[], timeline: Timeline): Html {
   const scatter = latencyScatter(pairs, timeline, new Set(citedIndices(results)));
   const data: ReportData = {
@@ -29,6 +34,7 @@ export function chartsSection(results: Results, pairs: readonly ClientOperation[
   };
 
   const perInterval = scatter.total / data.throughput.ok.length;
+  // The times in another tool's history file may have no known unit.
   const { isUnitless, bucketNs } = timeline;
   const unit = isUnitless ? 'time unit of the file' : 'second';
   const intervals = `in intervals of ${isUnitless ? bucketNs / 1e9 : formatDuration(bucketNs)}`;

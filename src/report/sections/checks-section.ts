@@ -37,6 +37,7 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
   const unavailable = (results.unavailableFaults ?? []).map(describeUnavailable);
   const kinds = untestedFaults(test.options, results);
   return [
+    // The kind of server that simulated each dependency, such as `db: installed`.
     noteList('Servers', results.servers ?? []),
     noteList(
       'Warnings',
@@ -47,6 +48,8 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
       ...digest.missedCases,
       ...notTried,
       ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
+      // The digest, the run's short summary, omits the warnings about nodes that a kind of fault
+      // never hit. Those describe gaps in the test, so they are listed here.
       ...warnings.filter((warning) => !digest.warnings.includes(warning)),
     ]),
   ];

@@ -91,7 +91,7 @@ function row(pair: Pair, bars: TimeBars, anomaly: Anomaly): Html {
 `;
 }
 
-/** The operation's indices. If it has a time, a click on them moves the cursor there. */
+/** Renders an operation's indices. If it has a time, they link to that moment of the timeline. */
 function operationLink({ invocation, completion }: Pair): Html | string {
   const indices = completion === null ? `#${invocation.index}` : `#${invocation.index}, #${completion.index}`;
   if (invocation.time === undefined) {
@@ -138,6 +138,8 @@ export function describeOperation(pair: Pair): string {
 export function describeValues({ invocation, completion }: Pair, maxLength?: number): string {
   const { f, value: input } = invocation;
   const returned = completion?.type === 'ok' ? completion.value : undefined;
+  // Operations on a workload's log, such as a Kafka topic, have their own format. For all others,
+  // this is null.
   const logRequest = describeLogRequest(invocation);
   if (f === 'txn' && logRequest === null) {
     return formatTransaction(returned ?? input);

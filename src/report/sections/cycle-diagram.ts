@@ -18,7 +18,9 @@ const maxCycleTransactions = 12;
 /** A transaction in a cycle, with the reason it must precede the next one. */
 interface CycleMember {
   readonly name: string;
+  /** The transaction's invocation and completion. Undefined if the stored history lacks them. */
   readonly pair: Pair | undefined;
+  /** The kind of the edge to the next transaction, such as `ww`, `wr` or `rw`. */
   readonly kind: string;
   readonly reason: string;
 }
@@ -55,7 +57,10 @@ function legend(members: readonly CycleMember[]): Html {
   return html`<ul class="kinds note">${entries}</ul>`;
 }
 
-/** Reads the cycle from an anomaly's details, which may come from an edited file. */
+/**
+ * Reads the cycle from an anomaly's details. Their shape is checked, because they may come from a
+ * results.json that someone has edited.
+ */
 function cycleMembers({ details }: Anomaly, pairOf: PairLookup): CycleMember[] {
   const { transactions, edges } = details ?? {};
   if (!Array.isArray(transactions) || !Array.isArray(edges) || transactions.length !== edges.length) {

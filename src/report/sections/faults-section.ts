@@ -9,8 +9,9 @@ import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timelin
 
 /**
  * Renders a table of the faults, with what clients noticed of each and the evidence that it took
- * effect. `map` shows the system's connections. If there are `episodes` (faults together with the
- * cluster's reactions), they are listed first, and the table is collapsed.
+ * effect. `timeline.bands` has one entry for each fault. `map` is a diagram of the system's
+ * connections. If there are `episodes` (faults together with the cluster's reactions), they are
+ * listed first, and the table is collapsed.
  */
 export function faultsSection(
   { results }: AnalyzedHistory,

@@ -1,3 +1,7 @@
+// A *finding* is a group of anomalies with one cause. `finding.faults` lists the faults during or
+// just after which they occurred. If there are none, `finding.nearby` may list faults that were
+// close in time. Both hold indexes into the timeline's `bands`, which has one entry for each fault.
+
 import { formatDuration } from '../../base/format.ts';
 import { mayHaveEffect } from '../../checker/health/faults.ts';
 import type { Finding } from '../../checker/verdict.ts';
@@ -25,6 +29,7 @@ export function faultsAt(atNs: number, provenNs: number, finding: Finding, { ban
   const seen = named.length + others.length > 0 ? 'It also occurred' : 'It occurred';
   const line = (band: FaultSpan): Html =>
     html`<div>${faultName(band, endNs)} <span class="note nowrap">${describeTiming(band, atNs)}</span></div>`;
+  // Whether the finding appeared only after all nodes lost power at the end of the run.
   const isFinalCut = finding.nearby?.when === 'final-power-cut';
   const inactive = isFinalCut ? 'The final power cut of all nodes.' : `${none} was active at that time.`;
   return html`${(active.length === 0 || isFinalCut) && inactive}

@@ -21,8 +21,9 @@ export function verdictSymbol(valid: Validity): string {
 }
 
 /**
- * Renders the first line of a report: the verdict, what was tested, and its size. `facts` describe
- * the test further.
+ * Renders the first line of a report: the verdict, what was tested, and the run's duration and
+ * numbers of operations and faults. `facts` are further phrases to show, such as `seed 7`. `live`
+ * is set if the page shows a run that has no final report yet.
  */
 export function verdictHeader(
   { results, live }: Pick<RunData, 'results' | 'live'>,
@@ -48,6 +49,7 @@ export function headerSection(run: RunData): Html {
   const { test } = run;
   const { system, workload, seed, bug } = test.options;
   const facts = bug === null ? [] : [`planted bug ${bug}`];
+  // List the system options that differ from their defaults, without naming the planted bug twice.
   const chosenOptions = system.overridden.filter((name) => bug === null || name !== 'bug');
   facts.push(...chosenOptions.map((name) => `${name}=${system.options[name]}`));
   facts.push(describeNodes(test.options), `seed ${seed}`);

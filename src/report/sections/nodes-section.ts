@@ -9,8 +9,9 @@ import { momentLink, type Timeline } from '../timeline/timeline.ts';
 import { findTwoLeaders } from '../timeline/two-leaders.ts';
 
 /**
- * Renders the picture of a run: a lane for each node, and a graph of the links at the time cursor.
- * Most services have no roles, and their lanes show only the faults.
+ * Renders the report's section on the nodes. Each node gets a *lane*: a strip along the time axis
+ * that shows its roles, such as leader, and the faults (`timeline.bands`) that hit it. Most
+ * services have no roles. A graph shows which nodes can reach each other at the selected time.
  */
 export function nodesSection(input: ReportInput, timeline: Timeline, episodes: readonly Episode[]): Content {
   const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
@@ -25,7 +26,8 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
   const summary = `In ${plural(overlaps.length, 'period')}, two nodes both thought that they were leader (no error in itself)`;
   const twoLeaders =
     overlaps.length > 0 && html`<details class="cited"><summary>${summary}</summary><ul>${overlaps}</ul></details>`;
-  // A valid run has no moment of failure, so it opens at its first fault.
+  // A valid run has no moment of failure, so the page initially selects the time of its first
+  // fault.
   const moment =
     input.results.valid === true && first !== undefined && html` data-moment="${momentLink(first.fromNs)}"`;
 
@@ -35,7 +37,7 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
 <script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, episodes))}</script></section>`;
 }
 
-/** The hatch pattern for periods in which a node was silent. */
+/** The hatch pattern for periods in which a node was unresponsive. */
 const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
 <rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
 

@@ -27,6 +27,7 @@ export function settingsSection(input: ReportInput): Html {
     'expected guarantee': options.system.guarantee,
     'optional guarantees': options.system.optionalGuarantees?.join(', ') ?? null,
   };
+  // A `live` page shows an unfinished run, which has no report file to replay from.
   const replayNote =
     input.live === undefined
       ? html`<p class="note">Or, from this file alone: <code>${replayCommandOf(runFiles.report, options)}</code></p>`

@@ -7,7 +7,10 @@ import { describeCause } from './anomalies-section.ts';
 import { checkLine } from './checks-section.ts';
 import { verdictClass } from './header-section.ts';
 
-/** The top of a report without findings: what a valid verdict rests on, or why there is none. */
+/**
+ * Renders the top of a report that has no anomalies to show. For a valid run, it lists the checks
+ * and what they did not cover. For any other run, it gives the reason for the verdict.
+ */
 export function summarySection({ results, explanations }: ReportInput, digest: RunDigest): Html {
   const isValid = results.valid === true;
   const lines = isValid
@@ -23,9 +26,11 @@ export function summarySection({ results, explanations }: ReportInput, digest: R
 <dl class="lines">${causeLine}${lines}</dl></section>`;
 }
 
+/** Renders the first warning, and what the run did not test. */
 function limits(digest: RunDigest): Content {
   const [warning, ...others] = digest.warnings;
   const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
+  // The description ends with a command in backticks, which would test more.
   const [gaps = '', command = ''] = describeNotTested(digest).split('`');
   return [
     warning !== undefined && html`<dt class="note">warning</dt><dd>${warning}${more}</dd>`,

@@ -11,7 +11,7 @@ export function zoomable(drawing: Content): Html {
 
 const cursorLine = html`<line class="cursor" x1="-100%" x2="-100%" y1="0" y2="100%"/>`;
 
-/** This layer lies over a group of lanes, and holds the time cursor. */
+/** An overlay for a group of timeline rows. It holds the vertical line of the time cursor. */
 export const cursorLayer = html`<svg class="plot marks" aria-hidden="true">${zoomable(cursorLine)}</svg>`;
 
 /** The `x` and `width` attributes of a bar. Even the shortest bar has some width. */
@@ -40,7 +40,8 @@ interface BarLabel {
 export function label({ long, short, y, style = 'plain' }: BarLabel, bar: TimeRange, endNs: number): Html {
   const start = percent(bar.fromNs, endNs);
   const width = percent(bar.toNs - bar.fromNs, endNs);
-  // Until the script has measured it, assume 6 pixels for each percent and 7 for each character.
+  // Guess whether the long text fits, assuming an axis of 600 pixels and 7 pixels per character.
+  // The page's script corrects the guess once it knows the real widths.
   const fits = width * 6 > 7 * long.length;
   return html`<text class="${style}${!fits && ' hidden'}" x="${start}%" dx="4" y="${y}" data-at="${start}" data-share="${width}" data-long="${long}" data-short="${short}">${long}</text>`;
 }

@@ -96,7 +96,7 @@ function laneOperations(
   { skippedSteps, steps, stuck, source, newer }: PartialLinearization,
   pairOf: PairLookup,
 ): LaneOperation[] {
-  // An operation with several roles gets the last of them.
+  // If an operation has several roles, the later assignments below take precedence.
   const roles = new Map<number, OperationRole>();
   for (const { operation } of steps) {
     roles.set(operation, 'other');
@@ -227,7 +227,8 @@ function formatCall({ invocation: { f, value: input }, completion }: Pair): stri
   const format = (value: unknown): string =>
     f === 'txn' ? formatTransaction(value) : truncateMiddle(previewValue(value), 28);
 
-  // Histories repeat a write's value in its completion, and some put a read's in its invocation.
+  // Show a value only once if the invocation and the completion both have it: as the result of a
+  // read, or as the argument of any other operation.
   const isSame = JSON.stringify(completion?.value) === JSON.stringify(input);
   const isRead = /^(read|get)/.test(f);
   const hasInput = input !== null && input !== undefined && !(isRead && isSame);

@@ -2,7 +2,8 @@
 // the report's time axis.
 //
 // A trace's times come from the node's own clock. In all functions here, adding `offsetNs` converts
-// its times to the run's, and `endNs` is the end of the time axis.
+// a time in the trace to a time since the start of the run, and `endNs` is the end of the time
+// axis.
 
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 

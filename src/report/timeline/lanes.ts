@@ -1,5 +1,8 @@
 // Draws the nodes' roles over time, in one row (a *lane*) per node. The lanes have no axis of their
 // own: they lie directly below the timeline (overview.ts), and have its width and its zoom.
+//
+// A timeline's `bands` are the periods of its faults. A node is *silent* while its trace shows no
+// sign of life. The role `mixed` stands for several periods that are too short to draw separately.
 
 import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
@@ -26,7 +29,9 @@ import type { FaultSpan, Timeline } from './timeline.ts';
 const roleHeight = 18;
 const commitHeight = 18;
 const laneHeight = roleHeight + commitHeight + 4;
-/** The last lines of a trace may not have been written yet when it is collected. */
+/**
+ * How much of a trace's end may be missing, because it was not yet written when it was collected.
+ */
 const flushDelayNs = 0.5e9;
 
 export function hasRoles({ traces }: ReportInput): boolean {
@@ -53,7 +58,7 @@ ${cursorLayer}
 </div>`;
 }
 
-/** The lane of a machine without roles. `bands` are the faults that affected it. */
+/** Draws a lane with only faults, for a dependency or for a node of a system without roles. */
 function faultLane(node: string, { bands, endNs }: Timeline): Html {
   const description = `${node}: ${countFaultsAndActions(bands.map(({ fault }) => fault))}`;
   return html`<div class="lane"><div class="lane-name"><b>${node}</b></div>
@@ -100,12 +105,13 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
 ${zoomable([faultBars, roleBars, silentBars, termLabels, marks, commits])}</svg></div>`;
 }
 
-/** A node that reaches less than this share of the highest commit index stands out. */
+/** A node that reaches less than this share of the highest commit index counts as lagging. */
 const laggingShare = 0.95;
 
 /**
- * Shows a node's highest commit index, in red if it is well below `expected`. The node's last
- * commit index would not do, because the final restart may reset it to 0.
+ * Shows a node's highest commit index, in red if it is well below `expected`. For a valid run,
+ * `expected` is 0, so that nothing is red. The highest index is shown instead of the last, because
+ * restarting all nodes at the end of a run may reset the index to 0.
  */
 function commitLabel({ commits }: NodeTrace, expected: number): Html | null {
   if (commits.length === 0) {
@@ -141,7 +147,8 @@ function silentBar(node: string, { fromNs, toNs }: TimeRange, endNs: number): Ht
 
 /**
  * Labels a role bar with the node's term. If the node was silent for part of that time, that part
- * of the bar is hatched. The label must fit before it, because text is illegible on the hatching.
+ * of the bar is hatched. The label must fit before the hatched part, because text is illegible on
+ * the hatching.
  */
 function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], endNs: number): Content {
   const { role, term, fromNs, toNs } = segment;

@@ -8,7 +8,10 @@ import { faultReach } from './fault-reach.ts';
 import type { Timeline } from './timeline.ts';
 import { findLeaderships } from './two-leaders.ts';
 
-/** Collects what browser/report/network.ts needs to draw the cluster at any moment. */
+/**
+ * Collects what browser/report/network.ts needs to draw the cluster at any moment. Times are in
+ * seconds. `bands` are the periods of the faults, and an episode is a hard case or a single fault.
+ */
 export function networkData(input: ReportInput, { bands, endNs }: Timeline, episodes: readonly Episode[]): NetworkData {
   const period = (fromNs: number, toNs: number) => ({ from: fromNs / 1e9, to: Math.min(toNs, endNs) / 1e9 });
   return {
@@ -29,8 +32,8 @@ export function networkData(input: ReportInput, { bands, endNs }: Timeline, epis
 }
 
 /**
- * Returns the links to draw: all pairs of machines. Links between a service's nodes are left out if
- * those nodes connected only to their dependencies.
+ * Returns the links to draw: all pairs of machines (nodes and dependencies). Links between a
+ * service's nodes are left out if those nodes connected only to their dependencies.
  */
 function usedLinks({ test: { options }, operations }: ReportInput): NetworkData['links'] {
   const arePeers = (a: string, b: string): boolean => options.nodes.includes(a) && options.nodes.includes(b);

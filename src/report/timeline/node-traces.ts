@@ -69,7 +69,8 @@ export function observedRoles(operations: readonly Operation[], endNs: number): 
       const { role, term } = value;
       const isRepeat = changes[index - 1]?.value.role === role && roles.at(-1)?.term === term;
       if (role === 'silent') {
-        // Set `restarted`, because `silentPeriods` ignores other gaps in a trace without messages.
+        // The node did not respond. It need not have restarted, but if a trace records no messages,
+        // as here, the report draws only the gaps that are marked `restarted`.
         gaps.push({ from: time, to: changes[index + 1]?.time ?? endNs, restarted: true });
       } else if (!isRepeat) {
         roles.push({ time, boot: 0, role, term });

@@ -1,5 +1,6 @@
 // Computes the data of the throughput and latency charts. A slice is one of the equal intervals
-// into which the run is divided.
+// into which the run is divided. It lasts `timeline.bucketNs`, except when points are sampled. A
+// `pair` is an invocation with its completion, and its outcome is `open` if it never completed.
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -25,6 +26,7 @@ export interface Scatter {
  * bloat the page.
  */
 const maxPoints = 3500;
+/** The number of slices from which the points of the latency chart are sampled. */
 const scatterSlices = 300;
 
 export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationOutcome): Float64Array {
@@ -83,7 +85,7 @@ export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Ti
  *
  * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency,
  * and every nth operation is kept, starting with the slowest. Operations whose history index is in
- * `cited` are always kept.
+ * `cited` are always kept, because the report refers to them.
  */
 export function latencyScatter(
   pairs: readonly ClientOperation[],

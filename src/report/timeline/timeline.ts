@@ -3,7 +3,7 @@
 //
 // A fault is drawn as a *band*. A *finding* is a group of related anomalies, of which the page
 // *lists* only the first few in full. A listed anomaly gets a *mark* that spans its operations, and
-// every counted anomaly gets a *tick* at one instant.
+// every anomaly, listed or not, gets a *tick* at one instant.
 
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
@@ -14,7 +14,7 @@ import type { AnalyzedHistory } from '../input.ts';
  * since the start of the run.
  */
 export interface Timeline {
-  /** See `AnalyzedHistory.isUnitless`. */
+  /** Set if the unit of an imported history's times is unknown. The axis then shows no unit. */
   readonly isUnitless?: boolean | undefined;
   readonly endNs: number;
   /** The length of the intervals in which operations are counted. */
@@ -73,7 +73,7 @@ export interface AnomalyMark {
 const colouredKinds = 'partition kill pause network clock power disk membership transfer restart upgrade'.split(' ');
 
 /**
- * If there are more anomalies than this, the run is divided into as many intervals, each with at
+ * If there are more anomalies than this, the run is divided into this many intervals, each with at
  * most one tick.
  */
 const maxTicks = 1000;
@@ -177,8 +177,9 @@ function placeAnomalies({ operations, results }: AnalyzedHistory): AnomalyMark[]
         continue;
       }
 
-      // `finding.operations` has the operation that went wrong for anomalies of the finding's own
-      // kind. For a related anomaly, use its last operation.
+      // A finding is named after one kind of anomaly, but may include others. For anomalies of that
+      // main kind, `finding.operations` has the operation that went wrong. For any other anomaly,
+      // use its last operation.
       const culpritIndex = anomaly.kind === finding.kind ? finding.operations[rank] : anomaly.operations.at(-1);
       const culprit = culpritIndex === undefined ? undefined : operations[culpritIndex];
       marks.push({ id: anomalyId(anomalyIndex), anomaly, firstNs, lastNs, atNs: culprit?.time ?? firstNs });

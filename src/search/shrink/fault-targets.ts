@@ -47,6 +47,7 @@ export function hasEffect({ nodes, shape, groups, stages }: FaultTarget, remaini
     return cutLinks(shape as PartitionShape, groups).length > 0;
   }
   if (Array.isArray(stages)) {
+    // Every stage needs a voter. If all nodes vote in all stages, the membership never changes.
     return stages.every(({ voters }) => voters.length > 0) && nonVoters(remainingNodes, stages).length > 0;
   }
   // A target of unknown form is assumed to have an effect.
@@ -64,7 +65,8 @@ export function smallerTargets(target: FaultTarget): readonly FaultTarget[] {
   }
 
   return groups.flatMap((group: unknown, groupIndex) => {
-    // The middle group of a bridge reaches all nodes, so removing a node from it changes nothing.
+    // A node that is removed from its group reaches all nodes. In a bridge partition, the nodes of
+    // the second group already do, so removing one of them changes nothing.
     const isBridge = shape === 'bridge' && groupIndex === 1;
     if (!Array.isArray(group) || group.length < 2 || isBridge) {
       return [];

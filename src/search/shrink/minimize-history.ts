@@ -106,9 +106,11 @@ class HistoryMinimizer {
     }
 
     const indices = new Set(candidate.flatMap(indicesOf));
+    // Checkers need consecutive indexes, so renumber the operations. `originals[i].index` maps the
+    // new index `i` back to the full history.
     const originals = history.filter(({ index, process }) => process === 'nemesis' || indices.has(index));
     const operations = originals.map((operation, index) => ({ ...operation, index }));
-    const results = checkUnlessRefused(check, operations);
+    const results = checkUnlessMalformed(check, operations);
     if (results === null || hasNewUnlisted(results, originals, this.#task.results)) {
       return false;
     }
@@ -125,10 +127,10 @@ class HistoryMinimizer {
 }
 
 /**
- * Checks a history, or returns null if a removal has made it malformed, as when `events` operations
- * are left without their `watch`.
+ * Checks a history, or returns null if a removal has made it malformed, for example by removing the
+ * start of a watch but keeping the operations that read its events.
  */
-function checkUnlessRefused(check: CheckHistory, history: readonly Operation[]): Results | null {
+function checkUnlessMalformed(check: CheckHistory, history: readonly Operation[]): Results | null {
   try {
     return check(history);
   } catch (thrown) {
@@ -161,7 +163,10 @@ function countEach(indices: readonly number[]): Map<number, number> {
   return counts;
 }
 
-/** Matches `operations #3 and #7` or `T12`. Such numbers change with every removal. */
+/**
+ * Matches `operations #3 and #7` or a transaction's name, such as `T12`. Such numbers change with
+ * every removal.
+ */
 const operationNumbers = /\boperations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g;
 
 /**

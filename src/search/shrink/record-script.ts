@@ -18,7 +18,10 @@ import { detectionTimeMs, type TargetFailure } from './trial.ts';
 interface FailedRun {
   readonly options: RunSpec;
   readonly results: Results;
-  /** The id of the failure signature to preserve. The default is the run's most severe one. */
+  /**
+   * The failure that shrinking must preserve, as the ID of its signature, which identifies the same
+   * failure in different runs. The default is the run's most severe failure.
+   */
   readonly signature?: string | undefined;
   /** The history, formatted by `formatOperation`. */
   readonly lines: readonly string[];
@@ -37,7 +40,7 @@ interface FailedScript {
   readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
-  /** When the suspects were invoked, in nanoseconds. See `findSuspects`. */
+  /** The invocation times of the operations that probably caused the failure, in nanoseconds. */
   readonly suspectTimesNs: readonly number[];
 }
 
@@ -50,8 +53,8 @@ export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<Fa
  * Converts a failed run into a script by repeating it and recording all of its faults and
  * operations. Returns null if the repeated run differs from the original.
  *
- * The script omits the initial operations that only check that the clients work, so the load starts
- * immediately. All other events keep their original times.
+ * The original run began with a few operations that only checked that the clients work. The script
+ * omits those. Its faults and other operations keep their original times.
  */
 export default async function recordScript(
   { options, results, lines, signature }: FailedRun,
@@ -79,7 +82,10 @@ export default async function recordScript(
   }
   const { anomaly } = failure;
 
+  // The ending says which phases follow the load. A run without a script goes through all of them.
   const ending = options.script?.ending ?? fullEnding;
+  // The load began after the check of the clients (`first-operations`). The times in `recorded`
+  // count from then, whereas those in the script count from the start of the run.
   const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
   // The load may have continued past the time limit, if too few operations had succeeded by then.
   const loadEndNs = history.find((operation) => isEvent(operation, 'recovery'))?.time ?? 0;
@@ -102,9 +108,12 @@ export default async function recordScript(
 }
 
 /**
- * Returns the invocation times of the suspects: the operations that sent the first value that the
- * failure's description mentions. The text is searched because a user's check of the final state
- * cites no operations, but usually quotes database rows that contain a request's key.
+ * Guesses which operations caused a failure, and returns their invocation times. Finds the first
+ * word of `sentence` that is also an operation's value, such as `order-7`, and selects all
+ * operations with that value.
+ *
+ * The text is searched because a user's check of the final state does not point to operations. But
+ * it usually quotes database rows, which contain the values that clients sent.
  */
 function findSuspects(sentence: string, history: readonly Operation[]): readonly number[] {
   const invocations = clientPairs(history).map(({ invocation }) => invocation);

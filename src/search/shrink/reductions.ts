@@ -2,7 +2,8 @@
 // their input. shrink.ts decides which to try, and whether they still fail.
 //
 // A run's script lists its faults and client operations, each with its time since the start. Its
-// ending says what follows the time limit: nothing (`cut-off`), recovery, or the final reads.
+// ending says what follows the time limit: nothing (`cut-off`), only recovery (`recovery`), only
+// the final reads (`reads`), or the later phases too.
 
 import { nodeNames } from '../../base/node-names.ts';
 import type { Script, ScriptedOperation } from '../../controller/script.ts';
@@ -81,13 +82,14 @@ export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
 const maxFocusedOperations = 6;
 
 /**
- * Up to two variants of a run that keep only a few writes, and end with all final reads. The
- * suspects are the writes at `suspectTimesNs`, which sent a value that the failure names.
- * 1. Only the suspects.
- * 2. Only the last writes before the first fault that could have hit a suspect. Their background
- *    work is then pending when that fault starts.
+ * Returns up to two variants of a run that keep only a few writes, and end with all final reads.
+ * The *suspects* are the writes of the values that the failure names, such as a lost value.
+ * `suspectTimesNs` has their times. Faults that ended before the first suspect are dropped.
+ * - One variant keeps only the suspects.
+ * - The other keeps only the last writes before the first remaining fault, so that any background
+ *   work that they cause in the system is still pending when that fault starts.
  *
- * Nothing moves in time, so the system's polling loops keep their phase.
+ * All events keep their times, so that they still line up with the system's periodic timers.
  */
 export function focusedRuns(run: ScriptedRun, suspectTimesNs: readonly number[]): readonly ScriptedRun[] {
   // Any operation that may write counts as a write here.
@@ -128,7 +130,7 @@ export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): 
   return { ...shifted, timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs * nsPerMs) / nsPerMs)) };
 }
 
-/** Variants of a run with only some neighbouring nodes, the smallest clusters first. */
+/** Variants of a run that keep only consecutive nodes, such as n2 and n3, the smallest first. */
 export function withFewerNodes(run: ScriptedRun): readonly ScriptedRun[] {
   const { nodes } = run;
   // The list is doubled so that a slice can wrap around from the last node to the first.
@@ -206,8 +208,8 @@ function idleIntervals({ script, timeLimitMs }: ScriptedRun): readonly Interval[
 const minGapMs = 50;
 
 /**
- * Variants of a run without all, half or a quarter of one idle period. Some idle time must remain,
- * for example to allow for an election.
+ * Variants of a run without all, half or a quarter of one idle period. The smaller cuts are tried
+ * because the failure may need some idle time, for example for an election.
  */
 export function withLessIdleTime(run: ScriptedRun): readonly ScriptedRun[] {
   const gaps = idleIntervals(run).filter(({ fromMs, toMs }) => toMs - fromMs > minGapMs);

@@ -1,5 +1,6 @@
 // Searches for a small run with the same failure, by delta debugging (Zeller and Hildebrandt,
-// 2002).
+// 2002). The run is given as a *script*: a fixed list of faults and operations, and an *ending*
+// that says which phases follow them. A *trial* simulates one candidate with one seed.
 //
 // 1. Find a starting run that fails and is cheap to simulate, such as the last two seconds with a
 //    sixteenth of the operations.
@@ -122,8 +123,9 @@ const minimalBudget = 0;
 /** With this many faults, shrinking begins with a quick pass over them. */
 const manyFaults = 8;
 /**
- * How many rounds `#trySuspects` makes, each with `minSeeds` new seeds. One is too few: a fault
- * that hits only a fifth of the responses misses the suspects in most runs.
+ * How many rounds `#trySuspects` makes, each with `minSeeds` new seeds. One round is too few,
+ * because faults may be random: a fault that drops a fifth of the responses spares the suspect
+ * operations under most seeds.
  */
 const suspectRounds = 3;
 
@@ -147,7 +149,10 @@ class Shrinker {
   #smallest: FailingRun | null = null;
   /** The smaller runs found by the current reduction, in order of discovery. */
   readonly #accepted: FailingRun[] = [];
-  /** Whether trials may use only the short timeouts. See `#reduceAndConfirm`. */
+  /**
+   * Whether a trial may report a stuck cluster after a short timeout, without confirming that with
+   * the full timeout. See `#reduceAndConfirm`.
+   */
   #skipConfirmation = false;
   #attempts = 0;
   /**
@@ -236,8 +241,9 @@ class Shrinker {
   }
 
   /**
-   * Tries runs that consist of little more than the suspects. A large program is so slow to
-   * simulate that there is time for only a few dozen runs, which is too few for a blind search.
+   * Tries runs that consist of little more than the suspect operations (see `suspectTimesNs`). This
+   * is done only for ordinary Node.js programs. They can be so slow to simulate that there is time
+   * for only a few dozen runs, which is too few for a blind search.
    */
   async #trySuspects(): Promise<boolean> {
     const { withoutEmptyCalls: run, suspectTimesNs = [] } = this.#request;
@@ -267,6 +273,9 @@ class Shrinker {
     const hasEmptyCalls = withoutEmptyCalls.script.operations.length < run.script.operations.length;
     const runs = hasEmptyCalls ? [withoutEmptyCalls, run] : [run];
 
+    // The endings, from shortest to longest: `cut-off` stops at the time limit without healing,
+    // `recovery` stops once the cluster has recovered, `reads` stops after the final reads, and
+    // `without-closing` omits only the closing phase.
     const endingWith = (ending: ScriptEnding): readonly ScriptedRun[] =>
       runs.map((candidate) => withScript(candidate, { ending }));
     const cutOffRuns = isDetectedEarly ? endingWith({ kind: 'cut-off' }) : [];

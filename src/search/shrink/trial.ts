@@ -1,4 +1,10 @@
-// A trial simulates one candidate of shrinking, and tells whether it still has the failure.
+// Shrinking proposes smaller variants of a failing run. A *trial* simulates one variant, and tells
+// whether it still has the failure.
+//
+// To save CPU time, a trial first shortens the wait for replicas to catch up (*convergence*). If it
+// looks for the anomaly `no-recovery`, it also shortens the wait for nodes to serve clients again
+// (*recovery*). If a short timeout may have caused the failure, the trial *confirms* the failure by
+// repeating the run with the full timeouts.
 
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
@@ -12,8 +18,8 @@ import { clientPairs, type Operation, pairOperations } from '../../history/opera
 import type { SimulationPool } from '../pool.ts';
 
 /**
- * The failure that a smaller run must reproduce: the id of its signature, which identifies it
- * across runs, and the kind of anomaly.
+ * The failure that a smaller run must reproduce. `signature` identifies the failure across runs, as
+ * in `invariant: one-vote`, and `kind` is the kind of its anomaly.
  */
 export interface TargetFailure {
   readonly signature: string;
@@ -23,12 +29,7 @@ export interface TargetFailure {
 export interface TrialTask {
   readonly options: RunSpec;
   readonly failure: TargetFailure;
-  /**
-   * Whether to accept a failure without confirming it. To save CPU time, a run first gets a short
-   * convergence timeout, and a short recovery timeout if it looks for `no-recovery`. If this is
-   * false and such a timeout may have caused the failure, the run is repeated with the full
-   * timeouts.
-   */
+  /** Whether to accept a failure without confirming it with the full timeouts. */
   readonly skipConfirmation?: boolean;
 }
 
@@ -84,6 +85,8 @@ function shortensRecovery({ options, failure }: TrialTask): boolean {
 function needsFullTimeouts(task: TrialTask, results: Results, history: readonly Operation[]): boolean {
   const { options, failure, skipConfirmation } = task;
   const shortensConvergence = convergenceTimeoutMsOf(options) > shortTimeoutMs;
+  // How the wait for the replicas ended. `commit-lag` is recorded only if the nodes' commit indexes
+  // had not all caught up.
   const outcome = lastEvent(history, 'commit-lag')?.value.outcome ?? lastEvent(history, 'convergence')?.value;
   const timedOutEarly = shortensConvergence && outcome !== undefined && outcome !== 'converged';
   // Replicas that were still catching up prove nothing either way.
@@ -94,6 +97,7 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
   if (skipConfirmation || findTarget(task, results, history) === undefined) {
     return false;
   }
+  // These kinds of anomaly come from end-of-run checks that also use the convergence timeout.
   const shortensFinalChecks = shortensConvergence && ['final-check', 'diverged', 'hang'].includes(failure.kind);
   return timedOutEarly || shortensFinalChecks || shortensRecovery(task);
 }
@@ -121,12 +125,14 @@ export function detectionTimeMs(anomaly: Anomaly, history: readonly Operation[])
   return Math.max(0, ...timesNs) / 1e6;
 }
 
+/** Measures a run, so that shrinking can tell which of two runs is smaller. */
 export function sizeOf(
   { nodes, concurrency, readers }: RunSpec,
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
-  // If a phase never started or never ended, that index lies beyond the history.
+  // These three phases test whether the system has recovered, so all count as recovery below. If a
+  // phase never started or never ended, that index lies beyond the history.
   const phases = (['recovery', 'closing', 'closing-actions'] as const).map((name) => ({
     startIndex: history.find((operation) => isEventStart(operation, name))?.index ?? history.length,
     endIndex: eventsOf(history, name)[0]?.index ?? history.length,
@@ -136,8 +142,8 @@ export function sizeOf(
   const all = clientPairs(history).map(({ invocation }) => invocation);
   const operations = all.filter((operation) => !isDuringRecovery(operation));
 
-  // Final reads count once for each node and key, and operations during recovery once for each
-  // node.
+  // The harness repeats operations while it waits, which should not make a run larger. So final
+  // reads count once for each node and key, and operations during recovery once for each node.
   const distinct = new Set(operations.map(({ final, node, key, index }) => (final ? `${node} ${key}` : index)));
   const recovering = new Set(all.filter(isDuringRecovery).map(({ node }) => node));
   return {

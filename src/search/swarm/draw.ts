@@ -51,7 +51,10 @@ export function drawSpec(request: RunRequest, seed: number): RunSpec {
   return spec;
 }
 
-/** Whether scenarios apply. Otherwise, every run has the user's nemeses as they are. */
+/**
+ * Whether a scenario may plan the faults. It may if the user did not specify nemeses, or specified
+ * them without saying when their faults occur. Otherwise every run uses them exactly as given.
+ */
 function leavesScheduleOpen({ nemeses }: RunRequest): boolean {
   return nemeses === undefined || (nemeses.length > 0 && nemeses.every(isSchedulable));
 }
@@ -73,7 +76,10 @@ function firstFeasible(nodeCounts: readonly number[], draw: (nodeCount: number) 
   return draw(Math.max(...nodeCounts));
 }
 
-/** Draws the rest of a run whose `request` has the cluster's size and timeouts. */
+/**
+ * Draws the remaining options of a run. The number of nodes and the system's timeouts have been
+ * chosen already, and are in `request`.
+ */
 function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, random: Random, seed: number): RunSpec {
   const context = scenarioContext(request, 'swarm');
   const { system, options, bug } = context;
@@ -97,13 +103,14 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
     nemeses,
     options,
     operations: (drawnRate * timeLimitMs) / 1000,
-    // An operation takes up to one round trip and one disk sync.
+    // The number of concurrent operations is their rate times their duration, which is up to one
+    // round trip and one disk sync. Index 1 is the maximum of a latency range.
     inFlight: (rate * (2 * link[1] + sync[1])) / 1e6,
   });
   const perNode = random.fork('concurrency').pick(ordersMessages(workload.name) ? [1, 2, 4, 20] : [1, 2, 4]);
 
-  // `...request` lets the user's options override the random ones above it. The fields below it
-  // were computed from the user's options.
+  // Later fields win: the scenario's plan overrides the random choices, and the user's request
+  // overrides both. The fields after `...request` already take the user's options into account.
   const drawn: RunRequest = {
     workload: { module: null, definition: workload, options: {} },
     concurrency: { perNode },
@@ -116,7 +123,8 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
     systemOptions: { ...drawnOptions, ...request.systemOptions },
     latencyUs: { link, sync, read },
   };
-  // This validates all of the user's nemeses, also those that the scenario leaves out.
+  // A scenario may use only some of the user's nemeses. Resolve the spec with all of them first, so
+  // that all are validated, and then again with the scenario's selection.
   const spec = resolveSpec(drawn, seed);
   if (scenario === undefined) {
     return spec;

@@ -57,6 +57,7 @@ export interface PassedRuns {
   readonly runs: number;
 }
 
+/** Returns the kinds of faults that took effect, sorted by name. */
 export function effectiveFaultsOf(situations: readonly SituationCount[] = []): readonly string[] {
   return situations.flatMap(({ kind, name, runs }) => (kind === 'fault' && runs > 0 ? name : [])).sort();
 }

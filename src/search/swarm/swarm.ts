@@ -15,9 +15,15 @@ export interface SwarmRequest {
   readonly count: number;
   /** Whether to continue after an invalid run or a harness failure. */
   readonly keepGoing: boolean;
+  /**
+   * The user's request to stop. Once it is `requested`, no more runs start. Once it is `forced`,
+   * the runs in progress are abandoned too.
+   */
   readonly interrupt: Interrupt;
   readonly onRun: (run: SwarmRun) => void;
-  /** Called when a repeated run produces the same result as the first time. */
+  /**
+   * Some runs are executed twice to test determinism. This is called if both histories are equal.
+   */
   readonly onVerified?: () => void;
   /**
    * The module that worker processes load to execute runs. Defaults to `worker.js` in this folder.
@@ -89,7 +95,10 @@ class Swarm {
     }
   }
 
-  /** Executes a run in the pool. Never rejects: an error becomes a run without a verdict. */
+  /**
+   * Executes a run in the pool. Never rejects: an error becomes a result whose `valid` is null,
+   * which stands for a failure of the harness.
+   */
   async #execute(task: SwarmTask): Promise<SwarmRun> {
     const { pool, runTimeoutMs, worker = new URL('./worker.js', import.meta.url) } = this.#request;
     try {

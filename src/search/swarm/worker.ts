@@ -1,5 +1,5 @@
-// The task that a swarm sends to the pool. It returns a summary, because sending each history back
-// to the main process would be costly.
+// Executes one run of a swarm in a pool of worker processes. It returns a summary, because sending
+// each history back to the main process would be costly.
 
 import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import { redact } from '../../base/secrets/secrets.ts';
@@ -28,8 +28,9 @@ export interface SwarmRun {
   /** The verdict on the run's history. Null if the harness itself failed. */
   readonly valid: Validity | null;
   /**
-   * The code of the AbortedError that ended the run, if any. Such a run must not be repeated
-   * outside of the pool.
+   * The error code, if the run was aborted because the tested code blocked its thread, ran out of
+   * memory or exited. Such a run must be repeated only in a worker, because it would take the main
+   * process down too.
    */
   readonly abortCode?: string;
   /**
@@ -38,11 +39,14 @@ export interface SwarmRun {
    */
   readonly isUsageError?: true;
   readonly summary: string;
-  /** Warnings about this run's verdict, excluding those that depend on the swarm's other runs. */
+  /** The run's warnings, except for gaps in fault coverage, which the swarm's other runs fill. */
   readonly warnings?: readonly string[];
   /** For each kind of fault that was injected, whether it took effect at least once. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;
-  /** Whether operations succeeded under load, and every check passed, except perhaps `sanity`. */
+  /**
+   * Whether operations succeeded under load and the checkers found nothing wrong. Unlike a valid
+   * verdict, this does not require that any fault took effect.
+   */
   readonly hasPassedChecks?: boolean;
   /** The number of operations with each outcome. Absent if the harness failed. */
   readonly outcomes?: OutcomeCounts;
@@ -61,10 +65,12 @@ export interface SwarmRun {
    * system to make progress.
    */
   readonly livenessWindows: number;
+  /** The run's duration in virtual time. */
   readonly virtualNs: number;
   readonly eventCount: number;
+  /** The noteworthy states that nodes reached. The swarm favors options that lead to rare ones. */
   readonly reachedStates: readonly string[];
-  /** The workload, faults and other targets that the run covered. Absent if the harness failed. */
+  /** What the run tested, such as its workload and faults. Absent if the harness failed. */
   readonly situations?: readonly SituationCount[];
   readonly operations?: readonly Operation[] | undefined;
 }
@@ -74,8 +80,8 @@ export default async function executeSwarmTask(task: SwarmTask, definitions: Def
   try {
     return await simulateAndSummarize(task, definitions);
   } catch (error) {
-    // Return a startup crash as a result, because an error loses its signatures when it is sent to
-    // the main process.
+    // A `StartupCrashError` carries the signatures of the crash, which would be lost if it were
+    // sent to the main process as an error. So return it as a result.
     if (error instanceof StartupCrashError) {
       return runOfError(task.options, error);
     }
@@ -118,6 +124,7 @@ async function simulateAndSummarize(
 
 /** Turns the error that ended a run into a run without a verdict. */
 export function runOfError(options: RunSpec, thrown: unknown): SwarmRun {
+  // 'its process' names the run's worker process in the message of an unexpected error.
   const { message, remedy } = asChaosError(thrown, 'its process');
   const run = failedRun(options, redact(remedy === undefined ? message : `${message}. ${remedy}`));
   if (thrown instanceof UsageError) {

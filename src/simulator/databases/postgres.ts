@@ -45,8 +45,8 @@ export interface PostgresOptions {
   readonly settings?: Readonly<Record<string, string>>;
   /**
    * The server that simulations use. By default it is the first of the kinds below that this
-   * machine has, and the verdict names it. If it is missing, the run fails with `no-postgres`
-   * before it starts.
+   * machine has. The run's results say which kind was used. If the server is not available, the run
+   * fails with `no-postgres` before it starts.
    * - `installed`: PostgreSQL 14 or newer, which need not be running. Transactions overlap as in
    *   production. Each run starts a private server.
    * - `container`: the same in a container of `image`, on this machine's Docker engine.
@@ -54,18 +54,19 @@ export interface PostgresOptions {
    * `now()`, `current_timestamp`, `pg_sleep`, `random()` and random UUIDs follow from the seed. So
    * do the timeouts for statements, locks, deadlocks and idle transactions, if they come from
    * `settings`, a connection's parameters or `SET`. PL/pgSQL sees such a timeout or a deadlock as
-   * `query_canceled`. Process IDs, statistics views and the literal `'now'` are real.
+   * `query_canceled`. Process IDs, statistics views and the literal `'now'` are not simulated, and
+   * differ between runs.
    *
-   * A crash loses no commit. So disk faults and crash points on the server are refused with the
-   * UsageError `not-simulated`, and so are kills and power cuts if `settings` allow it to lose
-   * commits. SQL that would reach real files, programs or hosts ends the run with the same error
-   * (SECURITY.md).
+   * The simulation cannot make the server lose a commit. So disk faults on the server, and power
+   * cuts at a chosen disk call, are refused with the UsageError `not-simulated`. So are all kills
+   * and power cuts if `settings` would let a real server lose commits. SQL that would reach real
+   * files, programs or hosts ends the run with the same error (SECURITY.md).
    */
   readonly server?: PostgresServerKind;
   /**
    * An image with PostgreSQL 14 or newer, such as `pgvector/pgvector:pg17`. It implies
-   * `server: 'container'`, whose default is `postgres:17`. Docker runs use it too, and need it to
-   * be based on Debian.
+   * `server: 'container'`, which otherwise uses `postgres:17`. Docker runs use the given image too,
+   * and need it to be based on Debian.
    */
   readonly image?: string;
 }
@@ -106,7 +107,8 @@ exec $as $bin/postgres -D /data/postgres -k /tmp -c 'listen_addresses=*' "$@"`;
  *
  * The server is declared to survive pauses, kills and power cuts. If `settings` turn off `fsync`,
  * `synchronous_commit` or `full_page_writes`, it could lose data, so it is declared to survive only
- * pauses. In both cases it survives the fault `late-writes` and restarts with SIGTERM.
+ * pauses. In both cases it survives graceful restarts, and the fault `late-writes`, which delays
+ * writes.
  */
 export function postgres(options: PostgresOptions = {}): Required<Pick<Dependency, 'port' | 'simulate'>> & Dependency {
   const { migrations } = options;
@@ -145,7 +147,8 @@ async function loadMigrations(
 
   const { dumpMigrated } = await import('./postgres/migration-command.ts');
   const { database = 'postgres', user = 'postgres', server, image } = options;
-  // Docker runs need the dump too, so `server: 'installed'` does not rule out a container here.
+  // The command needs a temporary server to migrate. Any available kind will do unless a container
+  // was requested: `server: 'installed'` concerns only simulations, and Docker runs get here too.
   const needsContainer = image !== undefined || server === 'container';
   const kind = findPostgresServer(needsContainer ? 'container' : undefined);
   return [await dumpMigrated(migrations, request, { database, user, sql: '' }, imageOf(kind, options))];
@@ -181,13 +184,15 @@ function createServer(
     command: () => ['sh', '-c', startScript, 'postgres', user, database, ...toSettingArgs(settings)],
     // A setting that one migration changes must not affect the next.
     files: () => ({ [startFile]: startSqlParts.join('\n;reset all;\n') }),
-    // This matches no file.
+    // Store none of the database's files with the run: this pattern matches no path.
     keepFiles: /^$/,
     acknowledgesCommit,
     chooseServer: (request) => choosePostgresServer(request, { pinned: server, isDurable }),
     survives: ['pause', 'restart', 'late-writes', ...(isDurable ? ['kill', 'power'] : [])],
     simulate: async (machine) => {
       assertHooked(machine);
+      // If a migration command produced the initial data, store the hashes of its dump with the
+      // run.
       const digests = migrations[0]?.digests;
       if (digests !== undefined) {
         machine.recordDump?.(digests);

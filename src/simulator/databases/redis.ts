@@ -22,6 +22,7 @@ export function redis(settings: RedisSettings = {}): Dependency & { readonly por
   const options = Object.entries({ port, dir: '/data', 'protected-mode': 'no', ...otherSettings });
   const command = ['redis-server', ...options.flatMap(([name, value]) => [`--${name}`, value])];
   const isDurable = settings['appendonly'] === 'yes' && settings['appendfsync'] === 'always';
+  // Redis saves a snapshot on exit if `save` has a rule, such as the default `3600 1`.
   const savesOnExit = settings['appendonly'] === 'yes' || /\d/.test(settings['save'] ?? '3600 1');
   return {
     port: Number(port),

@@ -12,6 +12,7 @@ const { create, hasOwn } = Object;
  * that accessor or no such property.
  */
 export class AddedProperty<Process> {
+  /** The built-in object, such as `BigInt.prototype`. */
   readonly owner: object;
   readonly key: PropertyKey;
   /**
@@ -38,6 +39,8 @@ export class AddedProperty<Process> {
         if (this === owner) {
           assign(value);
         } else {
+          // The assignment is to an object that inherits from `owner`, and must not change the
+          // holder.
           set(holder(), key, value, this);
         }
       },
@@ -66,6 +69,7 @@ export class AddedProperty<Process> {
     return holder !== undefined && hasOwn(holder, this.key);
   }
 
+  /** Installs the accessor on the built-in object. `hide` removes it. */
   showAccessor(): void {
     this.#hasAccessor ||= defineProperty(this.owner, this.key, this.#accessor);
   }
@@ -79,7 +83,8 @@ export class AddedProperty<Process> {
 
   /**
    * Replaces the accessor with the property exactly as the process defined it, until `save` is
-   * called.
+   * called. The caller does this before it compares the object's properties to find the process's
+   * changes.
    */
   showOriginal(process: Process): void {
     this.hide();

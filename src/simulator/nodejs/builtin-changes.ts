@@ -13,6 +13,10 @@
 // - properties that the process has changed before, or that its own source assigns by name.
 //
 // Any other change goes unnoticed, and is visible to all processes.
+//
+// A change to an existing property is swapped in and out at each turn. Doing that with a new
+// property would be slow, so an `AddedProperty` installs an accessor instead, which reads and
+// writes the running process's own value.
 
 import { EventEmitter } from 'node:events';
 import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
@@ -36,7 +40,8 @@ const nodeClasses = [EventEmitter, Stream, Readable, Writable, Duplex, IncomingM
 const webClasses = [Blob, ReadableStream, WritableStream, TransformStream, TextDecoder, TextEncoder, DOMException];
 
 // The most common built-in objects, and all known ones. `patchReflection` fills both sets, because
-// they must contain the patched `Date`, which does not exist yet when this module loads.
+// they must contain the simulator's replacement for `Date`, which does not exist yet when this
+// module loads.
 const commonBuiltins = new Set<object>();
 const builtins = new Set<object>();
 
@@ -49,7 +54,7 @@ interface Property {
 }
 
 interface TrackedProperty extends Property {
-  /** The property as it was before the latest turn. */
+  /** The version that other processes see, which is restored when the turn ends. */
   shared: Descriptor;
   /** The process's version, or null if it has not changed the property. */
   own: Descriptor | null;
@@ -77,12 +82,14 @@ export class BuiltinChanges {
   readonly #snapshots = new Map<object, Map<PropertyKey, Descriptor>>();
   readonly #isProgram: boolean;
   #hasEnded = false;
+  /** Whether the process has loaded a module in this turn. */
   #isLoading = false;
 
   /**
-   * If `isProgram` is true, properties that other processes have added are removed during this
-   * process's turns, so that even the `in` operator cannot see them. That is slow, so for clients
-   * and databases such properties merely read as undefined.
+   * `isProgram` is true if the process runs a program under test. In that case, properties that
+   * other processes have added are removed during this process's turns, so that even the `in`
+   * operator cannot see them. That is slow, so for clients and databases such properties merely
+   * read as undefined.
    */
   constructor({ isProgram }: { readonly isProgram: boolean }) {
     this.#isProgram = isProgram;
@@ -91,6 +98,8 @@ export class BuiltinChanges {
   apply(): void {
     applied = this;
     for (const property of addedProperties) {
+      // An object that will be compared with its snapshot must show the property as this process
+      // defined it, and not the accessor.
       if (this.#snapshots.has(property.owner)) {
         property.showOriginal(this);
       } else if (property.isDefinedBy(this)) {
@@ -124,10 +133,14 @@ export class BuiltinChanges {
     }
   }
 
-  /** Call this when the process ends, which may be in the middle of its turn. */
+  /**
+   * Call this when the process ends, which may be in the middle of its turn. In that case, the
+   * cleanup waits until `undo`.
+   */
   end(): void {
     this.#hasEnded = true;
     if (applied !== this) {
+      // `release` returns true if no other process uses the property.
       addedProperties = addedProperties.filter((property) => !property.release(this));
     }
   }
@@ -181,6 +194,7 @@ export class BuiltinChanges {
     this.#isLoading = false;
   }
 
+  /** Keeps a property separate for this process from now on. `shared` is its unchanged version. */
   #track(owner: object, key: PropertyKey, shared: Descriptor): void {
     const matches = (property: Property): boolean => property.owner === owner && property.key === key;
     if (this.#tracked.some(matches)) {
@@ -252,7 +266,7 @@ export function patchReflection(currentProcess: GetProcess): void {
   for (const owner of [...globalObjectNames.map((name) => Reflect.get(globalThis, name)), typedArray, ...nodeClasses]) {
     commonBuiltins.add(owner).add(owner.prototype ?? owner);
   }
-  // Getters are skipped, because they would load parts of Node.
+  // Getters are skipped, because Node uses them to load some globals lazily.
   const classes = [globalThis, Intl]
     .flatMap((namespace) => Object.values(Object.getOwnPropertyDescriptors(namespace as object)))
     .flatMap(({ value }) => (typeof value === 'function' ? [value] : []));

@@ -25,14 +25,20 @@ export class CallSites {
   connection: string | undefined;
   readonly #project: string;
   /**
-   * The sources of the calls that have not been sent yet, by their text and then their identity.
+   * The origins of the announced calls that have not been sent yet, by their text and then by the
+   * object that identifies the call. An *origin* is a source, plus the client whose request the
+   * program was handling.
    */
   readonly #unsent = new Map<string, Map<object, MessageOrigin>>();
-  /** The source of each call, for drivers that send a call again after reconnecting. */
+  /** The origin of each call, for drivers that send a call again after reconnecting. */
   readonly #sources = new WeakMap<object, MessageOrigin>();
   readonly #stacks = new WeakMap<object, () => string>();
   readonly #currentClient: () => string | undefined;
 
+  /**
+   * `project` is the folder of the user's code. `currentClient` returns the address of the client
+   * whose request the program is handling, if any.
+   */
   constructor(project: string, currentClient = (): string | undefined => undefined) {
     this.#currentClient = currentClient;
     this.#project = project;
@@ -64,7 +70,7 @@ export class CallSites {
     return caller === undefined ? innermost : `${innermost}, called from ${caller}`;
   }
 
-  /** Notes where the program is as it does something to `subject`, such as creating a timer. */
+  /** Records the current stack for an object, such as a timer that the program is creating. */
   remember(subject: object): void {
     this.#stacks.set(subject, lazyStack(this.remember, maxPlaceFrames));
   }
@@ -75,8 +81,8 @@ export class CallSites {
   }
 
   /**
-   * Notes that the program is making a call. `identity` is the same if a driver passes the same
-   * call again.
+   * Records the origin of a call that the program is making. `identity` is the driver's object for
+   * the call, if it has one. If the driver resends that object, the call keeps its first origin.
    */
   announce(text: string, identity: object = {}): void {
     const frames = currentFrames();
@@ -103,14 +109,16 @@ export class CallSites {
       return this.#packagesCalled(frames).length === 0 ? { source: this.source(frames), client } : {};
     }
 
-    // Equal calls from different lines cannot be told apart, so none of them has a source.
+    // Calls with the same text look alike on the socket. If they come from different lines, drop
+    // their sources rather than report a wrong one.
     if (new Set([...calls.values()].map(({ source }) => source)).size > 1) {
       for (const [identity, origin] of calls) {
         calls.set(identity, { client: origin.client });
       }
     }
 
-    // Calls are sent in the order in which they were made, unless one waits for a new connection.
+    // Calls are usually sent in order, but one that waits for a new connection can be overtaken. So
+    // prefer the oldest call made for the current client, and otherwise take the oldest of all.
     const [identity, origin] = [...calls].find(([, call]) => call.client === client) ?? calls.entries().next().value!;
     calls.delete(identity);
     if (calls.size === 0) {

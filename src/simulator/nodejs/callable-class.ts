@@ -10,7 +10,7 @@ let pendingThis: object | null = null;
 /**
  * Wraps a class so that it can also be called without `new`, like Node's own classes. Older
  * packages rely on this for inheritance, as in `net.Socket.call(this)`. For that to work, the class
- * must extend a base class wrapped with {@link legacyBaseClass}.
+ * must extend a base class wrapped with `legacyBaseClass`.
  *
  * `alias` is a second class, such as the real `net.Socket`, whose instances also count as instances
  * of the wrapper.

@@ -1,9 +1,13 @@
 // Tracks which simulated process is running, and patches what all processes share.
 //
-// All simulated programs run on the harness's thread, in its realm. Most of what they see is their
-// own (globals.ts, modules/), but some things exist only once: the real `Date.now` and
-// `Math.random`, and the events for uncaught errors, for example. Those are patched here to act for
-// the current process. While there is none, they behave as before, so the patches are never undone.
+// All simulated programs run on the harness's thread, in its realm (its set of built-in objects).
+// Most of what they see is their own (globals.ts, modules/), but some things exist only once: the
+// real `Date.now` and `Math.random`, and the events for uncaught errors, for example. Those are
+// patched here to act for the current process. While no process is running, they behave as before,
+// so the patches need never be undone.
+//
+// A *turn* of a process is one event, with the `process.nextTick` and promise callbacks that follow
+// it.
 
 import buffer from 'node:buffer';
 import { IncomingMessage, OutgoingMessage } from 'node:http';
@@ -29,6 +33,10 @@ interface CurrentProcess {
     readonly eventLoop: EventLoop;
     readonly warn?: ((message: string) => void) | undefined;
   };
+  /**
+   * The process's changes to built-in objects, such as adding `BigInt.prototype.toJSON`. So that no
+   * other process sees them, they are applied for its turn, and collected and undone afterwards.
+   */
   readonly builtinChanges: BuiltinChanges;
   readonly random: Random;
   readonly globals: Readonly<Record<string, unknown>> | null;
@@ -38,6 +46,7 @@ interface CurrentProcess {
   warn(warning: Error): void;
   timeoutSignal(delayMs: number): AbortSignal;
   runInThreadPool<Value>(start: () => Promise<Value>): Promise<Value>;
+  /** Records the program's attempts to use features that the simulator does not support. */
   readonly refusals: { callSite(): string; bypasses(error: Error): boolean; report(error: Error): void };
 }
 
@@ -67,6 +76,7 @@ function beginTurn(next: CurrentProcess | null): void {
  */
 export function enterProcess(process: CurrentProcess, event: () => void): () => void {
   beginTurn(process);
+  // Tell the watchdog that this thread is not blocked.
   heartbeat();
   useTimeZone(process.env);
   try {

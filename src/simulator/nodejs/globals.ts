@@ -45,8 +45,9 @@ type GlobalName = (typeof globalNames)[number];
 
 /**
  * The global classes that come from undici, the package that implements `fetch`, and the file that
- * exports each. The classes that need no network are loaded without the rest, because some programs
- * only probe them, as `pg` does at each start.
+ * exports each. `index.js` loads all of undici. The classes that need no network are loaded from
+ * their own files instead, because some packages, such as `pg`, use them only for feature detection
+ * at startup.
  */
 const webClassFiles = {
   Headers: 'lib/web/fetch/headers.js',
@@ -75,7 +76,9 @@ interface GlobalsDeps {
 export function createGlobals(simProcess: SimProcess, { process, timers, crypto, undici }: GlobalsDeps): SimGlobals {
   const { promises: _, ...timerFunctions } = timers;
   const globals: Record<string, unknown> = Object.create(globalThis);
-  // What a program adds to its `globalThis` must also work as a bare identifier.
+  // After a program sets `globalThis.foo`, a bare `foo` must work too. JavaScript looks that up on
+  // the real global object, so `shareGlobal` adds an accessor there, which forwards to the running
+  // program's value. The `has` trap hides such accessors from programs that have not set the name.
   const globalProxy = new Proxy(globals, {
     defineProperty: (target, name, property) => {
       if (typeof name === 'string') {
@@ -119,7 +122,8 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
     MessageChannel: stubFunction('MessageChannel'),
     BroadcastChannel: stubFunction('BroadcastChannel'),
     fetch: (...args: readonly unknown[]) => {
-      simProcess.callSites?.announce(fetchCall(...args));
+      // Record which line of the program makes this request.
+      simProcess.callSites?.announce(describeFetch(...args));
       const fetch = loadUndici('index.js')['fetch'] as () => unknown;
       return Reflect.apply(fetch, undefined, args);
     },
@@ -152,7 +156,7 @@ function asPartOfNode<Exports>(load: () => Exports): Exports {
 }
 
 /** The method and path of the request that `fetch` sends for these arguments. */
-function fetchCall(input?: unknown, options?: unknown): string {
+function describeFetch(input?: unknown, options?: unknown): string {
   const request = isRecord(input) ? input : {};
   const overrides = isRecord(options) ? options : {};
   const method = overrides['method'] ?? request['method'] ?? 'GET';

@@ -48,8 +48,10 @@ type GetProcess = () => { readonly env: Env; readonly machine: { readonly clock:
 type Callable = (...args: unknown[]) => unknown;
 
 /**
- * Patches the functions of a realm that use the default locale, which ICU reads from the host once.
- * Outside simulated processes, the behaviour is unchanged.
+ * Makes the locale-dependent functions of `realm`, a global object, default to the simulated
+ * process's locale. Setting environment variables would not work, because Node's
+ * internationalization library (ICU) reads them only once. Outside simulated processes, the
+ * behaviour is unchanged.
  */
 export function patchLocale(realm: typeof globalThis, currentProcess: GetProcess): void {
   const intlClasses = Object.getOwnPropertyNames(realm.Intl).filter((name) => /^[A-Z]/.test(name) && name !== 'Locale');

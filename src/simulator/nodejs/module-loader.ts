@@ -41,6 +41,7 @@ interface AsyncLoad {
 
 export interface ModuleLoaderOptions {
   readonly globals: SimGlobals;
+  /** Hides this process's changes to built-in objects, such as prototypes, from other processes. */
   readonly builtinChanges: BuiltinChanges;
   /**
    * Returns the program's version of a built-in Node module. `name` excludes the `node:` prefix.
@@ -74,8 +75,8 @@ interface ModuleInfo {
   /** Whether the module is part of the program's own code, and not of a package. */
   readonly isUserCode: boolean;
   /**
-   * The properties of built-in objects that the module's source assigns. They are computed when the
-   * module first runs.
+   * The properties of built-in objects that the module assigns to, such as
+   * `BigInt.prototype.toJSON`. They are found in its source when the module first runs.
    */
   assignedBuiltins?: ReturnType<typeof findAssignedBuiltins>;
 }
@@ -181,7 +182,10 @@ export class ModuleLoader {
     }) as unknown as NodeJS.Require;
   }
 
-  /** Runs the preloads and then the process's entry module. Resolves to its exports. */
+  /**
+   * Runs the preloads (the modules of `--require` and `--import`), and then the process's entry
+   * module. Resolves to the entry module's exports.
+   */
   async runMain(path: string, cwd: string, { requires, imports }: Preloads): Promise<unknown> {
     // Preloads are resolved as if a file in the working directory had asked for them.
     const preloader = join(cwd, 'NODE_OPTIONS');
@@ -208,8 +212,8 @@ export class ModuleLoader {
   }
 
   /**
-   * Loads an import of an ES module that was itself loaded with `require`, and returns its
-   * namespace.
+   * Imports a module synchronously, and returns its namespace. This serves modules that need no
+   * asynchronous loading, and the `import` statements in an ES module that `require` is loading.
    */
   #importSync(id: string, importer: string): unknown {
     const provided = this.#findProvided(id);
@@ -218,7 +222,8 @@ export class ModuleLoader {
     }
     const file = this.#resolve(id, importer, 'import');
     const exports = this.#loadSync(file, null);
-    const hasNamespace = this.#modules[file] !== undefined && !isData(file) && getSource(file).hasNamespace;
+    // The exports of an ES module or TypeScript file are a namespace already.
+    const hasNamespace = this.#modules[file] !== undefined && !isJsonOrAddOn(file) && getSource(file).hasNamespace;
     return hasNamespace ? exports : this.#namespaceOf(exports, importer);
   }
 
@@ -231,7 +236,7 @@ export class ModuleLoader {
       return this.#importSync(id, importer);
     }
     const file = this.#resolve(id, importer, 'import');
-    const isAsync = !this.#options.providedModules?.has(file) && !isData(file) && getSource(file).isAsync;
+    const isAsync = !this.#options.providedModules?.has(file) && !isJsonOrAddOn(file) && getSource(file).isAsync;
     const wasLoadedSync = file in this.#modules && !this.#asyncLoads.has(file);
     if (!isAsync || wasLoadedSync) {
       return this.#importSync(id, importer);
@@ -362,8 +367,8 @@ export class ModuleLoader {
     const { filename, path, exports } = module;
     const { globals, reached, builtinChanges } = this.#options;
     const info = getModuleInfo(filename);
-    // The code is instrumented even if nobody needs coverage, so that a single run executes the
-    // same code as a run of a swarm.
+    // The user's code is instrumented for coverage even if `reached` is null. A seed then executes
+    // exactly the same code when it is run alone as it does in a swarm, which measures coverage.
     const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: info.isUserCode });
     const code = factory(...globalNames.map((name) => globals[name]));
 
@@ -372,7 +377,7 @@ export class ModuleLoader {
 
     const report = createCoverageReporter(filename, reached);
 
-    const importModule = inTurns((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
+    const importModule = staggerImports((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
     const resolveModule = (id: string): string => pathToFileURL(this.#resolve(id, filename, 'import')).href;
     const importMeta = () => ({
       url: pathToFileURL(filename).href,
@@ -400,6 +405,7 @@ export class ModuleLoader {
   /** The namespace object that `import * as` returns for a CommonJS or built-in module. */
   #namespaceOf(exports: unknown, importer: string): unknown {
     const isTranspiled = (exports as { readonly __esModule?: unknown } | null | undefined)?.__esModule === true;
+    // Under TypeScript's `esModuleInterop`, a module compiled from an ES module is not wrapped.
     if (isTranspiled && importer in this.#modules && getSource(importer).usesEsModuleInterop) {
       return exports;
     }
@@ -440,10 +446,11 @@ type Import = (id: string, names?: unknown) => Promise<unknown>;
 
 /**
  * Makes each of a module's concurrent imports wait until the earlier ones have loaded as far as
- * they can without I/O. Node.js evaluates one graph of modules at a time, and interleaved graphs
- * would enter a cycle at the wrong module.
+ * they can without I/O. This mimics Node.js, which evaluates one import with all its dependencies
+ * before the next. If the imports were interleaved, modules that import each other could run in a
+ * different order than in Node.js.
  */
-function inTurns(load: Import): Import {
+function staggerImports(load: Import): Import {
   let pendingCount = 0;
   let turn: Promise<unknown> = Promise.resolve();
   return async (id, names) => {
@@ -462,6 +469,6 @@ function inTurns(load: Import): Import {
   };
 }
 
-function isData(file: string): boolean {
+function isJsonOrAddOn(file: string): boolean {
   return /\.(json|node)$/.test(file);
 }

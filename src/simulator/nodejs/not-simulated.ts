@@ -1,15 +1,16 @@
 // How the simulator refuses what it cannot simulate. Every function of Node that is not known to be
 // safe becomes a stub that throws, so a new Node version cannot open a way to the real machine
 // unnoticed. refusals.ts decides whether a refusal ends the run.
+//
+// If a refusal makes a program exit during startup, the run will end in an error. But first the
+// program is started again, and gets a do-nothing *placeholder* from the refused call. It can then
+// reach its next unsupported feature, so that a single error lists them all.
 
 import { brandErrorClass } from '../../base/errors.ts';
 import { currentRefusals } from './current.ts';
 import { defineValue, type ModuleExports, overrideModule } from './override-module.ts';
 
-/**
- * The features that programs use for real work, and not just to detect their environment, and what
- * to do about each.
- */
+/** Advice for users whose program needs an unsupported feature, by the feature's name. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [
     /sqlite|libsql/,
@@ -73,8 +74,8 @@ export function stubModule(
 }
 
 /**
- * The stub shares nothing with the real function, whose prototype and `util.promisify.custom` would
- * lead to the real machine.
+ * Returns a function that refuses every call. It copies no properties from the real function, whose
+ * prototype and `util.promisify.custom` would give access to the real machine.
  */
 export function stubFunction(apiName: string): object {
   return function notSimulated(): unknown {
@@ -90,11 +91,7 @@ export function refuse(apiName: string): unknown {
   return currentRefusals()?.bypasses(new NotSimulatedError(apiName)) ? createPlaceholder() : throwNotSimulated(apiName);
 }
 
-/**
- * Creates a value that accepts any use and does nothing. It stands in for an unsupported feature
- * once the run is certain to end in an error. The program can then continue, so that the error also
- * lists any other unsupported features that it needs.
- */
+/** Creates a value that accepts any use and does nothing. */
 export function createPlaceholder(): unknown {
   function target(): void {}
   const placeholder: object = new Proxy(target, {

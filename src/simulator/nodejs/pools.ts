@@ -1,5 +1,6 @@
-// Finds the connections that a program took from a pool and never returned. Traffic cannot show
-// that, because a leaked connection is often closed, and only its slot in the pool remains taken.
+// Finds the connections that a program took from a pool and never returned. Network traffic does
+// not reveal such a leak, because a leaked connection is often closed, and only its slot in the
+// pool remains taken.
 //
 // A pool is recognized by convention: an exported class named `...Pool` with a method such as
 // `acquire` that returns a promise. A *loan* begins when that promise resolves to a connection, and
@@ -12,6 +13,7 @@ import type { CallSites } from './call-sites.ts';
 const takingMethods = ['acquire', 'connect', 'getConnection'];
 const returningMethods = ['release', 'releaseConnection', 'destroy'];
 
+/** The simulated process that takes connections from pools. */
 export interface Borrower {
   readonly isServing: boolean;
   readonly callSites: CallSites | null;
@@ -44,8 +46,9 @@ export class PoolLoans {
   }
 
   /**
-   * Called when the program awaits a promise. A handler is attached only now, because attaching it
-   * earlier would hide an unhandled rejection.
+   * Called when the program awaits a promise. If it is a promise of a connection, the loan is
+   * recorded when it resolves. `onTake` cannot attach this handler, because that would mark a
+   * rejection as handled even if the program never handles it.
    */
   onAwait(promise: Promise<unknown>): void {
     const source = this.#requests.get(promise);
@@ -93,8 +96,11 @@ export class PoolLoans {
 const watchedPools = new WeakSet<object>();
 
 /**
- * Makes the pools that a module exports report to `loans`. Untraced runs wrap the same methods,
- * because a program can see a wrapper in a stack trace.
+ * Wraps the methods of the pool classes that a module exports, so that they report to `loans`. Only
+ * files with "pool" in their path are examined.
+ *
+ * `loans` is undefined if the run is not traced. The methods are wrapped even then, because a
+ * program can see a wrapper in a stack trace, and must behave the same with and without tracing.
  */
 export function watchPools(file: string, exports: unknown, loans: PoolLoans | undefined): void {
   if (!/pool/i.test(file.replace(/.*\/node_modules\//, ''))) {

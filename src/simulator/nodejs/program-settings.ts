@@ -3,7 +3,8 @@ import { parseNodeOptions } from './node-options.ts';
 
 /**
  * The variables that Node.js or the C library reads when a process starts. A simulated program runs
- * inside the harness's process, so setting them could have no effect.
+ * inside the harness's process, so setting them for the program has no effect. Only some flags in
+ * NODE_OPTIONS are supported.
  */
 const startupVariables =
   /^(NODE_(OPTIONS|PATH|DEBUG|EXTRA_CA_CERTS|ICU_DATA|PRESERVE_SYMLINKS|USE_ENV_PROXY|USE_SYSTEM_CA|V8_COVERAGE)|UV_THREADPOOL_SIZE|LD_PRELOAD|OPENSSL_CONF|SSL_CERT_(FILE|DIR))$/;
@@ -29,9 +30,10 @@ export function validateEnvironment(
 }
 
 /**
- * Puts a definition's `files` on a node's disk, unless an earlier start has done so. `folder` is
- * the program's package, which Docker has at /app. A file in either place is an obstacle, because
- * modules are loaded from the real package and would not see it.
+ * Puts the `files` of a system's definition on a node's simulated disk, unless an earlier start has
+ * done so. `folder` is the folder of the program's package, whose path in a container is /app. A
+ * file under either path is an obstacle, because modules are loaded from the real disk, where the
+ * file does not exist.
  */
 export function provideFiles(machine: HookedMachine, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {

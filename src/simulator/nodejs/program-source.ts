@@ -1,9 +1,9 @@
 // Turns a program's file into a function that each simulated process can call with its own globals.
 // The steps, each skipped if the file does not need it:
 //
-// 1. typescript-compiler.ts compiles TypeScript as its project would.
-// 2. transpile.ts translates ES modules to CommonJS, and instruments the user's code for coverage.
-// 3. The remaining `import()` calls are redirected to the simulation's loader.
+// 1. typescript-compiler.ts compiles TypeScript with the settings of the user's project. 2.
+// transpile.ts translates ES modules to CommonJS, and instruments the user's code for coverage. 3.
+// The remaining `import()` calls are redirected to the simulation's loader.
 
 import { readFileSync } from 'node:fs';
 import { compileFunction, Script } from 'node:vm';
@@ -17,7 +17,9 @@ import { isTypeScript, TypeScriptCompiler } from './typescript-compiler.ts';
 
 /**
  * The names of the per-module variables, such as `exports`. They are the parameters of the module's
- * wrapper function.
+ * wrapper function. The first row is that of CommonJS. The second has the helpers that transpiled
+ * code calls for imports, coverage and `import.meta` (jiti is the transpiler). module-loader.ts
+ * implements them.
  */
 const moduleParameters = [
   ...['exports', 'require', 'module', '__filename', '__dirname'],
@@ -74,6 +76,7 @@ export function getCompiledCode(file: string, options: CompileOptions): ProgramC
   // Number the four combinations of the options.
   const kind = 2 * Number(options.mustBeSync) + Number(options.isInstrumented);
   const cache = getOrCreate(codeCache, kind, () => new Map());
+  // The compiler is harness code, so it must not run as part of the simulated process.
   return getOrCreate(cache, file, () => runAsHarness(() => compile(file, options)));
 }
 
@@ -136,8 +139,8 @@ function findImportCalls(code: string, offsets: readonly number[]): readonly num
 }
 
 /**
- * Matches code that ends inside a string argument of `eval` or `Function`, as in
- * `new Function('name', 'return import(name)')`.
+ * Matches the text before an `import()` that is inside a string argument of `eval` or `Function`,
+ * as in `new Function('name', 'return import(name)')`.
  */
 const beforeCodeInString = /\b(Function|eval)\s*\(\s*['"`][^()]*$/;
 
@@ -202,6 +205,7 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
     source: text,
     filename,
     ts: isTypeScript(filename) && compiled === undefined,
+    // Verify that imported names exist, except in TypeScript, where they may be types.
     checksImports: isAsync && !isTypeScript(filename),
     async: isAsync,
     isScript: !hasNamespace,
@@ -213,7 +217,10 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   return wrapInFunction(rewriteDynamicImports(code, file), { filename, isAsync });
 }
 
-/** Separates instrumented code from the JSON of the `CodePositions` at its end. */
+/**
+ * Separates instrumented code from the JSON that the transpiler appends to it, which maps positions
+ * in that code to positions in the original file.
+ */
 function splitPositions(output: string): { readonly code: string; readonly positions?: string } {
   const markerIndex = output.lastIndexOf(positionsMarker);
   if (markerIndex < 0) {

@@ -29,6 +29,10 @@ export interface ProgramOptions extends ProgramStart {
   readonly exitsWhenIdle?: boolean;
   /** Modules that the harness provides to the program, keyed by import specifier or by file. */
   readonly providedModules?: ReadonlyMap<string, unknown> | undefined;
+  /**
+   * Exceptions to what a simulation forbids: native add-ons that the program may load, and commands
+   * that it may try to run, which then fail as if they were not installed.
+   */
   readonly allowed?: Pick<SystemDefinition, 'addOns' | 'optionalCommands'>;
 }
 
@@ -50,6 +54,8 @@ export class Program {
       project: existsSync(folder) ? realpathSync(folder) : folder,
       start,
       exitsWhenIdle: options.exitsWhenIdle ?? false,
+      // Only the process that runs the test's clients has no environment of its own. It loads the
+      // module that defines the system, instead of a program under test.
       isProgram: options.environment !== null,
     });
 
@@ -81,11 +87,16 @@ export class Program {
       globals,
       builtin,
       builtinChanges: simProcess.builtinChanges,
+      // Code coverage for swarms: each executed block of the program is reported through the hook
+      // that counts rarely reached states, under a name such as `server.ts:12`.
       reached: machine.onRareState ?? null,
+      // Instrument database drivers and connection pools, so that a trace can show which code sent
+      // a query or borrowed a connection.
       onLoad: (loaded, exports) => {
         announceDriverCalls(loaded, exports, simProcess.callSites);
         watchPools(loaded, exports, simProcess.waits?.loans);
       },
+      // Replace the packages that cannot run as they are, because they need native code or threads.
       substitute: createSubstitutes(
         simProcess,
         { require: (id) => requireFrom(file)(id), import: (id) => modules.import(id, file) },
@@ -93,9 +104,9 @@ export class Program {
       ),
       providedModules,
     });
-    // `import()` calls are rewritten to `jitiImport()`, which modules receive as a local variable.
-    // Define it as a global too, because code created with `new Function` cannot see local
-    // variables.
+    // The module loader rewrites `import()` calls to `jitiImport()`, a function that each module
+    // receives as a local variable. Define it as a global too, because code created with `new
+    // Function` cannot see local variables.
     shareGlobal('jitiImport');
     Object.defineProperty(globals, 'jitiImport', { value: (id: string) => modules.import(id, file) });
 

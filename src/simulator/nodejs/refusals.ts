@@ -9,7 +9,7 @@ import { sourceLocation } from './source-maps.ts';
 const maxFrames = 200;
 /** How much of a program's last output is searched for the reason of its exit. */
 const maxOutputChars = 4000;
-/** An error that a program printed longer than this before its exit is not the reason. */
+/** Output can explain an exit only if the program exits within this time of printing it. */
 const maxExitDelayNs = 5e6;
 
 interface RefusedProcess {
@@ -43,8 +43,8 @@ export class Refusals {
   }
 
   /**
-   * Names the running line of the user's code, and the package that acts for it:
-   * ` (called by execa at src/pdf.ts:12:3)`.
+   * Returns a suffix for an error message. It names the line of the user's code that is executing,
+   * and the package that this line has called, if any: ` (called by execa at src/pdf.ts:12:3)`.
    */
   callSite(): string {
     const frames = callStack(this.callSite, maxFrames).filter(isUserCode);
@@ -63,7 +63,8 @@ export class Refusals {
 
   /**
    * Whether `error` is already a known obstacle. If so, the program should get a placeholder
-   * instead of the error, so that it can reach further obstacles.
+   * instead of the error, so that it can reach further obstacles. The obstacle is then also
+   * recorded for this node.
    */
   bypasses(error: NotSimulatedError): boolean {
     const { obstacles, node } = this.#process.machine;
@@ -81,6 +82,8 @@ export class Refusals {
   note(error: NotSimulatedError, text = error.message): void {
     this.#errors.set(text, error);
     if (error.remedy !== undefined) {
+      // A suspected obstacle is shown to the user, with its remedy, only if the system fails to
+      // start.
       this.#process.machine.obstacles?.suspect(error);
     }
   }
@@ -96,8 +99,8 @@ export class Refusals {
     }
     machine.log(error.message);
     this.note(error);
-    // A `fork` is fatal even during startup, because no program forks just to detect its
-    // environment.
+    // A `fork` is fatal even during startup, because a program that forks needs the child process,
+    // and is not merely testing whether the feature exists.
     if (isServing || /^\w+\.fork /.test(error.message)) {
       this.#process.terminate(error);
     } else if (error.remedy !== undefined) {

@@ -3,8 +3,8 @@
 //
 // Frameworks catch a handler's error, and often hide it from the client. But they log its stack
 // trace just before or after they respond, so a 5xx response is paired with a stack trace that is
-// logged at nearly the same time. It is also paired with a database error, if it directly follows
-// that error or the resulting rollback.
+// logged at nearly the same time. The response is also paired with a database error, if it is sent
+// right after that error or the resulting rollback.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -31,7 +31,7 @@ export class ServerRecorder {
   readonly #callSites: CallSites;
   readonly #handles: ReadonlySet<object>;
   readonly #accepted = new WeakMap<object, { readonly acceptedNs: number; readonly request: string }>();
-  /** The connection of each request in the log. */
+  /** The connection of each request in `#log.unanswered`. */
   readonly #sockets = new WeakMap<object, Duplex>();
   /**
    * The logged stack traces and the 5xx responses that have not been paired yet. Responses are
@@ -68,6 +68,7 @@ export class ServerRecorder {
       }
     });
     response.once('close', () => {
+      // If the client has left or the connection has failed, the server owes no response.
       if (socket.readableEnded || socket.errored) {
         log.unanswered.delete(accepted);
       }
@@ -89,6 +90,7 @@ export class ServerRecorder {
     }
   }
 
+  /** Scans the bytes that the process receives for error messages from PostgreSQL. */
   onData(socket: object, bytes: Uint8Array): void {
     const reader = this.#errorReaders.get(socket) ?? new PostgresErrorReader();
     this.#errorReaders.set(socket, reader);
@@ -125,6 +127,8 @@ export class ServerRecorder {
     const socket = last && this.#sockets.get(last);
     return {
       handles: describeHandles(this.#handles, callSites),
+      // The line of code that dropped the request, either by destroying its socket or by exiting
+      // while the socket was still open.
       destroyedAt: socket?.destroyed ? callSites.recall(socket) : undefined,
       exitedAt: socket?.writable ? exitedAt : undefined,
     };
@@ -137,6 +141,7 @@ export class ServerRecorder {
     }
   }
 
+  /** Attaches the newest unpaired stack trace to the oldest unpaired 5xx, if both are recent. */
   #pair(): void {
     const { errors, nowNs } = this.#log;
     const isRecent = ({ time }: { readonly time: number }): boolean => nowNs() - time <= pairingWindowNs;

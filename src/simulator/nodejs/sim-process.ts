@@ -65,10 +65,11 @@ export interface ProgramMachine
   extends Pick<HookedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
     Partial<Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
   /**
-   * Records which line of code printed each line of output. It is used if `trace` is null because
-   * the node's traffic is not traced.
+   * A trace that records only which line of code printed each line of output. It is the fallback
+   * for a node that has no full `trace`.
    */
   readonly outputTrace?: HookedMachine['trace'];
+  /** Like `exit`, but also takes the place in the user's code where the process ended. */
   readonly exitAt?: HookedMachine['exitAt'];
 
   readonly cluster: Pick<ClusterInfo, 'nodes' | 'dependencies'>;
@@ -81,13 +82,17 @@ interface SimProcessOptions {
   readonly start: number;
   /** Whether the process exits once it has nothing left to wait for, as Node.js does. */
   readonly exitsWhenIdle: boolean;
-  /** False if the process runs the module that defines a system. */
+  /**
+   * True if the process runs a program under test. False if it runs code from the system's
+   * definition, such as a client, which is less strictly isolated from other processes.
+   */
   readonly isProgram: boolean;
 }
 
 /**
- * The state of one simulated process, which runs an unmodified Node.js program. The program's
- * simulated versions of `node:fs`, `node:net` and other built-in modules all share this object.
+ * The state of one simulated process, which runs unmodified Node.js code (the *program*). The
+ * program's simulated versions of `node:fs`, `node:net` and other built-in modules all share this
+ * object.
  */
 export class SimProcess {
   readonly name: string;
@@ -99,6 +104,7 @@ export class SimProcess {
    * incoming connection.
    */
   readonly asyncResource = new AsyncResource('PROCESS');
+  /** Hides this process's changes to built-in objects, such as prototypes, from the others. */
   readonly builtinChanges: BuiltinChanges;
   isDead = false;
   /** A program's environment variables. They decide its time zone and locale. */
@@ -108,10 +114,13 @@ export class SimProcess {
    * `process.cwd`, as graceful-fs does.
    */
   cwd: string;
-  /** Null unless the run is traced. */
+  /** Finds the line of the user's code that caused an event. Null unless the run is traced. */
   readonly callSites: CallSites | null;
+  /** Tracks unsettled promises in a traced run, to show what a hanging program waits for. */
   readonly waits: Waits | null;
+  /** Tracks the program's attempts to use features that are not simulated. */
   readonly refusals: Refusals;
+  /** Records the unanswered requests and 5xx responses of the program's HTTP servers. */
   readonly servers: ServerRecorder | undefined;
   readonly #project: string;
   /** The open connections, including TLS connections. */
@@ -185,6 +194,7 @@ export class SimProcess {
     });
   }
 
+  /** If the program has closed a server, traces what was still open when the process ended. */
   #traceShutdown(): void {
     const { callSites, machine, name } = this;
     const shutdown = callSites && this.servers?.describeShutdown(callSites, callSites.recall(this));
@@ -202,8 +212,9 @@ export class SimProcess {
   readClockNs(): number {
     const nowNs = this.machine.clock.nowNs() + this.#busyNs;
     this.#lastReadNs = Math.max(nowNs, this.#lastReadNs + clockTickNs);
-    // A busy wait gets far ahead of virtual time. Keep that lead, or the readings would stand still
-    // until virtual time has caught up.
+    // A busy wait reads the clock so often that the readings get far ahead of virtual time. Turn
+    // that lead into a permanent offset. Otherwise a sleep after the busy wait would seem to take
+    // only a microsecond, because virtual time would still be behind the last reading.
     this.#busyNs += Math.max(0, this.#lastReadNs - nowNs - busyWaitLeadNs);
     return this.#lastReadNs;
   }
@@ -233,9 +244,11 @@ export class SimProcess {
   /**
    * Exits the process if it has nothing left to wait for, emitting `beforeExit` first as Node does.
    * Called after each event, once its `process.nextTick` and promise callbacks have all run.
+   * ("Turn" in this method's name means that one event, not a whole turn of the event loop.)
    */
   endTurn(): void {
     if (this.callSites !== null) {
+      // The event is over, so stop attributing the program's calls to the event's connection.
       this.callSites.connection = undefined;
     }
     if (!this.#exitsWhenIdle || this.isDead) {
@@ -418,6 +431,7 @@ export class SimProcess {
 
   /** Exits the program like `process.exit`, calling its `exit` listeners first. */
   exit(reason: string): void {
+    // Note which line of code is exiting. `#traceShutdown` retrieves it with `recall`.
     this.callSites?.remember(this);
     try {
       this.#emitExit();

@@ -2,6 +2,9 @@
 // `program`, which is an ordinary Node.js entry file, or a `simulate` function in the definition.
 // Both run inside a simulated process, whose timers, sockets and files are virtual. The harness
 // runs outside, so its calls to the definition's functions go through `RunInProcess`.
+//
+// A `HookedMachine` is a `SimulatedMachine` plus the simulator's internal hooks, such as tracing.
+// Its `incarnation` counts how often its node has been started.
 
 import { constants } from 'node:os';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -89,7 +92,7 @@ function start(system: SystemDefinition, module: SystemModule | null, machine: S
   return program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
 }
 
-/** How long a dependency that need not listen must run to count as started, in milliseconds. */
+/** How long a dependency without a TCP port must stay up to count as started, in milliseconds. */
 const portlessStartMs = 500;
 
 /**
@@ -115,6 +118,7 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
     allowed: system,
   });
 
+  // A program on the Raft library preloads the probe (src/probe), which writes its trace here.
   if (system.raftLibrary !== undefined) {
     Object.assign(program.builtin('process') as object, { [simulatedTraceKey]: machine.probeTrace });
   }
@@ -143,7 +147,8 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
 
 /**
  * Returns the machine on which to run a program. If the system writes its own traces, the
- * simulator's traffic trace is turned off, because nothing would read it.
+ * simulator's traffic trace is turned off, because nothing would read it. Only `outputTrace`
+ * remains, which records the line of code that printed each line of output.
  */
 function programMachineOf({ observer }: SystemDefinition, machine: HookedMachine): HookedMachine {
   const isObserved = observer?.traceFile?.when?.(machine.cluster.options) ?? true;
@@ -268,7 +273,7 @@ function bindSystemFunctions(system: SystemDefinition, run: RunInProcess): Parti
 
 /**
  * Runs `status` inside the simulated process, and likewise any function in its result, such as the
- * one that computes a digest.
+ * one that computes a hash of the node's data.
  */
 function bindStatus(status: NonNullable<SystemDefinition['status']>, run: RunInProcess): typeof status {
   return (...args) => run(async () => bindMethods({ ...(await status(...args)) }, run));

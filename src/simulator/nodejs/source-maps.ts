@@ -2,7 +2,8 @@
 //
 //   the code that runs  --toFile-->  the file that was loaded  --toSource-->  its source
 //
-// The first undoes transpile.ts. The second follows the file's source map, which comes from the
+// The simulator rewrites the files that it loads (transpile.ts), and the first step maps positions
+// back from the rewritten code. The second step follows the file's source map, which comes from the
 // user's build or from typescript-compiler.ts.
 
 import { readFileSync } from 'node:fs';
@@ -32,8 +33,8 @@ type Translate = (position: Position) => Position | null;
 const translations = new Map<string, { readonly toFile: Translate; readonly toSource: Translate }>();
 
 /**
- * Makes a loaded file's stack frames translatable. `positions` is the transpiler's `CodePositions`
- * in JSON, which is empty if the file runs as it is.
+ * Makes a loaded file's stack frames translatable. `positions` is a JSON array that maps positions
+ * in the rewritten code to positions in the file. It is empty if the file was not rewritten.
  */
 export function registerSourceMaps(file: string, text: string, positions: string): void {
   if (isInPackage(file) || !isUserCode(file)) {
@@ -85,14 +86,15 @@ export function typeScriptLine(file: string, line: number): number {
 }
 
 /**
- * Creates a translation only when it is first needed, because most runs never look at a stack.
- * Its results are cached, because log lines and calls ask for the same few positions.
+ * Creates a translation only when it is first needed, because most runs never look at a stack. Its
+ * results are cached, because the same few positions are looked up again and again.
  */
 function lazily(create: () => Translate): Translate {
   let translate: Translate | undefined;
   const results = new Map<string, Position | null>();
   return (position) =>
     getOrCreate(results, `${position.line}:${position.column}`, () => {
+      // Reading a source map is the harness's work, so it runs outside the simulated process.
       translate ??= runAsHarness(create);
       return translate(position);
     });

@@ -36,6 +36,7 @@ export function prepareStub(machine: HookedMachine, port: number) {
 
   const certificate = stubCertificate(machine.node);
   const startProxy = (program: Program): void => {
+    // The harness's clients run on the host `clients`. Their requests get no injected errors.
     const isHarness = (address = '') => program.process.addresses.hostAt(address) === 'clients';
     const { plain, secure } = createStubProxy({
       http: program.builtin('http') as typeof http,

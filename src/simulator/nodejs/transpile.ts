@@ -21,8 +21,8 @@ interface SourceFile {
   /** Whether the source is TypeScript. */
   readonly ts: boolean;
   /**
-   * Whether to check that imported names exist. TypeScript may import types, which no module
-   * exports at run time.
+   * Whether to check that imported names exist. This is false for TypeScript files, because they
+   * may import types, which no module exports at run time.
    */
   readonly checksImports: boolean;
   /** Whether the code may use top-level `await`. */
@@ -216,8 +216,8 @@ interface ImportPath {
 }
 
 /**
- * A Babel plugin that passes the names of each import to the loader, which fails like Node.js if
- * one is not exported.
+ * A Babel plugin that passes the names of each import to the loader, which throws as Node.js does
+ * if a name is not exported. Only imports with relative paths are checked.
  */
 function checkImports({ template }: Babel): object {
   return {

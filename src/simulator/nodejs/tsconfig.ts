@@ -1,3 +1,5 @@
+// Finds the compiler options with which the simulator compiles a user's TypeScript files.
+
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
@@ -5,7 +7,7 @@ import type TypeScript from 'typescript';
 import { UsageError } from '../../base/errors.ts';
 import { ancestorFolders, isInPackage } from '../../system/program.ts';
 
-/** Loads the compiler, which takes half a second, so only a cache miss should call this. */
+/** Loads the compiler. That takes half a second, so avoid it if a cached result will do. */
 export function loadTypeScript(): typeof TypeScript {
   return createRequire(import.meta.url)('typescript');
 }

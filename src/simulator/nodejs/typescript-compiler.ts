@@ -30,9 +30,9 @@ export function isTypeScript(file: string): boolean {
 
 /**
  * Compiles TypeScript as its project's tsconfig.json says, without checking types. A file is
- * compiled together with its imports, because its output depends on their types: the decorator
- * metadata of an imported enum is `String`, for example. An instance reads each file once, and
- * misses later edits.
+ * compiled together with its imports, because its output depends on their types: if a decorated
+ * field has an imported string enum as its type, `emitDecoratorMetadata` must emit `String`. A
+ * compiler caches what it reads, so it does not notice later edits to a file.
  */
 export class TypeScriptCompiler {
   readonly #outputs = new Map<string, Output>();
@@ -51,9 +51,10 @@ export class TypeScriptCompiler {
   }
 
   /**
-   * Returns the JavaScript for a file, in which aliases from `paths` are relative paths. Returns
-   * null if stripping the types is enough, because there is neither a tsconfig.json nor a
-   * decorator. Throws a SyntaxError, or a UsageError for a broken tsconfig.json.
+   * Returns the JavaScript for a file, with the import aliases of tsconfig.json's `paths` rewritten
+   * to relative paths. Returns null if stripping the types is enough, because there is neither a
+   * tsconfig.json nor a decorator. Throws a SyntaxError, or a UsageError for a broken
+   * tsconfig.json.
    */
   compile(file: string): string | null {
     if (!isTypeScript(file)) {
@@ -142,8 +143,8 @@ export class TypeScriptCompiler {
   }
 
   /**
-   * The types of packages take seconds to load, so they are left out unless the metadata of
-   * decorators or a `const enum` needs them.
+   * Loads `root` and its imports. The type declarations of packages take seconds to load, so they
+   * are left out unless the metadata of decorators or a `const enum` needs them.
    */
   #createProgram(root: string, options: TypeScript.CompilerOptions, host: TypeScript.CompilerHost) {
     const ts = loadTypeScript();
@@ -255,8 +256,9 @@ function emit(
 
 /**
  * Removes the helper `__importStar`, for projects without `esModuleInterop`. There, `import * as f`
- * must yield the module itself, so that `f()` works. Default imports keep the interop, as in tsx.
- * The helper is replaced by spaces to preserve the columns.
+ * must yield the module itself, so that `f()` works. The helper is there because `emitOptions`
+ * always turns `esModuleInterop` on, so that default imports work as they do under the `tsx`
+ * runner. The helper is replaced by spaces to preserve the columns.
  */
 function withoutImportStar(code: string): string {
   return code.replace(/__importStar(?=\(require)/g, (name) => ' '.repeat(name.length));
@@ -264,8 +266,8 @@ function withoutImportStar(code: string): string {
 
 /**
  * A transformer that rewrites aliases from `paths` or `baseUrl` to relative paths, as tsc-alias and
- * Nest's CLI do. A relative specifier of a TypeScript file gets its extension, because Node.js
- * would prefer JSON or stale JavaScript of the same name.
+ * Nest's CLI do. It also turns `./config` into `./config.ts`, because Node.js would otherwise
+ * prefer a `config.json` or a stale `config.js`.
  */
 function rewriteAliases(host: TypeScript.CompilerHost): TypeScript.TransformerFactory<TypeScript.SourceFile> {
   const ts = loadTypeScript();
@@ -298,7 +300,9 @@ function specifierOf(ts: ReturnType<typeof loadTypeScript>, node: TypeScript.Nod
   return isRequire || callee.kind === ts.SyntaxKind.ImportKeyword ? node.arguments[0] : undefined;
 }
 
-/** The file that a specifier must be pointed at, or null if it can stay as it is. */
+/**
+ * Returns the file whose path should replace an import specifier, or null to keep the specifier.
+ */
 function resolveAlias(
   specifier: string,
   importer: string,

@@ -1,8 +1,10 @@
-// Finds out what a program waits for at the end of a traced run. JavaScript cannot list suspended
-// functions, but each `await` makes a promise. So the stack of every unsettled promise is kept. A
-// *handler* is all the code that runs on behalf of one incoming HTTP request.
+// Finds out what a program waits for at the end of a run, so that the report can explain a hang.
+// This is done only if the run records traces. JavaScript cannot list suspended functions, but each
+// `await` makes a promise. So the stack of every unsettled promise is kept. A *handler* is all the
+// code that runs on behalf of one incoming HTTP request.
 //
-// Nothing here may change what the program does: its history must equal that of the untraced run.
+// Nothing here may change what the program does: its history must equal that of the same seed
+// without traces.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
@@ -25,6 +27,7 @@ interface TracedProcess extends Borrower {
 interface Handler {
   /** The client's end of the connection, such as `clients:32768`. */
   readonly client: string;
+  /** Whether the request is still unanswered. */
   readonly isPending: () => boolean;
 }
 
@@ -37,6 +40,7 @@ interface Unsettled {
 }
 
 export class Waits {
+  /** The connections that the program has taken from a pool and not returned. */
   readonly loans: PoolLoans;
   readonly #context = new AsyncLocalStorage<Handler>();
   readonly #unsettled = new Map<object, Unsettled>();
@@ -105,8 +109,9 @@ export class Waits {
       .map((promise) => ({ ...promise, frames: parseStack(promise.stack()).filter((at) => !at.startsWith('node:')) }))
       .map((promise) => ({ ...promise, source: this.#callSites.source(promise.frames) }));
 
-    // Take the most recent suspension in the user's code. Nested async calls are suspended at the
-    // same instant, and the innermost call is suspended first.
+    // Take the most recent suspension in the user's code, as opposed to installed packages. Only
+    // such promises have a `source`. Nested async calls are suspended at the same instant, and the
+    // innermost call is suspended first.
     const own = promises.filter(({ source }) => source !== undefined);
     const innermost = own.find(({ timeNs }) => timeNs === own.at(-1)?.timeNs);
     // Ignore promises from after that suspension, which may belong to a connection that was opened

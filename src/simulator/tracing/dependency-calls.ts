@@ -6,12 +6,13 @@ import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts'
 import type { Transmission } from './traffic-cause.ts';
 
 export class DependencyCalls {
+  /** The anomaly, and the period of the failed operation. */
   readonly #focus: AnomalyFocus;
   /** Holds the calls that the anomaly's node made during the failed operation. */
   readonly #calls: Transmission[] = [];
   /**
-   * Remembers how each route used each dependency before the failure. For each pair, it holds the
-   * first call of the most recent request.
+   * Remembers how each route used each dependency before the failure. A route is an HTTP method and
+   * path. For each route and dependency, this holds the first call that the latest request made.
    */
   readonly #earlierCalls = new Map<string, Transmission>();
 
@@ -43,6 +44,8 @@ export class DependencyCalls {
   ): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null {
     const { anomaly, fromNs, untilNs } = this.#focus;
     const responseTo = ({ response }: Transmission) => (response && response.sentNs <= untilNs ? response : null);
+    // The failed request is the first to the anomaly's node that got a 5xx response, or none in
+    // time.
     const request = requests
       .filter(({ receiver, sentNs }) => receiver === anomaly.nodes?.[0] && sentNs >= fromNs)
       .find((candidate) => responseTo(candidate)?.message.text.startsWith('5') ?? true);

@@ -22,7 +22,7 @@ export interface TracedFileCall {
    * ends, if that is known.
    */
   readonly end?: number | undefined;
-  /** The end of the data that was read or written, if it is text. */
+  /** The last characters of the data that was read or written, if it is text. */
   readonly text?: string | undefined;
   /** The error code of a failed call, or `interrupted` if the process ended during the call. */
   readonly error?: string | undefined;
@@ -34,7 +34,7 @@ interface ChangedFile {
   isUnsynced: boolean;
   /** Whether data that the anomaly is about was written since the file was last synced. */
   isRelevant: boolean;
-  /** Whether the file was opened or emptied, and not read since. */
+  /** Whether the file has not been read since its last `open` call. */
   isUnread: boolean;
   /** A lower bound on the file's size in bytes, derived from the node's writes. */
   size: number;
@@ -47,7 +47,7 @@ interface ChangedFile {
 
 const unchangedFile = { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
 
-/** The importance of each kind of step, from 1 (essential) to 6 (routine). */
+/** The importance of a step (a line of the explanation), from 1 (essential) to 6 (routine). */
 const priorities = { dataLoss: 1, relevant: 2, suspectNode: 3, other: 5 } as const;
 
 /**
@@ -62,7 +62,7 @@ export class FileCallExplainer {
 
   /**
    * `isRelevant` tells whether a text mentions the subject of the anomaly. `suspectNodes` are the
-   * nodes whose file operations all matter to it.
+   * nodes that may have caused the anomaly, so that all their file operations are of interest.
    */
   constructor(isRelevant: (text: string) => boolean, suspectNodes: readonly string[]) {
     this.#isRelevant = isRelevant;

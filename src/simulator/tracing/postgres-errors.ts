@@ -1,9 +1,15 @@
 import type { DatabaseError } from '../../checker/health/failed-requests.ts';
 import { messageType, readFields, readStrings, replyType, splitMessages } from './postgres-messages.ts';
 
-/** A simulated server begins with AuthenticationOk, after an `N` if it has refused encryption. */
+/**
+ * The message AuthenticationOk, by which a connection is recognized as PostgreSQL's. A simulated
+ * server sends it first, or after the single byte `N` with which it refuses encryption.
+ */
 const greeting = 'R\0\0\0\x08\0\0\0\0';
-/** The SQLSTATE of every statement that follows an error in its transaction. */
+/**
+ * The SQLSTATE of every statement that follows an error in its transaction. It is ignored, so that
+ * it does not hide the original error.
+ */
 const inFailedTransaction = '25P02';
 
 /**

@@ -32,11 +32,14 @@ export class PostgresDecoder {
   readonly #statements = new Map<string, string>();
   #summaries: string[] = [];
   #rows: string[] = [];
-  /** The SQL text of the current request's first statement. */
+  /**
+   * The SQL text of the current request's first statement. It is passed to `onMessage` as `call`,
+   * and serves to find the line of the program that sent the request.
+   */
   #call: string | undefined;
 
   /**
-   * Returns a reader if a connection's first bytes look like the PostgreSQL protocol, or null
+   * Returns a decoder if a connection's first bytes look like the PostgreSQL protocol, or null
    * otherwise.
    */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): PostgresDecoder | null {

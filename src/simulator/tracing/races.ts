@@ -1,13 +1,14 @@
 // Names the two statements whose race explains an anomaly, from the traced traffic alone. This is a
-// heuristic for reports, and never changes a verdict. The typical find is a lost update:
+// heuristic for reports, and never changes a verdict. The typical race is a lost update:
 //
 //   n1: SELECT stock FROM items WHERE id = 7        the read
 //   n2: UPDATE items SET stock = 4 WHERE id = 7     the missed write, which commits in between
 //   n1: UPDATE items SET stock = 4 WHERE id = 7     the write that depends on the read
 //
-// Here n1's read is the *loser* of the race, and n2's write is its *rival*. A statement's `parent`
-// is the client request that the node was handling when it sent the statement. The *subject* of an
-// anomaly is the key or element that it is about, and a statement that mentions it is *relevant*.
+// Here n1's read is the *loser* of the race, and n2's write is its *rival*. In the code, a
+// statement's `request` is the message that carried it to the database. That message's `parent` is
+// the client request that the node was handling. The *subject* of an anomaly is the key or element
+// that it is about, and a statement that mentions it is *relevant*.
 
 import { abbreviate } from '../../checker/verdict.ts';
 import { isWrite, mayHaveChangedData, type Transmission } from './traffic-cause.ts';
@@ -20,6 +21,7 @@ const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|
 const redisCommand =
   /^(?:h?(?:m?get|getall|m?set|p?setex|del|exists|(?:in|de)cr(?:by)?)|unlink|[sz](?:add|rem|card)|s(?:ismember|members)|[lz]range|[lr]push|llen) ([^/\s]\S*)/i;
 
+/** The maximum number of statements that the description of a race lists. */
 const maxInterleaved = 14;
 
 export function isStatement(text: string): boolean {
@@ -39,15 +41,15 @@ interface Statement {
   readonly committedNs: number | null;
 }
 
-/** Two statements that raced: `request` is the one that lost, and `text` names both. */
+/** A race as it is reported: the message with the losing statement, and the full description. */
 interface Race {
   readonly request: Transmission;
   readonly text: string;
 }
 
 /**
- * Two statements that raced. `text` calls the loser's request A and the rival's request B, because
- * node names would be ambiguous if both ran on one node.
+ * Two statements that raced. `text` calls the loser's client request A and the rival's client
+ * request B, because node names would be ambiguous if both ran on one node.
  */
 interface Conflict {
   readonly loser: Statement;
@@ -56,16 +58,17 @@ interface Conflict {
 }
 
 /**
- * How soon after a response a node must send a statement on another connection for that to count as
- * its reaction.
+ * If a statement's client request is unknown, it counts as a reaction to a response that its node
+ * received less than this long before.
  */
 const reactionNs = 1e6;
 
 /**
- * Finds the last race about the subject of an anomaly. `requests` are in the order in which they
- * were sent. A race is a deadlock, or a write that commits after another request has read the row
- * and before that request commits its own write. Rows are recognized by their table and a literal
- * in `WHERE`. `cited` are the clients' requests for the anomaly's operations.
+ * Finds the last race about the subject of an anomaly. `requests` are the messages to the database,
+ * in the order in which they were sent. A race is a deadlock, or a write that commits after another
+ * client request has read the row and before that client request commits its own write. Rows are
+ * recognized by their table and a literal in `WHERE`. `cited` are the clients' requests for the
+ * anomaly's operations.
  */
 export function findRace(requests: readonly Transmission[], cited: readonly Transmission[]): Race | null {
   const statements = requests.flatMap((request, index) => toStatement(request, requests.slice(index + 1)));
@@ -107,7 +110,9 @@ function isDeletion({ text }: Statement): boolean {
   return /^(delete|h?del|unlink|[sz]rem) /i.test(text);
 }
 
-/** Lists the statements of both requests in the order in which the database answered them. */
+/**
+ * Lists the statements of both client requests in the order in which the database answered them.
+ */
 function interleave({ loser, rival }: Conflict, all: readonly Statement[]): string[] {
   const first = loser.request.parent;
   const second = rival.request.parent;
@@ -137,7 +142,7 @@ function toStatement(request: Transmission, later: readonly Transmission[]): rea
   const { text } = message;
   const sqlTable = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text)?.[1];
   const table = sqlTable ?? redisCommand.exec(text)?.[1];
-  // A command that Redis has only queued may yet be discarded.
+  // A command that Redis has only queued, inside MULTI, may yet be discarded.
   const isChange = isWrite(request) && mayHaveChangedData(request) && response.message.text !== 'OK QUEUED';
   return [{ request, text, table, response, committedNs: isChange ? findCommitNs(request, later) : null }];
 }
@@ -198,7 +203,8 @@ function findDeadlock(victim: Statement, rivals: readonly Statement[]): Conflict
 }
 
 function findMissedWrite(read: Statement, rivals: readonly Statement[], all: readonly Statement[]): Conflict | null {
-  // A write with a subquery reads when it arrives, but may be answered much later.
+  // A write with a subquery is both the read and the dependent write. It reads when it arrives at
+  // the database, which may be long before it is answered.
   const isAlsoWrite = isWrite(read.request);
   if (isAlsoWrite && !/\bselect\b/i.test(read.text)) {
     return null;

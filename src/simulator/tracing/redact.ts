@@ -33,6 +33,7 @@ function redactJson(text: string): string {
     const start = match.index + field.length;
     const value = leadingJsonValue(text.slice(start), quote);
     const isInRedactedValue = match.index < copiedUpTo;
+    // A JSON field named `key` is kept, because it usually identifies a record.
     if (isInRedactedValue || name === 'key' || !isSecretSetting(name, value.trim())) {
       continue;
     }

@@ -15,14 +15,18 @@ interface ParsedValue {
   readonly end: number;
 }
 
-/** Reads one direction of a Redis connection and summarizes each command or reply. */
+/**
+ * Reads one direction of a Redis connection and summarizes each command or reply. `onMessage`
+ * receives the summary and, for a command, its identifier from `redisCall`.
+ */
 export class RedisDecoder {
   readonly #onMessage: (text: string, call?: string) => void;
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
 
   /**
-   * Returns a reader if a connection's first bytes look like the Redis protocol, or null otherwise.
+   * Returns a decoder if a connection's first bytes look like the Redis protocol, or null
+   * otherwise.
    */
   static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
@@ -62,8 +66,9 @@ function describeReply(text: string): string {
 }
 
 /**
- * Returns the key that matches a command in the traffic to the driver call that sent it
- * (nodejs/call-sites.ts): its name and the start of its first argument.
+ * Returns an identifier for a command: its name and the start of its first argument, such as `get
+ * k1`. nodejs/call-sites.ts computes the same identifier when the program calls its Redis library,
+ * so a command on the wire can be matched to the line of code that sent it.
  */
 export function redisCall(command: string): string {
   const [name = '', argument = ''] = command.split(/\s+/, 2);

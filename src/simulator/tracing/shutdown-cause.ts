@@ -1,11 +1,12 @@
-// Says why a graceful shutdown dropped a request or did not end. The evidence is the line
-// `shutdown`, which a process that has closed its server adds to its trace as it ends.
+// Says why a graceful shutdown dropped a request or did not end. When a simulated process ends
+// after closing its server, it adds a `shutdown` entry to its trace. The explanation comes from
+// that entry.
 
 import { formatList } from '../../checker/verdict.ts';
 
 /**
- * The trace line `shutdown`. A *place* is a line of code, perhaps with its caller: `db/pool.js:12,
- * called from app.js:3`.
+ * The `shutdown` entry of a trace. A *place* is a line of code, perhaps with its caller:
+ * `db/pool.js:12, called from app.js:3`.
  */
 export interface TracedShutdown {
   readonly time: number;
@@ -13,13 +14,16 @@ export interface TracedShutdown {
   readonly node: string;
   /** Whatever still kept the process alive, such as `1 timer from app.js:3`. */
   readonly handles: readonly string[];
-  /** The place that destroyed the connection of a request without a response. */
+  /** The place that destroyed the connection of a request that was still unanswered. */
   readonly destroyedAt: string | undefined;
   /** The place that called `process.exit` while a request had no response. */
   readonly exitedAt: string | undefined;
 }
 
-/** Returns the cause of an anomaly of the checker `shutdowns`, or null if the trace has none. */
+/**
+ * Explains a failed shutdown, or returns null if the trace shows no cause. `kind` is the kind of
+ * anomaly: `shutdown-timeout` if the process did not exit in time, and otherwise a dropped request.
+ */
 export function describeShutdown(
   kind: string,
   { node, handles, destroyedAt, exitedAt }: TracedShutdown,

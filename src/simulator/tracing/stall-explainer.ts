@@ -1,9 +1,11 @@
 // Says why a simulated service hangs, does not recover, or does not resume its work. The evidence
-// is its traffic, and the line `waits` with which each program's trace ends (nodejs/waits.ts).
+// is its traffic, and the last line of each program's trace, which says what the program was still
+// waiting for.
 //
 // A *request* comes into a node from a client. A *call* goes out from a node, such as a SQL
 // statement. A *loop* is a call that the node repeats outside any request, as when it polls for
-// jobs.
+// jobs. Requests and calls are both `Transmission`s, and a call's `parent` is the request that the
+// node was handling when it made the call.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -11,7 +13,10 @@ import { formatList } from '../../checker/verdict.ts';
 import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
 import type { Transmission } from './traffic-cause.ts';
 
-/** The last line of a program's trace. All its times are on the trace's clock. */
+/**
+ * The last line of a program's trace. Its times are trace timestamps, like a transmission's
+ * `message.time`. In contrast, `sentNs` counts from the start of the run.
+ */
 export interface TracedWaits {
   readonly time: number;
   readonly what: 'waits';
@@ -28,6 +33,7 @@ export interface TracedWait {
   readonly source: string | undefined;
   /** The place that made the awaited promise, such as `pg-pool/index.js:35`. */
   readonly promise: string | undefined;
+  /** When the wait began. Undefined if the code awaits no promise. */
   readonly sinceNs: number | undefined;
 }
 
@@ -42,10 +48,11 @@ export interface TracedLoan {
  * progress.
  */
 const minAgeNs = 3e9;
-/** A statement that is sent this often outside any request counts as a worker's loop. */
+/** A call that is made this often outside any request counts as a worker's loop. */
 const minRepeats = 3;
 
 export class StallExplainer {
+  /** The anomaly to explain, and the period without progress (`stall`). */
   readonly #focus: AnomalyFocus;
   readonly #findRequest: (node: string, client: string) => Transmission | undefined;
   readonly #programs: TracedWaits[] = [];
@@ -55,7 +62,10 @@ export class StallExplainer {
   readonly #callsByReceiver = new Map<string, Transmission>();
   /** The last request that each node has answered. */
   readonly #lastAnswered = new Map<string, Transmission>();
-  /** The calls outside any request, by their sender and their first words. */
+  /**
+   * The calls outside any request, grouped by their sender and the start of their text, ignoring
+   * quoted strings and words with digits.
+   */
   readonly #loops = new Map<string, { readonly count: number; readonly last: Transmission }>();
 
   constructor(focus: AnomalyFocus, findRequest: (node: string, client: string) => Transmission | undefined) {
@@ -124,8 +134,9 @@ export class StallExplainer {
 
     const subject = `${node}'s handler of ${request.message.text} fails`;
     const calls = [...this.#callsByReceiver.values()].filter(({ sender }) => sender === node);
-    // Drivers often lose the asynchronous context, so a call may have no `parent`. Such a call is
-    // attributed to the request if it was sent while the request was being handled.
+    // Database drivers often lose the asynchronous context that links a call to its request, so a
+    // call may have no `parent`. Such a call is attributed to the request if it was sent while the
+    // request was being handled.
     const isForRequest = ({ parent = request, sentNs }: Transmission): boolean =>
       parent === request && request.sentNs <= sentNs && sentNs <= request.response!.sentNs;
     const error = calls.filter(isForRequest).find(isAnsweredWithError);
@@ -136,6 +147,7 @@ export class StallExplainer {
       .filter(({ sentNs }) => request.sentNs - sentNs >= minAgeNs)
       .map(({ receiver, sentNs }) => `${receiver} no request since ${formatElapsed(sentNs)}`);
     const guess = 'it may have stopped reconnecting, or may be repeating an old error';
+    // Make this guess only if the node has stopped calling every machine that it used to call.
     return silences.length < Math.max(1, calls.length)
       ? []
       : [`${subject}, and ${node} has sent ${formatList(silences)}: ${guess}`];

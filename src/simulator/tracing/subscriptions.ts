@@ -27,8 +27,8 @@ export class Subscriptions {
     if (isSubscribing || unsubscribe.test(message.text)) {
       this.#byNode.delete(sender);
     }
-    // Ignore a subscription that was made while handling a request, because it may legitimately end
-    // with that request.
+    // Ignore a subscription that was made while handling a client's request (`parent`), because it
+    // may legitimately end with that request.
     if (isSubscribing && parent === undefined) {
       this.#byNode.set(sender, { request });
     }

@@ -133,6 +133,10 @@ class CallDescriber {
   }
 }
 
+/**
+ * Returns a call's name in the trace. An `open` that discards the file's contents is called
+ * `empty`, and a write that is durable at once is called `write-sync`.
+ */
 function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileCall['call'] {
   if (name === 'open' && file?.flags.truncate === true) {
     return 'empty';
@@ -141,7 +145,9 @@ function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileC
 }
 
 /**
- * Updates the file's offset after a read or write, and returns the value for `TracedFileCall.end`.
+ * Updates the file's offset after a read or write. For a write, returns the offset at which it
+ * ended. For a read, returns the size of the file. Returns undefined if that number is not known,
+ * as for a write in append mode.
  */
 function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): number | undefined {
   const end = Number(position ?? file.offset) + bytes;
@@ -162,7 +168,8 @@ const maxRedactedBytes = 4096;
  * at the end, whether a program appends to a file or replaces it.
  */
 function previewText(data: Uint8Array): string {
-  // Redact a much longer tail than is shown, because a secret is recognized only by its beginning.
+  // Redact a much longer tail than is shown, because `redact` would miss a secret whose beginning
+  // has been cut off.
   const tail = new TextDecoder().decode(data.subarray(-maxRedactedBytes));
   const text = redact(tail)
     .slice(-4 * maxPreviewChars)

@@ -1,6 +1,7 @@
 // Finds the request that caused an element, such as an order that a client added, to be duplicated
 // or lost. A typical cause is a retry after a lost response. It matches known patterns against the
-// message summaries from traffic.ts, and blames nothing if none fits.
+// message summaries from traffic.ts, such as `OK UPDATE 0` for an SQL response, and blames nothing
+// if none fits.
 
 import type { TracedMessage } from './traffic.ts';
 
@@ -20,13 +21,16 @@ export interface Transmission {
   readonly parent: Transmission | undefined;
 }
 
-/** The request that caused an anomaly, and a clause that says why. */
+/**
+ * The request that caused an anomaly. `clause` says why, and is appended to the report's sentence
+ * about that request. An example is ", and does not send it again".
+ */
 export interface TrafficCause {
   readonly request: Transmission;
   readonly clause: string;
 }
 
-/** A cause that is not a single message, as a sentence about a node. */
+/** A cause of an anomaly that is not a single message. `text` says what `node` did wrong. */
 export interface Cause {
   readonly node: string;
   readonly timeNs: number;
@@ -62,8 +66,8 @@ export function isWrite({ message }: Transmission): boolean {
  */
 export function findDuplicateCause(writes: readonly Transmission[]): TrafficCause | null {
   const repeats = findRepeats(writes.filter(mayHaveChangedData));
-  // Prefer a retry of an unanswered request. Its receiver then repeats its own requests too, but
-  // those are only consequences.
+  // Prefer a retry of an unanswered request. A service that receives a retry also repeats its
+  // requests to the database, but those repeats are only consequences.
   const retry = repeats.find(({ first, repeat }) => !isAnsweredBefore(first, repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
   const afterServerError = repeats.find(({ first }) => /^5\d\d/.test(first.response?.message.text ?? ''));
@@ -85,6 +89,7 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   }
 
   // The sender may have given up because its retry ran into the effect of its own first attempt.
+  // For example, a repeated INSERT fails because the row now exists.
   const repetition = findRepeats(writes).find(({ first, repeat }) => repeat === last && mayHaveChangedData(first));
   const first = repetition?.first;
   const answer = last.response?.message.text ?? '';
@@ -107,7 +112,8 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
 
 /**
  * Finds a client request that a node answered with success, although the database had not confirmed
- * the COMMIT for it.
+ * the COMMIT for it. `statements` are the requests to the database, and `succeeded` are the client
+ * requests to examine.
  */
 export function findUnconfirmedCommit(
   statements: readonly Transmission[],
@@ -129,8 +135,8 @@ export function findUnconfirmedCommit(
 export function mayHaveChangedData({ message, arrivedNs, response }: Transmission): boolean {
   const answer = response?.message.text ?? '';
   // Redis's INCR and DECR return the new value, so a reply of 0 does not mean that nothing changed.
-  const isCounted = /^[hz]?(in|de)cr/i.test(message.text) && answer.startsWith('OK');
-  return arrivedNs !== null && (isCounted || !noEffect.test(answer));
+  const isCounterUpdate = /^[hz]?(in|de)cr/i.test(message.text) && answer.startsWith('OK');
+  return arrivedNs !== null && (isCounterUpdate || !noEffect.test(answer));
 }
 
 const idOrTimestamp = /[\da-f][\da-fTZ:.-]{11,}/g;

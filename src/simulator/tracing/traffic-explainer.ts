@@ -1,10 +1,13 @@
-// Turns the traces of simulated programs into the steps of an anomaly's explanation.
+// Turns the traces of simulated programs into an anomaly's explanation. A *step* here is a row of
+// the report's sequence diagram. The *focus* holds the anomaly, its client operations, and the
+// period to explain, from `fromNs` to `untilNs`.
 //
 // Events arrive in the order of time. Each `sent` is paired with its `received`, and each request
-// with its response, into a `Transmission`. A message is relevant if it mentions the subject of the
-// anomaly: its element, or else the keys of its operations. At the end, traffic-cause.ts and
-// races.ts look for the request to blame, and stall-explainer.ts for the reason of a stall.
-// subscriptions.ts finds a lost subscription, and shutdown-cause.ts explains a failed shutdown.
+// with its response, into a `Transmission`. A message is *relevant* if it mentions the anomaly's
+// *subject*. The subject is an element, such as one that a set has lost, or else the keys of the
+// operations. At the end, traffic-cause.ts and races.ts look for the request to blame, and
+// stall-explainer.ts for the cause of a stall (a period without progress). subscriptions.ts finds a
+// lost subscription, and shutdown-cause.ts explains a failed shutdown.
 
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -48,13 +51,16 @@ const causeFinders = new Map([
 
 const shutdownKinds = ['dropped-request', 'shutdown-timeout'];
 
-/** The anomalies that a missed notification can cause. */
+/** The anomalies that a missed pub/sub notification can cause. */
 const missingDataKinds = ['lost', 'stale', 'stale-read', 'not-converged'];
 
-/** The summary of data in an unknown protocol, which is neither a request nor a response. */
+/**
+ * For data in an unknown protocol, the trace has only a size, such as `12 bytes`. Such data counts
+ * as neither a request nor a response.
+ */
 const unknownData = /^\d+ bytes$/;
 
-/** How many of the last statements before an anomaly are searched for a race. */
+/** How many of the last database statements before an anomaly are searched for a race. */
 const maxStatements = 1000;
 
 /** The importance of each kind of step, from 1 (essential) to 6 (routine). */
@@ -70,9 +76,9 @@ class TrafficExplainer implements TraceExplainer {
   readonly #stalls: StallExplainer | undefined;
   readonly #dependencyCalls: DependencyCalls;
   readonly #subscriptions = new Subscriptions();
-  /** The end of the first process that stopped on the anomaly's node since the anomaly began. */
+  /** The first shutdown of a process on the anomaly's node since the anomaly began. */
   #shutdown: TracedShutdown | null = null;
-  /** The latest request that each node has received from each endpoint. */
+  /** The latest request that each node has received from each endpoint (`host:port`). */
   readonly #latestRequests = new Map<string, Transmission>();
   /**
    * The messages that have not arrived, and the requests that have no response, by the two
@@ -89,7 +95,7 @@ class TrafficExplainer implements TraceExplainer {
   readonly #statements: Transmission[] = [];
   /** The clients' requests that arrived during an operation of the anomaly. */
   readonly #clientRequests: Transmission[] = [];
-  /** Whether a node has passed the subject of the anomaly on to another node or to a file. */
+  /** Whether a node may have passed the anomaly's subject on to another node or to a file. */
   #isPassedOn = false;
 
   constructor(focus: AnomalyFocus, nodes: readonly string[], onStep: (step: ExplanationStep) => void) {
@@ -159,11 +165,15 @@ class TrafficExplainer implements TraceExplainer {
     const nodes = new Set(candidates.map(({ receiver }) => receiver));
     const [node] = nodes;
 
-    // The node that was asked may have responded in a protocol that is not decoded, such as TLS.
+    // If some client traffic could not be decoded, as with TLS, the true response may be in it.
     const isDoubtful = this.#clientRequests.some(({ message }) => unknownData.test(message.text));
     return nodes.size === 1 && !isDoubtful ? node : undefined;
   }
 
+  /**
+   * If a lost or stale write was acknowledged before it was replicated or stored, returns a clause
+   * that says so, to append to the description of the response. Otherwise returns an empty string.
+   */
   describeConflict({ invocation }: Pair): string {
     const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !this.#focus.isRead(invocation);
     if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) {
@@ -239,16 +249,16 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   #addFileCall(timeNs: number, call: TracedFileCall): void {
-    // The trace has only the end of the data, so any write during the anomaly may contain its
-    // subject.
+    // The trace keeps only the last bytes of each file write, so any file write during the anomaly
+    // may have contained the subject.
     if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) {
       this.#isPassedOn = true;
     }
     const step = this.#files.explain(timeNs, call);
     // A data loss before the anomaly's operations began cannot have affected their data.
     const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
-    // For a lost write, blame no file call here. report/explanation/missing-sync.ts has better
-    // evidence: the disk's own record of what it has lost.
+    // If a client's write was lost, blame no file call here. report/explanation/missing-sync.ts has
+    // better evidence: the disk's own record of what it has lost.
     const isBlameless = isEarlier || this.#focus.anomaly.kind === 'lost';
     if (step !== null) {
       this.#onStep(isBlameless ? { ...step, isViolation: false } : step);
@@ -367,7 +377,10 @@ function isResponse(text: string): boolean {
   return /^(?:\d{3}|OK|ERROR)\b/.test(text) && !unknownData.test(text);
 }
 
-/** An operation that has not completed ends at 0, so that no later time counts as during it. */
+/**
+ * Returns the period of an operation. If it never completed, `untilNs` is 0, so that no message is
+ * attributed to it.
+ */
 function intervalOf({ invocation, completion }: Pair): { readonly fromNs: number; readonly untilNs: number } {
   return { fromNs: invocation.time ?? 0, untilNs: completion?.time ?? 0 };
 }
@@ -387,8 +400,9 @@ function succeededDuring(pair: Pair, { sentNs, response }: Transmission): boolea
 }
 
 /**
- * Removes and returns a connection's first message that matches, or else its first message: sender
- * and receiver may split data differently.
+ * Removes and returns a connection's first message that matches, or else its oldest message. There
+ * may be no match, because the receiver can read the data in different chunks than the sender
+ * wrote.
  */
 function takeFrom(
   queues: Map<string, Transmission[]>,

@@ -1,3 +1,6 @@
+// Turns the bytes on a simulated program's connections into one-line summaries for its trace, so
+// that reports can show which requests and queries it sent and received.
+
 import type { Socket } from '../../base/ports/sockets.ts';
 import type { ExplanationStep } from '../../system/explanation.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
@@ -9,8 +12,8 @@ import { RedisDecoder } from './redis-traffic.ts';
 export const maxSummaryChars = 120;
 
 /**
- * How much of a text is searched for credentials before it is shortened. A credential that is cut
- * off may not be recognized.
+ * How much of a text is searched for credentials to redact. This is more than the trace keeps,
+ * because shortening the text first could cut a credential in two and make it unrecognizable.
  */
 const maxRedactedChars = 1000;
 
@@ -23,8 +26,8 @@ const maxHeaderValueChars = 200;
 type Headers = NonNullable<ExplanationStep['headers']>;
 
 /**
- * Receives a message's summary. For a request, `call` is the text by which the program's call is
- * recognized (see call-sites.ts).
+ * Receives a message's summary. For a request, `call` is an identifying text such as `GET /orders`.
+ * It is used to look up the line of the user's code that sent the request.
  */
 type OnMessage = (text: string, call?: string, headers?: Headers) => void;
 
@@ -207,9 +210,10 @@ export function createTraceDecoder(
 }
 
 /**
- * Returns the layer at which a connection is traced, or null if it is not traced. HTTPS to a stub
- * (a stand-in for an outside host) is traced after decryption. The local connection between the
- * stub and its proxy is not traced.
+ * Returns the layer at which a connection is traced, or null if it is not traced. An outside host
+ * such as api.stripe.com is played by a stub, with a proxy on the same host that handles HTTPS.
+ * Connections to that proxy are traced after decryption. The proxy's own connection to the stub
+ * would only repeat their messages, and is not traced.
  */
 export function tracedLayer({ local, remote }: Socket): 'tcp' | 'tls' | null {
   if (local.host === remote.host && isOutsideHost(local.host)) {

@@ -4,7 +4,7 @@
 // turns, each of which is one `setImmediate` callback. A turn runs events until one of them may
 // have queued a continuation, and then returns to Node.js. This keeps two invariants:
 //
-// - Events run in the order of their times, and then of their scheduling.
+// - Events run in the order of their times, and ties in the order of their scheduling.
 // - The continuations of an event finish before the next event, so real timing decides nothing.
 
 import { assert } from '../../base/assert.ts';
@@ -75,7 +75,8 @@ export function virtualClock(): VirtualClock {
     callback: () => void,
   ): Timer => {
     assert(Number.isFinite(delayMs) && delayMs >= 0, () => `timer delay must be finite and >= 0, got ${delayMs}`);
-    // A process that has made a blocking call is ahead of the loop.
+    // Count from the process's own time. A blocking call, such as a synchronous disk write,
+    // advances that time beyond the loop's.
     const startNs = process?.nowNs ?? loop.nowNs;
     return queue.push(time.timerDueNs(startNs, delayMs), process, callback);
   };
@@ -107,13 +108,17 @@ export function virtualClock(): VirtualClock {
       return { process, clock: processClock };
     },
     run: (untilNs = Number.POSITIVE_INFINITY) => loop.run(untilNs),
-    drive: (scenario, untilNs = Number.POSITIVE_INFINITY) => loop.drive(scenario, untilNs),
+    drive: (work, untilNs = Number.POSITIVE_INFINITY) => loop.drive(work, untilNs),
     hold: () => loop.hold(),
     eventCount: () => loop.eventCount,
   };
 }
 
-/** Work that needs a turn to itself. It returns a function to call after that turn, or null. */
+/**
+ * Work after which the turn must end, such as an event of an ordinary Node.js program, which may
+ * queue continuations that the clock does not know about. It returns null, or a cleanup function to
+ * call once those continuations have run.
+ */
 type TurnEntry = () => (() => void) | null;
 
 /** Runs the events of a virtual clock. `VirtualClock` documents `run`, `drive` and `hold`. */
@@ -186,7 +191,8 @@ class VirtualEventLoop {
     return new Promise((resolve, reject) => {
       // Turns are scheduled in batches. This counts the remaining turns of the current batch.
       let scheduledTurns = 0;
-      // A batch can outlive its run, and by then a later run may have set its own `#resumeLoop`.
+      // Turns may still be scheduled when this call of `#runEvents` ends, and a later call may set
+      // its own `#resumeLoop`. So a comparison with null would not be enough.
       const isRunning = (): boolean => this.#resumeLoop === scheduleTurns;
       const end = (settle: () => void): void => {
         this.#resumeLoop = null;
@@ -196,13 +202,14 @@ class VirtualEventLoop {
 
       const turn = (): void => {
         scheduledTurns -= 1;
-        // The rest of a batch does nothing once this run has ended, or while time is on hold.
+        // The rest of a batch does nothing once this call has ended, or while time is on hold.
         if (!isRunning() || this.#holdCount > 0) {
           return;
         }
         try {
-          // The last turn of a batch runs no events and only cleans up after the previous one. Node
-          // may handle real I/O next, which must not run in the context of a simulated process.
+          // The last turn of a batch runs no events and only cleans up after the previous turn.
+          // Node may handle real I/O next, which must not run in the context of a simulated
+          // process.
           if (scheduledTurns === 0) {
             this.#endTurn();
           } else if (this.#runTurn(untilNs, shouldStop)) {

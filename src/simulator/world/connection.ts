@@ -3,9 +3,14 @@
 //   client end --- outbound pipe ---> server end
 //   client end <-- outbound pipe ---- server end
 //
-// An end is what a process holds: an `Endpoint` for the port `Network`, or a `SocketEnd`
-// (sockets.ts) for `Sockets`. Pipes stand for the kernel's TCP, so they keep working while a
-// process is paused. Whatever the process itself must see goes through `process.deliver`.
+// An end is what a process holds: an `Endpoint` if it uses the `Network` interface, as the Raft
+// library does, or a `SocketEnd` (sockets.ts) if it uses `Sockets`, on which `node:net` is built.
+// Pipes stand for the kernel's TCP, so they keep working while a process is paused. Whatever the
+// process itself must see goes through `process.deliver`.
+//
+// A *link* is the one-way path between two hosts, which all their pipes share. Faults can *cut* a
+// link, so that nothing passes, or *degrade* it, for example with delay, loss or resets. A
+// *message* is the data of one write.
 
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
@@ -242,8 +247,8 @@ export class Endpoint implements Connection, PipeEnd {
  * Later segments are blocked in the meantime. A lost acknowledgement has the same effect.
  *
  * There is one exception: data dropped by a packet-loss fault, as opposed to a cut link, is
- * retransmitted only on connections opened through the `Sockets` interface. On other connections it
- * never arrives. See MemoryNetwork.
+ * retransmitted only on connections opened through the `Sockets` interface. On `Network`
+ * connections the whole message is lost, and later ones still arrive.
  */
 export class Pipe {
   readonly wire: NetworkLayer;
@@ -272,7 +277,8 @@ export class Pipe {
   readonly #firstDegradation: Degradation | null;
   /**
    * The number of responses sent while `#firstDegradation` was in effect. The fault
-   * `reset-handshakes` treats the first few as the application's handshake.
+   * `reset-handshakes` resets connections during their first few responses, which it takes for the
+   * application's handshake.
    */
   #responseCount = 0;
   /** When the latest segment arrives, which may be in the future. */
@@ -336,8 +342,8 @@ export class Pipe {
   }
 
   /**
-   * Gives the fault `reset-idle` a chance to reset the connection. It applies only to the pipe from
-   * the server, and only if both directions are idle.
+   * Lets the fault `reset-idle` decide whether to reset the connection. Does nothing unless this is
+   * the pipe from the server and both directions are idle.
    */
   resetIfIdle(): void {
     const requests = this.receiver?.outbound;
@@ -352,8 +358,8 @@ export class Pipe {
   }
 
   /**
-   * The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they draw
-   * no random numbers.
+   * The outcome of a keepalive probe. Probes take no time and ignore random loss, so that they do
+   * not change the simulation's sequence of random numbers.
    */
   probe(): 'acknowledged' | 'reset' | 'lost' {
     const cutLink = [this.#link, this.#reverseLink].find(({ cutCount }) => cutCount > 0);
@@ -405,8 +411,8 @@ export class Pipe {
       return null;
     }
     if (degradation !== this.#firstDegradation) {
-      // The connection is older than the fault. Pass 0, so that `reset-handshakes` may hit any of
-      // its responses and force the client to reconnect.
+      // The connection is older than the fault. Claim that it had no earlier responses, so that
+      // `reset-handshakes` may hit any of its responses and force the client to reconnect.
       return degradation.sampleResetOffset(data, 0);
     }
     const earlierCount = this.#responseCount;
@@ -555,7 +561,7 @@ export class Pipe {
     this.wire.schedule(this.#retransmitNs, () => this.#retransmit());
   }
 
-  /** Retransmits the first queued segment to probe whether the link works in both directions. */
+  /** Retransmits the first queued segment to test whether the link works in both directions. */
   #retransmit(): void {
     if (this.#state !== 'stalled') {
       return;
@@ -564,7 +570,7 @@ export class Pipe {
       this.#failSender('ETIMEDOUT', 'timed out waiting for an acknowledgement');
       return;
     }
-    // The queue may be empty, if only an acknowledgement was lost. The probe then has no data.
+    // The queue may be empty, if only an acknowledgement was lost. An empty segment is then sent.
     const first = this.#sendQueue[0];
     const delayNs = this.wire.transmit(this.#link, kindOf(first), sizeOf(first));
     if (delayNs === lostTransmission) {
@@ -574,7 +580,7 @@ export class Pipe {
     }
   }
 
-  /** The probe has arrived. Sending resumes if its acknowledgement gets through too. */
+  /** The retransmission has arrived. Sending resumes if its acknowledgement gets through too. */
   #onRetransmission(): void {
     if (this.receiver === null || this.receiver.state === 'closed') {
       if (!this.#replyWithReset()) {

@@ -16,15 +16,18 @@ interface DiskPortDeps {
   readonly root: StoredDirectory;
   readonly process: VirtualProcess;
   readonly locks: Locks;
+  /** Schedules a call on the simulated disk, which may delay it or make it fail. */
   readonly perform: DiskExecutor;
   /** Throws if the disk is full. */
   readonly checkSpace: () => void;
+  /** Tracks writes, so that a report can name those that a power cut loses. */
   readonly recorder: LossRecorder | undefined;
 }
 
 /**
- * Implements `Disk` for one process. Each method hands `perform` an effect on the file tree, which
- * runs later, when the call completes. An error that the effect throws goes to the call's callback.
+ * Implements `Disk` for one process. Each method passes `perform` an `effect`: a function that
+ * reads or changes the in-memory file tree. It runs later, when the simulated call completes. An
+ * error that the effect throws goes to the call's callback.
  */
 export function diskPort(deps: DiskPortDeps): Disk {
   const { root, process, locks, perform, checkSpace } = deps;

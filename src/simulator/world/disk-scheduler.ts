@@ -50,8 +50,10 @@ export class DiskScheduler {
   readonly faults: ActiveDiskFaults;
   readonly counters = { operations: 0, slowed: 0, slowedNs: 0, normalSyncs: 0, normalSyncsNs: 0 };
   readonly errorCounts = { ENOSPC: 0, EIO: 0 };
+  /** Called when an fsync of a file or directory begins. */
   onSync: (() => void) | null = null;
   onCall: DiskCallListener | null = null;
+  /** Follows the calls, in order to report later which writes a power cut has lost. */
   recorder: LossRecorder | undefined;
   readonly #clock: VirtualClock;
   readonly #random: Random;
@@ -129,7 +131,11 @@ export class DiskScheduler {
     this.#pendingCalls.clear();
   }
 
-  /** See `MemoryDisk.killAtCall`. */
+  /**
+   * Plans a kill just before the `call`-th mutating disk call from now (1 is the next), counting
+   * only those that `isCounted` accepts. That call and all later mutating calls have no effect.
+   * `kill` must kill the process. Returns a function that cancels the plan.
+   */
   killAtCall(call: number, kill: KillPoint['kill'], isCounted: KillPoint['isCounted'] = () => true): () => void {
     this.#killPoint = { callsLeft: call, callName: '', kill, isCounted };
     return () => {
@@ -151,6 +157,7 @@ export class DiskScheduler {
     return this.#slowedCalls().length > 0;
   }
 
+  /** Whether an error, or any error in its chain of causes, comes from an injected disk fault. */
   isInjectedError(error: Error): boolean {
     for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
       if (this.#injectedErrors.has(cause)) {
@@ -172,8 +179,8 @@ export class DiskScheduler {
     this.recorder?.beginCall(operation);
     // Count an injected error now, not when the call completes. The fault may be healed before
     // then, and the counters must already show that it took effect.
-    const isDoomed = decision.error === null && error !== null;
-    this.errorCounts.EIO += isDoomed ? 1 : 0;
+    const hasInjectedError = decision.error === null && error !== null;
+    this.errorCounts.EIO += hasInjectedError ? 1 : 0;
     if (isSync(operation.kind)) {
       this.onSync?.();
     }
@@ -186,7 +193,7 @@ export class DiskScheduler {
       }
       const { code } = outcome.error;
       if (code === 'ENOSPC' || code === 'EIO') {
-        this.errorCounts[code] += isDoomed ? 0 : 1;
+        this.errorCounts[code] += hasInjectedError ? 0 : 1;
         if (decision.error === null) {
           this.#injectedErrors.add(outcome.error);
         }

@@ -34,7 +34,7 @@ export interface MemoryDisk {
   /** Returns the `Disk` through which a process accesses this disk. */
   port(process: VirtualProcess): Disk;
   /**
-   * Returns a file system view of this disk, for a process that does not use the `Disk` interface.
+   * Returns this disk as a general file system, for programs that use `node:fs` and not `Disk`.
    * `clock` is the process's clock.
    */
   files(process: VirtualProcess, clock: Clock): FileSystem;
@@ -51,15 +51,16 @@ export interface MemoryDisk {
    */
   powerLoss(random: Random, extent?: UnsyncedLoss, uncountedPath?: string): void;
   /**
-   * Stops a process partway through a sequence of calls. Counting from now, the `call`-th mutating
-   * call (one-based) and all later ones have no effect. `kill` receives the kind and path of that
-   * call, and must kill the process. Returns a function that cancels the stop.
+   * Arranges for a process to be killed partway through a sequence of disk calls. Counting from
+   * now, the `call`-th mutating call (one-based) and all later ones have no effect. `kill` receives
+   * the kind and path of that call, and must kill the process. Returns a function that cancels this
+   * arrangement.
    *
    * If the call is asynchronous, the process first finishes its current event. If it is
    * synchronous, the process is killed during the call, which then throws `ProcessExitError`.
    *
-   * If `call` is `'tear'`, the process stops at the next sync of a file that has an unsynced write
-   * of several sectors, so that a power loss can tear that write.
+   * If `call` is `'tear'`, the process is killed at the next sync of a file that has an unsynced
+   * write of several sectors, so that a power loss can tear that write.
    */
   killAtCall(call: number | 'tear', kill: (callName: string) => void): () => void;
   /** Sets the function that is called whenever a sync begins. */
@@ -97,7 +98,7 @@ export interface MemoryDisk {
   counters(): DiskCounters;
   /**
    * Begins to record the writes that power losses discard, which costs time and memory. Call it
-   * before a process starts. Returns a function that lists them.
+   * before a process starts. Returns a function that lists the writes lost so far.
    */
   recordLostWrites(): () => readonly LostWrite[];
   /** Whether the error was caused by a fault injected into this disk. */

@@ -1,6 +1,6 @@
-// Operations on the file tree, which the ports `Disk` and `FileSystem` share. They take effect
-// immediately, and throw errors with the codes that Linux gives. A path is a list of segments, and
-// `checkSpace` throws if the disk is full.
+// Operations on a simulated disk's file tree, shared by the ports `Disk` and `FileSystem`. The
+// operations take effect immediately, and throw errors with the codes that Linux gives. A path is a
+// list of segments, and `checkSpace` throws if the disk is full.
 
 import { ChaosError } from '../../base/errors.ts';
 import type { DiskOperationKind } from '../../base/ports/conditions.ts';
@@ -12,7 +12,10 @@ export interface DiskOperation {
   readonly path: string;
   /** Only for a rename: the file's new path. */
   readonly newPath?: string;
-  /** Whether the call lists a directory. Other cheap calls have the kind `list` too. */
+  /**
+   * Whether the call really lists a directory. `kind` does not tell, because `list` also stands for
+   * other cheap calls, such as `stat`.
+   */
   readonly isListing?: boolean;
   /** The number of bytes to write; 0 for all other operations. */
   readonly byteCount: number;
@@ -119,7 +122,9 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   }
 
   // When a directory is moved, adding its new name must not become durable without the removal of
-  // the old one. Otherwise a power loss could leave the directory with two names.
+  // the old one. Otherwise a power loss could leave the directory with two names. `beforeSync` runs
+  // just before the new name becomes durable, and `markSynced(n)` makes a directory's first n
+  // changes durable. The removal will be the source directory's next change.
   const unlinkChangeCount = source.directory.changeCount + 1;
   const beforeSync =
     moved instanceof StoredDirectory ? () => source.directory.markSynced(unlinkChangeCount) : undefined;

@@ -1,8 +1,12 @@
 // The port `FileSystem` on a simulated disk: POSIX calls with descriptors and metadata, for
 // programs that know nothing of the simulator, such as Node.js services and Redis.
 //
-// A call runs in two stages. When the program makes it, it only becomes a `FileOperation`. When
-// disk-scheduler.ts runs that operation, it checks its arguments and changes the file tree.
+// A call runs in two stages. When the program makes it, it only becomes a `FileOperation`. Only
+// when disk-scheduler.ts runs that operation are the arguments checked and the file tree changed.
+//
+// An operation's *kind* tells the disk how to treat it, for example how long it takes. Similar
+// calls share a kind: `link` counts as a `rename`, and cheap calls such as `status` count as a
+// `list`.
 
 import { type Callback, ChaosError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
@@ -124,6 +128,7 @@ export interface FileSystemDeps {
   readonly runAsync: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
   /** Throws if the disk is full. */
   readonly checkSpace: () => void;
+  /** Records which writes are lost in power cuts, for the report. */
   readonly recorder: LossRecorder | undefined;
 }
 
@@ -178,6 +183,7 @@ class ProcessFiles implements Operations {
       }
 
       const inode = existing ?? this.#createFile(path, flags.mode);
+      // With this flag, a power loss never keeps a write to the file while losing an earlier one.
       if (flags.orderedWrites === true && inode instanceof StoredFile) {
         inode.preservesOrder = true;
       }
@@ -249,6 +255,7 @@ class ProcessFiles implements Operations {
       return copy.length;
     };
 
+    // A write to a file that was opened with O_SYNC counts as a sync.
     const kind = this.#descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
     return fileOperation(kind, this.#pathOf(fd), effect, copy.length);
   }

@@ -17,8 +17,9 @@ import type { Random } from '../../base/random.ts';
 export const sectorBytes = 512;
 
 /**
- * The possible chances, in percent, that an unsynced change survives, for each `extent` of a power
- * loss. One chance is picked for each file and directory.
+ * The possible chances, in percent, that an unsynced change survives, for each *extent* of a power
+ * loss: `random` loses some unsynced changes, and `all` loses all of them. Each file and directory
+ * picks one chance from the list.
  */
 const survivalPercents = { random: [0, 50, 100], all: [0] };
 
@@ -194,6 +195,7 @@ export class StoredFile {
   }
 }
 
+/** An *image* is a read-only copy of a file or directory, from which a disk can be initialized. */
 type FileImage = Extract<DiskImage, { readonly kind: 'file' }>;
 
 /** Counts the writes lost or torn by a power loss. */
@@ -291,8 +293,9 @@ type Entries = Map<string, Inode>;
 interface DirectoryChange {
   readonly apply: (names: Entries) => void;
   /**
-   * Called just before this change becomes durable, to persist any change that must not be lost
-   * without it. For example, a rename persists the new name before the removal of the old one.
+   * Called just before this change becomes durable, to persist any change that it depends on. For
+   * example, when a file moves to another directory, the new name must be durable before the
+   * removal of the old name is, or the file could lose both.
    */
   readonly beforeSync: () => void;
 }
@@ -447,7 +450,7 @@ export class StoredDirectory {
 /**
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
  * changes. If `extent` is `all`, no unsynced change survives. The returned counts leave out the
- * file `uncounted`.
+ * file `uncounted`, which is the node's trace and so not part of the system's data.
  */
 export function losePower(
   root: StoredDirectory,
@@ -468,8 +471,8 @@ export function losePower(
   }
   const directories = [...all].filter((inode) => inode instanceof StoredDirectory);
 
-  // Choose the survivors in all directories before discarding anything. Keeping one half of a
-  // cross-directory rename can force the other half to be kept too.
+  // Choose the survivors in all directories before discarding anything. If a file has moved between
+  // directories and the removal of its old name survives, its new name must survive too.
   const survivors = new Set<DirectoryChange>();
   for (const directory of directories) {
     directory.pickSurvivors(random, extent, survivors);

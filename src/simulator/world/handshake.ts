@@ -13,6 +13,7 @@ import type { VirtualLink } from './link.ts';
 
 interface ConnectionEnd extends PipeEnd {
   opened(server: this): void;
+  /** Closes this end. In the mode `silent`, the peer is not notified. */
   detach(mode: DetachMode): void;
 }
 
@@ -44,7 +45,7 @@ export function openConnection<End extends ConnectionEnd>(
   new Handshake(client, route, listeners, timeoutNs).start();
 }
 
-/** One attempt to connect. Its methods are in the order of its steps. */
+/** Opens one connection, with retries. The methods appear in the order in which they run. */
 class Handshake<End extends ConnectionEnd> {
   readonly #client: End;
   readonly #route: Route;
@@ -63,6 +64,7 @@ class Handshake<End extends ConnectionEnd> {
   }
 
   start(): void {
+    // The link keeps a record of the ports that have been connected to.
     this.#route.forward.ports.add(this.#route.address.port);
     // A dead process cannot open connections, so close its end immediately.
     if (!this.#client.process.alive) {

@@ -11,7 +11,8 @@ export const wallOriginMs = Date.UTC(2026, 11, 1);
 
 /**
  * A host's clocks, which faults can alter. The monotonic clock may run fast or slow but never goes
- * backward. The wall clock may also jump.
+ * backward. The wall clock may also jump. Both are computed from *true time* (`trueNs`), the
+ * simulation's own clock, which no fault affects.
  */
 export class HostTime {
   #rate = 1;

@@ -33,7 +33,10 @@ export class VirtualLink {
   readonly to: string;
   /** The number of `cut` calls without a matching `heal`. The link is up when this is 0. */
   cutCount = 0;
-  /** The combined conditions of a degraded link. Null if the link is not degraded. */
+  /**
+   * The combined conditions of the faults that degrade the link, such as loss or delay. Null if the
+   * link is not degraded.
+   */
   degradation: Degradation | null = null;
   readonly traffic: Record<keyof LinkTraffic, number> = { ...noTraffic };
   /** The ports on `to` that `from` has connected to. */
@@ -178,9 +181,12 @@ export class Degradation {
   }
 
   /**
-   * Decides whether a connection is reset at a response. Returns the number of bytes that arrive
-   * before the reset, or null if there is none. `earlierCount` is the number of the connection's
-   * earlier responses, or 0 if the connection is older than this degradation.
+   * Decides whether a fault resets a connection while a response is being sent. Returns the number
+   * of bytes that arrive before the reset, or null if there is no reset.
+   *
+   * `earlierCount` is the number of the connection's earlier responses, by which `reset-handshakes`
+   * recognizes a handshake. It is 0 for a connection that is older than this degradation, so that
+   * such a connection can be reset too and must repeat its handshake.
    */
   sampleResetOffset(response: Uint8Array, earlierCount: number): number | null {
     const { from, random } = this.#link;
@@ -196,8 +202,8 @@ export class Degradation {
     if (response.length < 2 || !this.#resets('cut-responses')) {
       return null;
     }
-    // One time in three, deliver the whole response before the reset. Only that case loses the
-    // client's next request, such as a COMMIT.
+    // One time in three, deliver the whole response before the reset. Only then does the client go
+    // on to its next request, such as a COMMIT, which is lost on the broken connection.
     return random.integer(1, 3) === 1 ? response.length : random.integer(1, response.length - 1);
   }
 

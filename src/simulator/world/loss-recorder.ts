@@ -3,6 +3,9 @@
 //
 // A write is lost if its data was not synced, or if the file's name was not: a file that was
 // created or renamed without a sync of its directory can vanish with all its contents.
+//
+// For each lost write, it also records the times of the syncs just before (`otherSyncNs`) and just
+// after it (`nextSyncNs`), if they may have saved a copy of the data, as in a write-ahead log.
 
 import { type LostWrite, maxLostDataBytes } from '../../base/ports/conditions.ts';
 import { type DiskOperation, isSync } from './file-calls.ts';
@@ -16,9 +19,12 @@ interface CompletedSync {
 interface Write extends Pick<LostWrite, 'timeNs' | 'bytes' | 'data' | 'otherSyncNs'> {
   /** The position of `data` in the file. */
   readonly position: number;
-  /** The file's `changeCount` just after the write. */
+  /** The number of changes made to the file so far, including this write. */
   readonly changeCount: number;
-  /** All writes between two syncs share this object, which the second sync fills in. */
+  /**
+   * The first successful sync of any file after this write. All writes since the previous sync
+   * share this object, so the next sync can fill it in for all of them at once.
+   */
   readonly next: { sync?: CompletedSync };
   failedSyncNs?: number;
   isLost: boolean;
@@ -36,7 +42,10 @@ interface WrittenFile {
   writes: Write[];
 }
 
-/** The recent writes may take this much memory, and the lost ones half as much. */
+/**
+ * The memory limit for the records of writes since the last power cut. The records of lost writes
+ * have a separate limit of half as much.
+ */
 const maxRecordedBytes = 16e6;
 /** Estimates the memory that the record of a write takes. */
 const costOf = ({ data }: Pick<LostWrite, 'data'>): number => data.length + 200;
@@ -172,13 +181,15 @@ export class LossRecorder {
       if (this.#inodeAt(path) === undefined) {
         this.#files.delete(path);
       }
-      // A write whose sync failed is only in the cache, unless the program has overwritten it.
+      // A write whose sync failed is only in the page cache. Mark it as lost for now, unless the
+      // program has overwritten it anyway. `endCut` checks whether its data really is gone.
       for (const write of files.at(-1)!.writes) {
         write.isLost = write.failedSyncNs !== undefined && this.#isReadable(path, write);
       }
     }
   }
 
+  /** Call this just after a power cut, with the unsynced changes that the cut has dropped. */
   endCut(lostChanges: readonly FileChange[]): void {
     const files = [...this.#files.values()].flat();
     // After a failed sync, the program may have written and synced the same data again.
@@ -257,6 +268,7 @@ export class LossRecorder {
     this.#recordedBytes = maxRecordedBytes / 2;
   }
 
+  /** Whether the file at `path` currently contains the data of this write. */
   #isReadable(path: string, { position, data }: Write): boolean {
     const inode = this.#inodeAt(path);
     return inode instanceof StoredFile && latin1.decode(inode.content(position, position + data.length)) === data;
@@ -265,6 +277,8 @@ export class LossRecorder {
   #recordLoss(file: WrittenFile): void {
     const { path } = file;
     const inode = this.#inodeAt(path);
+    // `survivor` is the recorded file that has this path after the cut. If there is none, or it got
+    // the path before `file` did, the cut has undone the creation or rename of `file`.
     const survivor = inode && this.#filesByInode.get(inode);
     const isNameLost = survivor === undefined || survivor.namedNs < file.namedNs;
     const isReplaced = !isNameLost && survivor !== file;
@@ -292,7 +306,9 @@ export class LossRecorder {
       entry === undefined
         ? write.failedSyncNs
         : this.#failedSyncs.get(entry.directory)?.find(({ startNs }) => startNs >= timeNs)?.endNs;
-    // The same file can have a copy only if the program wrote the data again after a failed sync.
+    // Report the next sync only if it may have saved a copy of the data. A sync of another file may
+    // have. A sync of the same file may have only if an earlier sync failed, after which the
+    // program may have written the data again.
     const nextSyncNs = next.sync?.path === path && failedSyncNs === undefined ? undefined : next.sync?.timeNs;
     return { path, timeNs, cutNs: this.#nowNs(), bytes, data, entry, isSyncing, failedSyncNs, otherSyncNs, nextSyncNs };
   }
@@ -322,6 +338,7 @@ export class LossRecorder {
   }
 
   #noteRead({ kind, isListing }: DiskOperation, path: string, inode: Inode | undefined): void {
+    // An attempt to open a file that has vanished counts as an attempt to read it.
     const isRead = kind === 'read' || (kind === 'open' && inode === undefined);
     if (isRead && this.#readBack.has(path)) {
       this.#readBack.set(path, true);

@@ -98,7 +98,9 @@ export interface MemoryNetworkOptions {
    * with ETIMEDOUT.
    */
   readonly connectTimeoutMs?: number;
-  /** The factor for TCP's first retransmission timeouts: 200 ms for data, and 1 s for a SYN. */
+  /**
+   * Multiplies TCP's initial retransmission timeouts, which are 200 ms for data, and 1 s for a SYN.
+   */
   readonly timeScale?: number;
   /** The maximum interval between retransmissions, in milliseconds. */
   readonly maxRetransmitMs?: number;
@@ -123,6 +125,10 @@ const maxPort = 65_535;
 
 interface Host {
   powered: boolean;
+  /**
+   * `listeners`, `endpoints` (the host's ends of connections) and `nextFreePort` belong to the
+   * `Network` interface. `sockets` holds the same state for the `Sockets` interface.
+   */
   readonly listeners: Map<number, HostListener<Endpoint>>;
   readonly endpoints: Set<Endpoint>;
   nextFreePort: number;
@@ -235,8 +241,8 @@ class Topology {
   }
 
   /**
-   * Periodically gives the fault `reset-idle` a chance to reset a link's idle connections, for as
-   * long as `condition` is active.
+   * Implements the fault `reset-idle`: every `idleMs`, each idle connection on the link may be
+   * reset at random. Stops once `condition` is no longer active.
    */
   sweepIdle(link: VirtualLink, condition: LinkCondition): void {
     this.#clock.schedule(idleMs * 1e6, () => {
@@ -289,6 +295,7 @@ class Topology {
         client.observe(events);
 
         const table = route.target?.sockets;
+        // Other hosts cannot reach a listener that is bound to the loopback address.
         const listeners = route.forward.to === name ? table?.listeners : table?.publicListeners;
         openConnection(client, route, listeners, this.#connectTimeoutNs);
         return client;

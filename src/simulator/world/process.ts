@@ -4,8 +4,8 @@ import { addNodeLocator, heartbeat } from '../../base/subprocess/watchdog.ts';
 import { SimulatorError } from './invariant.ts';
 
 /**
- * The name of the process whose event is running, so that the watchdog can say which node has
- * blocked the thread. It is not set for events that run through `enter`.
+ * The name of the process whose event is running, so that the watchdog thread can say which node
+ * has blocked the main thread. It is not set for processes that use `VirtualProcess.enter`.
  */
 let running: string | undefined;
 addNodeLocator(() => running);
@@ -30,8 +30,9 @@ export class VirtualProcess {
   readonly #clock: Scheduler;
   readonly #onUncaught: ((error: unknown) => void) | null;
   /**
-   * The wrapper through which each event runs if the process is unaware of virtual time, as an
-   * ordinary Node.js program is. Null for all other processes, whose events are called directly.
+   * Set if the process runs ordinary Node.js code, which does not use the clock port. Each event
+   * then runs through this wrapper in its own turn of Node's event loop, so that its promise
+   * continuations finish before the next event. If null, events are called directly.
    */
   enter: EventWrapper | null = null;
   /** The functions to call when the process is killed. */
@@ -153,6 +154,7 @@ export class VirtualProcess {
     }
     const caller = running;
     running = this.name;
+    // Tell the watchdog that the thread is not blocked.
     heartbeat();
     try {
       action();

@@ -5,6 +5,9 @@
 //
 // They leave `#unsent` only while the pipe and the peer's `#unread` together have room. So a reader
 // that pauses eventually blocks the writer.
+//
+// A *pipe* is one direction of a connection. Its `wire` is the simulated network, which also
+// provides the clock and the timers used here.
 
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
@@ -156,6 +159,7 @@ export class SocketEnd implements Socket, PipeEnd {
    * through an event.
    */
   state: 'connecting' | 'open' | 'closed' = 'connecting';
+  /** The number of bytes in `#unsent`. */
   bufferedBytes = 0;
   readonly process: VirtualProcess;
   readonly local: Address;
@@ -197,6 +201,7 @@ export class SocketEnd implements Socket, PipeEnd {
    * started it, and stops once this field holds a different object.
    */
   #keepAlive: KeepAlive | null = null;
+  /** When the last segment arrived from the peer. */
   #receivedNs = 0;
 
   constructor({ outbound, process, table, local, remote, accept }: SocketEndOptions) {
@@ -223,6 +228,7 @@ export class SocketEnd implements Socket, PipeEnd {
     return isUnaware && this.#peer?.state === 'closed';
   }
 
+  /** Whether the connection is half-open, or either direction waits for a retransmission. */
   get isStalled(): boolean {
     return this.isHalfOpen || this.outbound.isStalled || this.#peer?.outbound.isStalled === true;
   }
@@ -478,7 +484,8 @@ export class SocketEnd implements Socket, PipeEnd {
     this.outbound.wire.schedule(0, this.#deliverNotify);
   }
 
-  // These two are fields, so that no closure is allocated for each notification.
+  // These two callbacks are arrow-function fields instead of methods, so that no closure is
+  // allocated for each notification.
   readonly #deliverNotify = (): void => this.process.deliver(this.#notify);
 
   readonly #notify = (): void => {

@@ -1,5 +1,9 @@
 // The lowest layer of the simulated network, which decides the delay or loss of each transmission.
 // Connections see it as a `NetworkLayer`.
+//
+// Two ports are built on this layer: `Network`, which the Raft library uses, and `Sockets`, which
+// provides TCP to unmodified programs. A link's `cutCount` is the number of faults that currently
+// cut it, and its `degradation` holds faults such as delay and packet loss.
 
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
@@ -20,8 +24,11 @@ const loopbackNs = 5_000;
 /** See `MemoryNetworkOptions`. */
 export interface WireSettings {
   readonly latency: DelayDistribution;
+  /** Replaces `latency`: returns a transmission's delay in nanoseconds, or `lostTransmission`. */
   readonly decide?: NetworkLayer['transmit'];
+  /** How often a received chunk is split in two: 16 means one chunk in 16, and 0 means never. */
   readonly splitOneIn: number;
+  /** Multiplies the initial timeouts for retransmitting data and retrying a connection. */
   readonly timeScale: number;
   readonly maxRetransmitMs: number;
   readonly ackTimeoutMs: number;
@@ -88,10 +95,12 @@ export function createSocketWire(wire: NetworkLayer): NetworkLayer {
     transmit: (link, kind, byteCount) => {
       const { degradation } = link;
       if (link.from === link.to) {
+        // `establish` is the last step of the TCP handshake.
         return kind === 'acknowledge' || kind === 'establish' ? 0 : loopbackNs;
       }
 
       const isExempt = degradation === null || link.cutCount > 0 || kind === 'acknowledge';
+      // The extra delay of a reordered segment, or null if a packet-loss fault drops the segment.
       const reorderDelayNs = isExempt ? 0 : degradation.sampleSegmentDelayNs();
       if (reorderDelayNs === null) {
         return lostTransmission;

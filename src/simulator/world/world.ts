@@ -2,8 +2,8 @@
 // (network.ts). Each host has a disk (disk.ts), its own view of time (host-time.ts), and at most
 // one process (process.ts).
 //
-// Each link and each disk draws from its own fork of the seed, so that activity on one does not
-// shift the random numbers of another.
+// Each link and each disk draws from its own random stream, derived from the seed, so that activity
+// on one does not shift the random numbers of another.
 
 import { assert, present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';

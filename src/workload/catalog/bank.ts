@@ -40,6 +40,7 @@ export const bank: Workload<BankClient> = {
     return {
       next: mix([1, transfer], [1, read]),
       nextRead: read,
+      // The operation with which the harness tests whether a node has recovered.
       probe: () => {
         const names = [...(accounts?.keys() ?? [])];
         // If overdrafts are forbidden, pick random accounts, because a fixed account could be
@@ -59,11 +60,13 @@ export const bank: Workload<BankClient> = {
     transfer: async (client, { from, to, amount }: Transfer) => void (await client.transfer(from, to, amount)),
     read: async (client) => expectResult('read', await client.read(), resultTypes.numbersByName),
   },
+  // `declines` lists the errors that are normal results: serialization failures and deadlocks.
   traits: { transfer: { declines: abortCodes }, read: { access: 'read', declines: abortCodes } },
   // Eventual consistency is the default, because many correct banks acknowledge a transfer before
   // they apply it.
   guarantees: ['eventual', 'linearizable'],
   optionalGuarantees: ['no-overdrafts'],
+  // Repeat the final reads while the balances still lack acknowledged transfers.
   converges: true,
   checkers: {
     bank: (history, { guarantee, optionalGuarantees = [] }) => {

@@ -12,8 +12,9 @@ import type { Lag, Perform, Workload, WorkloadContext, WorkloadRun } from '../wo
 
 /**
  * Broadcasts unique messages through all nodes, and repeatedly reads which messages each node has
- * delivered. If the client has `readEnd`, the workload also makes linearizable reads of the log's
- * end: `2 + reads` for every nine broadcasts, plus those of the read-only clients.
+ * delivered. If the client has `readEnd`, the workload also makes linearizable reads of the last
+ * message's position. It makes two such reads for every nine broadcasts, and the option `reads`
+ * adds to the two. Read-only clients make only these reads.
  */
 export const broadcast: Workload<BroadcastClient> = {
   name: 'broadcast',
@@ -66,6 +67,7 @@ export class BroadcastRun implements WorkloadRun {
    * restart.
    */
   #progress = 0;
+  /** Whether the last broadcast, which `settle` sends after the faults, has been acknowledged. */
   #hasMarker = false;
   #canReadEnd = true;
 
@@ -83,6 +85,7 @@ export class BroadcastRun implements WorkloadRun {
     return this.#canReadEnd ? { f: 'read-end' } : 'done';
   }
 
+  /** Returns a broadcast of a new message. The harness also uses it to test a node's recovery. */
   probe(node: string): Invocation {
     this.#messages++;
     return { f: 'broadcast', value: `${node}-${this.#messages}` };
@@ -100,15 +103,19 @@ export class BroadcastRun implements WorkloadRun {
     } else if (f === 'read-end') {
       this.#end = Math.max(this.#end, value as number);
     } else if (f === 'broadcast' || f === 'send') {
+      // `send` is a broadcast of the `sessions` workload, which reuses this class.
       this.#end = Math.max(this.#end, (value as BroadcastValue).position);
     }
   }
 
-  /** Reads all that each node has delivered so far. The run repeats this while there is `lag`. */
+  /**
+   * Reads all that each node has delivered, after the faults are healed. Resolves to whether the
+   * reads are complete. The harness calls it again as long as `lag` reports missing messages.
+   */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     // First broadcast one more message, the *marker*, because some systems commit or repair earlier
-    // entries only together with a new one. Once a marker is acknowledged, later calls send no
-    // more, so that slow nodes can reach the end of the log.
+    // entries only together with a new one. Once a marker is acknowledged, later calls of `settle`
+    // broadcast nothing, so that slow nodes can reach the end of the log.
     do {
       for (const node of nodes) {
         this.#hasMarker ||= (await perform(node, this.probe(node))).type === 'ok';

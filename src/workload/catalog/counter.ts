@@ -27,6 +27,10 @@ export const counter: Workload<CounterClient> = {
   },
 };
 
+/**
+ * Generates the operations on one counter: three additions for every two reads. `probe` is the
+ * operation with which the harness tests whether a node has recovered.
+ */
 function counterWorkload(): KeyRun {
   const add = () => ({ f: 'add', value: 1 });
   const read = () => ({ f: 'read' });

@@ -57,6 +57,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   let updates = 0;
 
   for (const operation of history) {
+    // `key` names the lock, and `value` its owner.
     const { type, f, key, value } = operation;
     const { writes, reads } = getOrCreate(sets, key, () => ({ writes: [], reads: new Map() }));
     if (f === 'acquire' && type === 'ok') {

@@ -1,3 +1,7 @@
+// The lock workload. Each key is a lock, and each `acquire` uses a new *owner* name. An `acquire`
+// may return a fencing token, which the history records as the operation's `version`. A lock is
+// *abandoned* if its owner's client terminates while holding it.
+
 import { type ObjectCalls, partitionHistory } from '../../checker/linearizability/calls.ts';
 import { checkLinearizability, getModel } from '../../checker/linearizability/check.ts';
 import { defaultSemantics } from '../../checker/linearizability/model.ts';
@@ -29,7 +33,9 @@ export const lock: Workload<LockClient> = {
     },
     release: async (client, owner: string, { key }) => void (await client.release(key, owner)),
   },
+  // A failure with the code `held` is a normal result, not an error.
   traits: { acquire: { mayBlock: true, releasedBy: 'release', declines: ['held'] } },
+  // A system may claim that the fencing tokens of all locks come from one sequence.
   optionalGuarantees: ['global-versions'],
   checkers: {
     linearizability: (history, { budget, optionalGuarantees = [] }) => {
@@ -37,7 +43,8 @@ export const lock: Workload<LockClient> = {
       const exclusion = checkLinearizability(markAbandonedLocks(withoutVersions(history)), mutex, { budget });
 
       // Check the fencing tokens on the original history. The tokens of abandoned locks matter too,
-      // because fencing exists to stop their holders.
+      // because fencing exists to stop their holders. `parts` has the calls of each lock, and
+      // `never-happened` leaves out the refused acquires.
       const { parts } = partitionHistory(history, mutex, { ...defaultSemantics, failedCas: 'never-happened' });
       const terminated = terminatedOwners(history);
       const expiring = parts.map((part) => withExpiries(part, terminated));
@@ -119,8 +126,9 @@ interface HeldLock {
  * One run of a lock workload, in which all clients compete for a few locks. A client holds at most
  * one lock, and its next operation is always the release.
  *
- * The reason is that a client is closed after any operation with an unknown outcome. Some systems
- * then release all of that client's locks, including any that the history still shows as held.
+ * A client does nothing else while it holds a lock, because it is closed after any operation with
+ * an unknown outcome. Some systems then release all of that client's locks, including any that the
+ * history still shows as held.
  */
 export class LockRun implements WorkloadRun {
   readonly #context: WorkloadContext;
@@ -149,6 +157,7 @@ export class LockRun implements WorkloadRun {
     return this.#context.clock.nowNs() < held.untilNs ? 'pending' : releaseOperation(held);
   }
 
+  /** Returns the release that a client must still perform, even if the load ends. */
   pendingCleanup(client: number): Invocation | undefined {
     const held = this.#held.get(client);
     return held && releaseOperation(held);
@@ -182,13 +191,13 @@ export class LockRun implements WorkloadRun {
    */
   #lockWorkload(lock: string): KeyRun {
     let isInDoubt = false;
-    let isAbandoned = false;
+    let hasGivenUp = false;
     return {
-      next: () => (isAbandoned ? 'done' : this.#acquire()),
+      next: () => (hasGivenUp ? 'done' : this.#acquire()),
       probe: () => this.#acquire(),
       completed: (_invocation, { type }) => {
         if (isInDoubt && type !== 'ok' && !this.#isHeld(lock)) {
-          isAbandoned = true;
+          hasGivenUp = true;
         }
         if (type === 'info') {
           isInDoubt = true;

@@ -15,8 +15,9 @@ export type StepResult =
 export const abortedCode = 'aborted';
 
 /**
- * A transaction is aborted on purpose if it sends a multiple of this number. Jepsen's history
- * format has no other way to request an abort.
+ * A transaction is aborted on purpose if one of the values that it sends is a multiple of this
+ * number. The values must decide, because an invocation in Jepsen's history format has no field for
+ * requesting an abort.
  */
 const abortInterval = 8;
 

@@ -1,9 +1,11 @@
 // The workload for logs with offsets, such as Kafka's partitions. Every client both produces and
-// consumes.
+// consumes. A *key* names one log, and a *cursor* is the offset that a consumer reads next in a
+// log. A *step* is one send or poll, alone or in a transaction.
 //
-// The checker assumes that each process has one consumer, but a consumer's cursors belong to its
-// connection to one node. So a client polls only on the node of its last `assign` or `subscribe`.
-// It assigns or subscribes again after any error that may have moved or closed its consumer.
+// The checker assumes that each client process in the history has one consumer, but a consumer's
+// cursors belong to its connection to one node. So a client polls only on the node of its last
+// `assign` or `subscribe`. It assigns or subscribes again after any error that may have moved or
+// closed its consumer.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
@@ -86,6 +88,10 @@ class LogRun implements WorkloadRun {
     this.#keys = Array.from({ length: options['keys']! }, (_, index) => `${keyPrefix}k${index + 1}`);
   }
 
+  /**
+   * Returns the next operation of a read-only client, or `pending` if it must wait. Some of these
+   * clients are long-lived: they poll seldom, so that no timeout closes their consumer in a fault.
+   */
   nextRead(client: IdleClient): Invocation | 'pending' {
     const consumer = this.#consumers.get(client.number);
     if (!this.#longLived.includes(client) || consumer?.node !== client.node || consumer.cursors.size === 0) {
@@ -96,8 +102,8 @@ class LogRun implements WorkloadRun {
 
   #read({ number, node, random }: IdleClient): Invocation | 'pending' {
     const consumer = this.#consumers.get(number);
-    // Wait until the client is back on its consumer's node. On another node, an `assign` would lose
-    // the cursors that it must keep.
+    // Wait until the client is back on its consumer's node. An `assign` on another node would start
+    // without the consumer's cursors, which the checker expects to be kept.
     if (consumer !== undefined && consumer.node !== node) {
       return 'pending';
     }
@@ -132,10 +138,12 @@ class LogRun implements WorkloadRun {
     return { f: 'txn', value: random.shuffle(steps) };
   }
 
+  /** Whether the system under test says that it provides this optional guarantee. */
   #isClaimed(guarantee: string): boolean {
     return this.#context.optionalGuarantees?.includes(guarantee) === true;
   }
 
+  /** Returns an operation with which the harness tests whether the system has recovered. */
   probe(): Invocation {
     // Probes follow faults and restarts, after which the logs must be read again from the start.
     this.#scans.clear();
@@ -156,6 +164,8 @@ class LogRun implements WorkloadRun {
       this.#noteSends(steps as readonly StepResult[], client);
       this.#moveCursors(client, reached);
     } else if (type === 'info' || !hasSteps || polls.includes(undefined)) {
+      // The outcome is unknown, or an assign, subscribe or seek failed, or a poll has no result.
+      // The consumer's position is now uncertain, so the client must assign or subscribe again.
       this.#consumers.delete(client);
     }
   }
@@ -167,11 +177,16 @@ class LogRun implements WorkloadRun {
     }
   }
 
+  /** Reads all logs to their ends on each node, after the faults have been healed. */
   settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     const scans = nodes.map((node) => getOrCreate(this.#scans, node, () => this.#startScan(node)));
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 
+  /**
+   * Describes the open consumers, so that the harness can check at the end that none is stuck. It
+   * sends one last record to each key (`markers`), which the consumer must then receive.
+   */
   subscriptions(): Subscription[] {
     const timeMs = nowMs(this.#context.clock);
     return [...this.#consumers].map(([client, consumer]) => {
@@ -192,7 +207,7 @@ class LogRun implements WorkloadRun {
   #moveCursors(client: number, offsets: ReadonlyMap<string, number>): void {
     const consumer = this.#consumers.get(client);
     for (const [key, next] of offsets) {
-      // A driver may still return what it had fetched for an earlier assignment.
+      // A client library may still return what it had fetched for an earlier assignment.
       if (consumer?.keys.includes(key)) {
         consumer.cursors.set(key, { next, movedMs: nowMs(this.#context.clock) });
       }
@@ -214,7 +229,8 @@ class LogRun implements WorkloadRun {
   }
 
   /**
-   * Picks an offset to seek to. It may be a hole or the log's end, but never lies beyond the end.
+   * Picks an offset to seek to. It may be an offset without a record, or the log's end, but never
+   * lies beyond the end.
    */
   #pickOffset(key: string): number {
     const { random } = this.#context;

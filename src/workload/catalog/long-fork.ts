@@ -33,6 +33,7 @@ function groupWorkload(name: string): KeyRun {
   return {
     next: mix([1, limit(registers.length, () => write(registers[written++]))], [3, read]),
     nextRead: read,
+    // The write that tests for recovery uses a new register, so that none is written twice.
     probe: () => write(`${name}.probe-${++probes}`),
     finalReads: (nodes) => readAt(nodes, read()),
   };

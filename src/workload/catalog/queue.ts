@@ -17,8 +17,10 @@ export const queue: Workload<QueueClient> = {
     dequeue: async (client, { attempt }: Dequeue) =>
       expectResult('dequeue', await client.dequeue(attempt), resultTypes.numberOrNull),
   },
+  // A dequeue may wait for an enqueue, so neither a timeout nor the error `empty` is an outage.
   traits: { dequeue: { mayBlock: true, declines: ['empty'] } },
   guarantees: ['exactly-once', 'at-least-once'],
+  // Elements may appear late, so repeat the final drain while the checker still misses some.
   converges: true,
   checkers: {
     'total-queue': (history, { guarantee }) =>
@@ -33,8 +35,8 @@ interface Dequeue {
 
 const retryDelayMs = 100;
 /**
- * Limits the final drain of the queue: it gives up after this many dequeues per element on average,
- * plus one per node.
+ * Limits the final drain of the queue. For each enqueued element, the drain may dequeue this many
+ * times, and once more for each node.
  */
 const maxDeliveries = 5;
 /** A margin on top of that limit, for runs with few elements. */
@@ -57,6 +59,7 @@ class QueueRun implements WorkloadRun {
     this.#context = context;
   }
 
+  /** Returns an enqueue of a new element. The harness also uses it to test a node's recovery. */
   probe(): Invocation {
     return { f: 'enqueue', value: ++this.#elements };
   }
@@ -75,7 +78,7 @@ class QueueRun implements WorkloadRun {
 
   /**
    * Retries each dequeue with an unknown outcome until it succeeds, and drains the queue on every
-   * node.
+   * node. Resolves to whether that was finished before the deadline.
    */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     const { clock, random } = this.#context;

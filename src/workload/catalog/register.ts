@@ -11,7 +11,9 @@ import type { OperationGenerator, Workload } from '../workload.ts';
 
 /**
  * Performs reads, writes and compare-and-set operations on a few registers. Each register is
- * eventually replaced with a new one.
+ * eventually replaced with a new one. A client may also return the *version* that the system gave a
+ * value, such as an etcd revision, which is then checked too. The guarantee `global-versions` says
+ * that all keys share one sequence of versions.
  */
 export const register: Workload<RegisterClient> = {
   name: 'register',
@@ -21,6 +23,8 @@ export const register: Workload<RegisterClient> = {
   // after it.
   options: { keys: 5, operations: 200 },
   start: (context) => {
+    // Shared by all keys, so that none tries compare-and-set again once a client turns out to lack
+    // it.
     const cas = { isSupported: true };
     return perKey(context, keyOptions(context), () => registerWorkload(cas));
   },
@@ -43,6 +47,7 @@ export const register: Workload<RegisterClient> = {
       return expectSuccess('cas', result, () => new Refused(`${key} was not ${from}`, 'cas-mismatch'));
     },
   },
+  // `declines` lists the error codes that are normal results, not signs of an outage.
   traits: { read: { access: 'read' }, cas: { declines: ['cas-mismatch'] } },
   optionalGuarantees: ['global-versions'],
   checkers: {
@@ -63,7 +68,7 @@ export const sessionGuarantees: Workload<RegisterClient> = {
   start: (context) => perKey(context, keyOptions(context), () => registerWorkload(null)),
   operations: register.operations,
   traits: { ...register.traits },
-  // Without linearizability, versions need not follow real time.
+  // Ignore the versions, because without linearizability they need not increase in real-time order.
   checkers: { sessions: (history) => checkSessions(withoutVersions(history)) },
 };
 
@@ -90,6 +95,7 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
   return {
     next: cas === null ? mix([1, read], [1, write]) : mix([5, read], [3, write], [2, compareAndSet]),
     nextRead: read,
+    // The operation with which the harness tests whether the system has recovered.
     probe: write,
     completed: (_invocation, { error }) => {
       if (cas !== null && error?.code === 'not-supported') {

@@ -18,7 +18,8 @@ export const requests: Workload<KeyedRequestClient> = {
   summary: 'sends requests with unique idempotency keys; checks that each takes effect exactly once, despite retries',
   // Requests are split into groups of limited size that share a key prefix. A read records only the
   // requests in its own group, because recording all of them on every read would make the history
-  // too large.
+  // too large. `perKey` treats each group as one key, so `keys` and `key` below refer to groups,
+  // and not to idempotency keys.
   options: { keys: 2, operations: 250 },
   start: (context) => {
     const isIdempotent = context.optionalGuarantees?.includes('idempotent') === true;
@@ -64,8 +65,8 @@ function groupWorkload(group: string, { isIdempotent }: { readonly isIdempotent:
   let repeatable: { readonly value: string; isPending: boolean } | null = null;
   const request = () => ({ f: 'request', value: `${group}-${++last}` });
 
-  // A pending request is always repeated, because only overlapping copies reveal a race between the
-  // check of a key and its insertion.
+  // A pending request is always repeated, because only overlapping copies reveal a race in which
+  // the service finds the idempotency key unused twice, before it stores the key.
   const requestOrRepeat: OperationGenerator = ({ random }) => {
     if (repeatable !== null && (repeatable.isPending || random.fraction() < retryRatio)) {
       const { value } = repeatable;

@@ -25,6 +25,7 @@ export const sessions: Workload<SessionClient> = {
       position: await client.send(message, session, number, acknowledged),
     }),
   },
+  // `declines` lists the error codes that are normal results, which a healthy system may return.
   traits: { ...broadcast.traits, send: { declines: [expiredCode] } },
 };
 
@@ -32,6 +33,7 @@ export const sessions: Workload<SessionClient> = {
 interface Attempt {
   readonly message: string;
   readonly session: string | number;
+  /** The message's sequence number in its session, starting at 1. */
   readonly number: number;
   /** All of the session's messages up to this number have been acknowledged. */
   readonly acknowledged: number;
@@ -110,26 +112,32 @@ class SessionsRun implements WorkloadRun {
       sent.failures++;
     }
 
-    // An abandoned message keeps its slot, so a dead session soon has none left.
+    // The slot of an abandoned message is never freed. So a session whose messages all fail runs
+    // out of slots, and is no longer used.
     if (sent.failures < maxFailures) {
       this.#freeSlots.push(session);
     }
   }
 
   /**
-   * Drops all unused sessions except the newest. `open-session` requests pile up during an outage
-   * and then succeed together, so that the later sessions evict the earlier ones. Trying every
-   * evicted session would fail many sends in a row, and the progress check would blame the system.
+   * Stops using the sessions that have not sent a message yet, except the newest, because they have
+   * probably expired too. `open-session` requests pile up during an outage and then succeed
+   * together. The system keeps a limited number of sessions, so it evicts the earlier ones. Trying
+   * each of those would fail many sends in a row, and the checker would report that the system
+   * makes no progress.
    *
-   * Opening one session at a time would also avoid the evictions. But a system that cannot open
-   * sessions would then fail too few requests for the progress check to notice.
+   * Allowing only one pending `open-session` would also avoid the evictions. But if a bug made
+   * those requests fail, there would be too few failures for the checker to notice.
    */
   #dropUnusedSessions(): void {
     const newest = [...this.#sessions.values()].at(-1);
     this.#freeSlots = this.#freeSlots.filter((session) => session.last > 0 || session === newest);
   }
 
-  /** Resends messages until they are acknowledged, so that none is left with an unknown outcome. */
+  /**
+   * Called after all faults are healed, before the final reads. Resends messages until they are
+   * acknowledged, so that none is left with an unknown outcome.
+   */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     const { random } = this.#context;
     this.#needsSession = true;

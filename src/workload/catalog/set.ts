@@ -20,6 +20,7 @@ export const set: Workload<SetClient> = {
   },
   traits: { read: { access: 'read' } },
   guarantees: ['linearizable', 'eventual', 'acknowledged-only'],
+  // While elements are missing, the final reads are repeated so that replicas can catch up.
   converges: true,
   checkers: {
     'set-full': (history, { guarantee }) =>
@@ -33,6 +34,7 @@ export const set: Workload<SetClient> = {
   },
 };
 
+/** Generates the operations on one set. `probe` is sent to test whether a node has recovered. */
 function setWorkload(): KeyRun {
   let last = 0;
   const add = () => ({ f: 'add', value: ++last });

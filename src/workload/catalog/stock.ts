@@ -11,8 +11,8 @@ import { abortCodes } from './transactions.ts';
  */
 const maxExtraTakes = 10;
 /**
- * At the end of a run, the workload tries to take one more unit of this many recent items. If a
- * sold-out item yields a unit, a fault has undone a sale.
+ * The number of most recent items that are checked at the end of a run, by trying to take one more
+ * unit of each. If a sold-out item yields a unit, a fault has undone a sale.
  */
 const maxFinalItems = 100;
 
@@ -52,6 +52,7 @@ export const stock: Workload<StockClient> = {
         }
         return take(item);
       },
+      // The harness sends this operation to test whether a node has recovered.
       probe: create,
       completed: ({ f, key, value }, completion) => {
         if (f === 'take' && completion.value === false) {
@@ -74,6 +75,7 @@ export const stock: Workload<StockClient> = {
     take: async (client, buyer: string, { key }) =>
       expectResult('take', await client.take(key, buyer), resultTypes.boolean),
   },
+  // An aborted transaction is a normal result, not an error.
   traits: { create: { declines: abortCodes }, take: { declines: abortCodes } },
   checkers: { stock: checkStock },
 };

@@ -19,6 +19,7 @@ const defaults = { keys: 4, writes: 40, length: 4 };
 /** SQL's serialization failure and deadlock, by name and by SQLSTATE. */
 export const abortCodes: readonly string[] = ['serialization-failure', 'deadlock', '40001', '40P01'];
 
+/** An abort *declines* the transaction: it is a normal response, and no sign of an outage. */
 export const transactionTraits: OperationTraits = { access: 'transaction', declines: abortCodes };
 
 /**
@@ -76,17 +77,17 @@ class TransactionRun implements WorkloadRun {
   readonly #writeOp: 'append' | 'w';
   readonly #keys: Keys;
   readonly #maxLength: number;
-  /**
-   * The keys that the final reads have covered. `probe` retires them, because a write after the
-   * final restart could overwrite the evidence of a lost write.
-   */
+  /** The keys that the final reads have covered. */
   #finalKeys: readonly string[] = [];
+  /** The keys that must not be written again (see `probe`). */
   #retiredKeys: readonly string[] = [];
 
   constructor(context: WorkloadContext, write: 'append' | 'w') {
     this.#context = context;
     this.#writeOp = write;
     const { keys, writes, length } = { ...defaults, ...context.options };
+    // The callback says when to replace a key with a fresh one. A key on which an operation has
+    // just failed in the closing phase stays in use, to reveal whether it remains broken.
     this.#keys = new Keys(
       context,
       keys,
@@ -106,6 +107,11 @@ class TransactionRun implements WorkloadRun {
     return readTransaction(this.#keys.activeNames);
   }
 
+  /**
+   * Returns a write that tests whether the system has recovered. After the final reads, the harness
+   * may restart all nodes, probe them, and read again. Such a probe must use a fresh key, because
+   * overwriting an old one could hide that the restart has lost a write.
+   */
   probe(): Invocation {
     this.#retiredKeys = this.#finalKeys;
     return { f: 'txn', value: [this.#write(this.#keys.pick())] };

@@ -4,6 +4,10 @@
 // The checker assumes that each process has one subscription, but a subscription belongs to the
 // connection to one node. So a client requests events only from the node of its last `watch`, and
 // watches again after any error that may have ended the subscription.
+//
+// `watch` opens a subscription, and `events` fetches what it has received. A *watcher* is a
+// client's place in the stream, which outlasts broken subscriptions. A generator returns `pending`
+// if it has no operation for the client at the moment.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
@@ -19,6 +23,7 @@ import { LongLivedReaders } from '../long-lived-readers.ts';
 import { expectResult, type ResultType } from '../results.ts';
 import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
+/** The new value of each key. Null deletes the key. */
 type Changes = Readonly<Record<string, number | null>>;
 
 interface Update {
@@ -89,7 +94,10 @@ const responsesType: ResultType = [
 const events: Invocation = { f: 'events' };
 /** The keys alternate between these prefixes. */
 const groups = ['a.', 'b.'];
-/** Compactions keep at most this many revisions, so that they overtake slow watchers. */
+/**
+ * Compactions keep at most this many revisions, so that they remove some that slow watchers still
+ * need.
+ */
 const maxKeptRevisions = 20;
 /**
  * Clients compact only during the first `compactingMs` of each period. A compaction cancels lagging
@@ -119,6 +127,10 @@ class WatchRun implements WorkloadRun {
     [1, () => this.#compact()],
   );
   readonly #context: WorkloadContext;
+  /**
+   * Picks one read-only client per node that reads rarely, and only just after its node has
+   * acknowledged a write. It thus avoids timeouts, and keeps its subscription through faults.
+   */
   readonly #longLived: LongLivedReaders;
   readonly #keys: readonly string[];
   /** Each client's watcher, by client number. */
@@ -133,7 +145,8 @@ class WatchRun implements WorkloadRun {
   #lastValue = 0;
   /**
    * The lowest revision of a change that a response has shown. No watch starts below it, because an
-   * earlier run may have compacted that, and the checker would not know.
+   * earlier run on the same cluster may have compacted those revisions without the checker's
+   * knowledge.
    */
   #first = Number.POSITIVE_INFINITY;
   /** The highest such revision, or 0 if there is none yet. */
@@ -159,6 +172,7 @@ class WatchRun implements WorkloadRun {
     );
   }
 
+  /** Generates the next operation of a read-only client. */
   nextRead(client: IdleClient): Invocation | 'pending' {
     if (!this.#longLived.includes(client) || this.#last === 0) {
       return this.#read(client);
@@ -196,8 +210,9 @@ class WatchRun implements WorkloadRun {
     return { f: 'watch', value: { ...(!isFromNow && { from: watcher.next }), prefix: watcher.prefix } };
   }
 
+  /** Returns a write with which the harness tests whether a node has recovered. */
   probe(): Invocation {
-    // Probes follow faults and restarts, after which the log must be read again from the start.
+    // Probes follow faults and restarts, after which the final reads must start over.
     this.#scans.clear();
     return this.#put(this.#context.random.pick(this.#keys));
   }
@@ -226,6 +241,7 @@ class WatchRun implements WorkloadRun {
     }
   }
 
+  /** Performs the final reads: watches each node from the oldest revision up to the latest. */
   async settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
     if (this.#last === 0) {
       return true;
@@ -234,6 +250,10 @@ class WatchRun implements WorkloadRun {
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 
+  /**
+   * Lists the open subscriptions. The harness tests that each is still alive by making a last
+   * write, a *marker*, which the subscription must deliver.
+   */
   subscriptions(): Subscription[] {
     return [...this.#watchers].flatMap(([client, { node, prefix, next, movedMs }]) => {
       const key = this.#keys.find((candidate) => candidate.startsWith(prefix));

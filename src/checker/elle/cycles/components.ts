@@ -4,8 +4,8 @@ import { type Graph, targetOf } from './graph.ts';
 
 /**
  * Labels each node with its strongly connected component: a largest set of nodes that all reach
- * each other. Every cycle lies within one component. An edge between two components leads to the
- * lower label.
+ * each other. Every cycle lies within one component. An edge between two components always goes
+ * from the higher label to the lower one.
  *
  * This is Tarjan's depth-first search (1972), with an explicit path because large components would
  * overflow the call stack.
@@ -87,8 +87,8 @@ export function nodesOfComponents(components: Int32Array, transactions: number):
   const result: Int32Array[] = [];
   for (let component = 0; component < components.length; component++) {
     const nodes = members.subarray(starts[component], starts[component + 1]);
-    // A graph numbers its transactions before its other nodes. So a sorted component has at least
-    // two transactions if its second node is a transaction.
+    // The nodes below `transactions` are transactions, and the rest are helpers that bundle edges.
+    // So a sorted component has at least two transactions if its second node is a transaction.
     if (nodes.length >= 2 && nodes[1]! < transactions) {
       result.push(nodes);
     }

@@ -1,8 +1,8 @@
 // The cycle anomalies as data: which edges a cycle of each class may and must contain.
 // `cycle-search.ts` interprets this table, and `graph.ts` explains the kinds of edges.
 //
-// For example, G-single has the anchor rw and allows ww and wr: it is one rw edge, closed into a
-// cycle by any number of ww and wr edges.
+// For example, G-single requires an rw edge (its *anchor*) and allows ww and wr: it is one rw edge,
+// closed into a cycle by any number of ww and wr edges.
 
 import { edgeKinds } from './graph.ts';
 
@@ -30,7 +30,7 @@ export interface CycleClass {
   readonly beforeRw: number;
   /**
    * Whether the cycle may pass only through transactions that write something. One read-only
-   * transaction is allowed: the source of the edge that defines this kind of cycle (`anchor`).
+   * transaction is allowed: the one at which the anchor edge starts.
    */
   readonly updatesOnly: boolean;
   /**

@@ -1,4 +1,5 @@
-// Finds a shortest cycle of one class (`cycle-classes.ts`) in one strongly connected component.
+// Finds a shortest cycle of one class, such as G1c (`cycle-classes.ts`), in one strongly connected
+// component of the transactions' dependency graph.
 //
 // Every cycle of a class contains an *anchor*, an edge of a certain kind from a *tail* to a *head*.
 // So a breadth-first search from each head looks for a way back to a tail. Whether a path may
@@ -12,8 +13,9 @@
 //   T3 -rw-> T4    hasSecondRw
 //   T4 -ww-> T1    hasSecondRw and allowsRwNext: the anchor may follow, so this is a cycle
 //
-// A component numbers its transactions first. Its other nodes are *helpers*, which only bundle
-// edges (`graph.ts`): a path from one transaction through helpers to the next counts as one edge.
+// The lowest node numbers of a component are transactions. Its other nodes are *helpers*, which
+// only bundle edges (`graph.ts`): a path from one transaction through helpers to the next counts as
+// one edge.
 
 import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
@@ -89,12 +91,15 @@ function stateOf(pair: number): number {
   return pair % stateCount;
 }
 
-/** The cycles to search for: a class within a scope. */
+/**
+ * The cycles to search for: a class within a scope. The *scope* says whether a cycle has only data
+ * dependencies, or also needs a process-order or a real-time edge.
+ */
 interface Pattern {
   readonly cycleClass: CycleClass;
   /** A bit mask of the edge kinds that a path may follow. */
   readonly allowed: number;
-  /** A bit mask of the time edge that the scope requires, or 0. */
+  /** A bit mask of the process-order or real-time edge that the scope requires, or 0. */
   readonly scopeMask: number;
   /** The flags that a path must have when it reaches a tail. */
   readonly goalState: number;
@@ -208,11 +213,13 @@ export class CycleSearch {
    * the tail. Only these anchors can lie on a cycle.
    */
   #findClosable({ cycleClass, allowed }: Pattern, { heads, tails }: Anchors): Closability {
+    // `beforeRw` is a bit mask of the edge kinds that may directly precede an rw edge.
+    // `updatesOnly` means that a path must not pass through read-only transactions.
     const { beforeRw, updatesOnly } = cycleClass;
     const { graph } = this.#subgraph;
 
     // If paths may follow rw edges, the anchor is an edge like any other: it lies on a cycle if its
-    // ends are in one component.
+    // ends are in the same strongly connected component of the `productGraph`.
     if (hasKind(allowed, edgeKinds.rw) && !updatesOnly) {
       const components = findComponents(productGraph(graph, allowed, beforeRw));
       const headCopy = copyEnteredBy(edgeKinds.rw, beforeRw);

@@ -1,8 +1,8 @@
 // Builds the dependency graph of a history, finds its cycles, and describes them.
 //
 // An edge says that one transaction must come before another, so a cycle proves that no serial
-// order explains the history. For example, if T1 reads x = [] and appends to y, while T2 reads y =
-// [] and appends to x, each missed the other's append: T1 -rw-> T2 -rw-> T1, a G2-item.
+// order explains the history. For example, if T1 reads x = [] and appends to y, while T2 reads
+// y = [] and appends to x, each missed the other's append: T1 -rw-> T2 -rw-> T1, a G2-item.
 
 import { type Budget, unlimited } from '../../budget.ts';
 import { type Anomaly, abbreviate, formatList } from '../../verdict.ts';
@@ -39,6 +39,11 @@ export interface Cycles {
   readonly largest: number;
 }
 
+/**
+ * What to search for. `forbidden` are the anomalies that make the history invalid, and `targets`
+ * are those plus any others that are needed to confirm a requested consistency model. `scopes` says
+ * which edges a cycle may use: only data dependencies, or also process or real-time order.
+ */
 type CycleQuery = Pick<ResolvedOptions, 'scopes' | 'forbidden' | 'targets'> & Partial<Pick<ResolvedOptions, 'budget'>>;
 
 /**
@@ -95,6 +100,7 @@ class CycleFinder {
   readonly #analysis: Analysis;
   readonly #request: CycleQuery;
   readonly #budget: Budget;
+  /** For each transaction, 1 if it writes anything. */
   readonly #isUpdate: Uint8Array;
 
   constructor(analysis: Analysis, request: CycleQuery) {
@@ -127,9 +133,10 @@ class CycleFinder {
       return;
     }
 
-    // A transaction that read a key's latest version normally has its write ordered first among the
-    // unobserved writes. Drop that constraint if lost updates are permitted, because another write
-    // may then fall between its read and its write.
+    // A key's `updater` is a transaction that read the key's latest version and then wrote to it.
+    // Its write is normally ordered first among the unobserved writes. Drop that constraint if lost
+    // updates (G-cursor) are permitted, because another write may then fall between its read and
+    // its write.
     const unread = targets.has('G-cursor') ? writers : writers.map((entry) => ({ ...entry, updater: none }));
     const attempt = tryOrders(subgraph, unread, (ordered, order) =>
       this.#cyclesIn(ordered, order).filter(({ kind }) => targets.has(kind)),
@@ -173,8 +180,9 @@ class CycleFinder {
   }
 
   /**
-   * Returns a function that picks the search for a class: among transactions, or among operations.
-   * The graph of operations is built on first use. Registers have none, so the function then
+   * Returns a function that picks the search for a class of cycles. Most classes are defined on the
+   * graph of transactions. The others need a graph of the individual reads and writes, which is
+   * built on first use. Register histories have no such graph, so for those classes the function
    * returns null.
    */
   #prepareSearches(subgraph: Subgraph, order: UnreadOrder | null): (cycleClass: CycleClass) => CycleSearch | null {
@@ -253,7 +261,7 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
 /**
  * Whether a cycle merely repeats a plain dependency cycle: it has process-order or real-time edges,
  * but each of them runs parallel to an rw edge. Such a cycle is reported only if it rules out
- * additional models.
+ * consistency models that the plain cycle does not.
  */
 export function isRedundant(analysis: Analysis, { steps }: Cycle): boolean {
   const timeEdges = steps.filter(({ kind }) => kind === 'process' || kind === 'realtime');

@@ -16,8 +16,11 @@ import { none } from '../versions.ts';
  * To keep the graph small, edges may be routed through *helper nodes*, which are not transactions.
  * For example, linking m transactions to n others through one helper node takes m + n edges instead
  * of m * n. The edge into the first helper node has the real kind, the following edges have kind
- * `via`, and the whole path counts as one edge. `back` and `onward` are like `via`, but only some
- * searches may follow them (see `operation-graph.ts`).
+ * `via`, and the whole path counts as one edge.
+ *
+ * In `operation-graph.ts`, the helper nodes are a transaction's individual operations. That graph
+ * has two more kinds that work like `via`: `back` leads to the previous operation, and `onward` to
+ * the operation's transaction.
  */
 export const edgeKinds = { ww: 0, wr: 1, rw: 2, process: 3, realtime: 4, via: 5, back: 6, onward: 7 } as const;
 
@@ -191,7 +194,8 @@ const dataEdgeMask = (1 << edgeKinds.ww) | (1 << edgeKinds.wr);
 
 /**
  * Returns a function that extracts a strongly connected component from a graph, given the
- * component's nodes. Duplicate edges are dropped.
+ * component's nodes. `components` holds the component number of each node. Duplicate edges are
+ * dropped.
  *
  * An rw edge that runs parallel to a ww or wr edge is dropped too, unless `keepParallelRw` is set.
  * Any cycle through it also exists through the ww or wr edge, where it is a more severe anomaly.

@@ -16,6 +16,7 @@ import { type Graph, reverseGraph, targetOf } from './graph.ts';
  * position. Nodes with nearby numbers stay close together if the edges allow it.
  */
 export function topologicalOrder(graph: Graph): Int32Array {
+  // `findComponents` numbers the components in reverse topological order, so reverse the graph.
   return findComponents(reverseGraph(graph));
 }
 

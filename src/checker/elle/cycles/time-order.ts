@@ -1,5 +1,6 @@
-// Adds the edges that come from time rather than from data: real-time order, which the strong
-// consistency models respect, and process order, which the strong session models respect.
+// Adds the edges of Elle's dependency graph that come from time rather than from data. Models such
+// as strict serializability need real-time order. Models such as strong session serializability
+// need process order, the order of each client's own transactions.
 
 import { getOrCreate } from '../../../base/multimap.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
@@ -20,6 +21,8 @@ export function addRealtimeOrder(transactions: Transactions, graph: GraphBuilder
       timeline.end(transaction);
     }
   });
+  // A history from several machines may have been reordered to allow for clock skew, by moving each
+  // invocation earlier. Only then is `recorded` filled, with each event's original position.
   if (transactions.recorded.length > 0) {
     addOrderByClock(transactions, graph);
   }
@@ -80,12 +83,15 @@ export function addProcessOrder(transactions: Transactions, graph: GraphBuilder)
 
 /**
  * Adds edges so that each transaction reaches all transactions that began after it completed.
- * Direct edges would be quadratic in number, so helper nodes represent points in time. A
- * transaction links to the point at which it completed. Each point links to the next point, and to
- * the transactions that began before that next point.
+ * Direct edges would be quadratic in number, so extra vertices of the graph represent points in
+ * time. A transaction links to the point at which it completed. Each point links to the next point,
+ * and to the transactions that began before that next point.
  *
  * For example, A and B complete, C begins, D completes, and E begins. With the points p and q, the
  * edges are A -> p, B -> p, p -> C, p -> q, D -> q and q -> E. So D reaches E, but not C.
+ *
+ * An edge into the timeline, such as A -> p, has the kind `realtime` or `process`. The edges that
+ * leave a point have the kind `via`, which only continues the preceding edge.
  */
 class Timeline {
   readonly #graph: GraphBuilder;

@@ -2,27 +2,34 @@
 //
 // If the last read of x returned [1], and T2 and T3 then append 2 and 3, the list may be [1 2 3] or
 // [1 3 2]. Each order adds a different ww edge to the dependency graph. The history violates a
-// model only if every order closes a forbidden cycle.
+// consistency model only if every order closes a forbidden cycle.
 
 import { type Edge, edgeKinds, type Subgraph, withEdges } from './graph.ts';
 
 /** For each key, the assumed order of the transactions whose writes no read observed. */
 export type UnreadOrder = ReadonlyMap<number, readonly number[]>;
 
-/** Transactions in one component that wrote the same key in an unknown order. */
+/**
+ * Transactions that wrote the same key in an unknown order. They are all in one strongly connected
+ * component of the dependency graph.
+ */
 export interface UnreadWriters {
   readonly key: number;
   readonly writers: readonly number[];
   /**
-   * The transaction that read the key's latest version before writing the key, or `none`. If lost
-   * updates are forbidden, its write comes first.
+   * The transaction that read the key's latest version before writing the key, or -1 if there is
+   * none. If lost updates are forbidden, its write comes first.
    */
   readonly updater: number;
 }
 
 export interface OrderAttempt<Violation> {
+  /**
+   * `possible` if some order has no violations, `impossible` if every order has some, and
+   * `undecided` if there were too many orders to try.
+   */
   readonly outcome: 'possible' | 'impossible' | 'undecided';
-  /** The violations found with the first order tried for the writes that no read observed. */
+  /** The violations of the first order that was tried. Empty if the outcome is `possible`. */
   readonly first: readonly Violation[];
 }
 

@@ -1,12 +1,18 @@
-// The anomalies of list histories that show without a dependency graph, such as a read of an
+// Finds the anomalies of list-append histories that need no dependency graph, such as a read of an
 // element that a failed transaction appended. The README has a table of their names.
 //
-// Terms (each of these things is represented by a number):
-// - A *mop* (micro-operation) is one read or append. It indexes the columns of `Transactions`.
+// These things are represented by numbers, with `none` (-1) for a missing one:
+// - A *mop* (micro-operation) is one read or append. In `Transactions`, `owners[mop]` is its
+//   transaction, `writes[mop]` is 1 for an append, and `operands[mop]` is the version that it
+//   appended or the list that it read.
 // - A *version* is an appended element.
-// - A *list* is the result of a read, stored as a prefix of a *chain* (`lists.ts`). It is
-//   *compatible* if it is a prefix of the longest list read from its key.
-// - A key is *ambiguous* if several transactions may have appended the same element to it.
+// - A *list* is the result of a read.
+// - A *chain* is a stored sequence of versions, shared by lists that are prefixes of it. For
+//   example, the lists [1] and [1 2] can both use the chain [1 2 3].
+//
+// A key's *append order* is the longest list read from it. A list is *compatible* if it is a prefix
+// of that order. A key is *ambiguous* if several transactions may have appended the same element to
+// it.
 
 import { beganAfter, isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';
@@ -47,9 +53,9 @@ class ListScan {
   readonly #transactions: Transactions;
   readonly #report: ReportAnomaly;
   /**
-   * For each stored list (chain), the position of its first invalid element, or `none`.
-   * `#abortedAt` is for elements that only a failed transaction appended, and `#garbageAt` for
-   * elements that nobody appended.
+   * For each chain, the position of its first invalid element, or `none`. `#abortedAt` is for
+   * elements that only a failed transaction appended, and `#garbageAt` for elements that nobody
+   * appended.
    */
   readonly #abortedAt: Int32Array;
   readonly #garbageAt: Int32Array;
@@ -73,8 +79,8 @@ class ListScan {
   }
 
   /**
-   * Checks each read, and reports duplicate-elements, G1a, garbage-read, G1b and
-   * incompatible-order.
+   * Checks each read, and reports duplicate-elements, G1a (aborted read), garbage-read, G1b
+   * (intermediate read) and incompatible-order.
    */
   checkReads(): void {
     const { lists } = this.#order;
@@ -217,6 +223,7 @@ class ListScan {
   #reportAbortedRead(mop: number, version: number): void {
     const { owners, versions } = this.#transactions;
     const writer = owners[versions.failedWriters.at(version)]!;
+    // A failed transaction that began only after the reader ended cannot be the source.
     if (beganAfter(this.#transactions, writer, owners[mop]!)) {
       this.#reportRead('garbage-read', mop, () => {
         const element = versions.format(version);
@@ -376,8 +383,9 @@ class ListScan {
 
   /**
    * Returns a number that identifies the key and the list that a read returned, so two reads get
-   * the same number if they saw the same state. It is also an index into `successors`. Returns
-   * `none` if the read cannot be placed in the key's append order.
+   * the same number if they saw the same state. It is also an index into `successors`, which holds
+   * the transaction that appended the next element to that list. Returns `none` if the read cannot
+   * be placed in the key's append order.
    */
   #slotOf(mop: number): number {
     const { lists, offsets } = this.#order;
@@ -440,7 +448,8 @@ class ListScan {
   }
 
   /**
-   * Reports an anomaly in the read `mop`. `describe` is called only if the anomaly is listed.
+   * Reports an anomaly in the read `mop`. `describe` is called only if the result will list the
+   * anomaly, rather than merely count it.
    */
   #reportRead(kind: string, mop: number, describe: () => ReadProblem): void {
     this.#report(kind, this.#transactions.owners[mop]!, () => {

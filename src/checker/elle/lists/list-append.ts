@@ -7,13 +7,17 @@
 //   T1 -wr-> T3, T2 -wr-> T4    a read depends on the writer of its last element
 //   T3 -rw-> T2                 T3 missed the next element
 //
-// Edges carry no reasons, to keep the graph small. `edge-reasons.ts` finds them again.
+// To keep the graph small, an edge does not store which operations caused it. `edge-reasons.ts`
+// works that out for the edges that are reported.
 //
 // Terms (each of these things is represented by a number):
-// - A *mop* (micro-operation) is one read or append. It indexes the columns of `Transactions`.
+// - A *mop* (micro-operation) is one read or append. It is an index into the arrays of
+//   `Transactions`: `owners` has its transaction, `keys` its key, `writes` 1 for an append, and
+//   `operands` the version appended or the list read. `starts[t]` is transaction t's first mop.
 // - A *version* is an appended element. It is *unread* if no read returned it.
-// - A *list* is the result of a read, stored as a prefix of a *chain* (`lists.ts`). It is
-//   *compatible* if it is a prefix of the longest list read from its key.
+// - A *list* is the result of a read. Lists such as [1] and [1 2] share one stored array, a
+//   *chain*, of which each is a prefix. A list is *compatible* if it is a prefix of the longest
+//   list read from its key.
 // - A key is *ambiguous* if several transactions may have appended the same element to it.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
@@ -59,6 +63,7 @@ export function analyzeLists(history: Iterable<Operation>): Analysis {
 
 class ListAnalysis implements Analysis {
   readonly transactions: Transactions;
+  /** No search for a transaction order is needed, because reads reveal the order of appends. */
   readonly searchOrder = null;
   readonly #order: ListOrder;
 
@@ -76,11 +81,16 @@ class ListAnalysis implements Analysis {
     reportSessionAnomalies(this.#order, report);
   }
 
+  /** Expands a graph of transactions into one with a node for each read and append. */
   toOperationGraph(subgraph: Subgraph, unreadOrder: UnreadOrder | null): Subgraph {
     return buildOperationGraph(this.#order, subgraph, unreadOrder);
   }
 
-  /** Finds the keys to which several of a subgraph's transactions made unread appends. */
+  /**
+   * Finds the keys to which several of a subgraph's transactions made unread appends. A key's
+   * `updater` is a writer that first read the longest list. If lost updates are forbidden, its
+   * append must precede the other unread ones.
+   */
   unreadWriters({ nodes, transactions: count }: Subgraph): UnreadWriters[] {
     const { unread } = this.#order;
     if (unread.size === 0) {
@@ -127,6 +137,7 @@ class ListAnalysis implements Analysis {
     return false;
   }
 
+  /** Finds the acknowledged appends that were lost although later appends survived. */
   skippedWrites(): ReadonlyMap<number, SkippedWrite> {
     return findSkippedAppends(this.#order);
   }

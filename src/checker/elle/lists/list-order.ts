@@ -3,6 +3,11 @@
 // For example, T1, T2 and T3 append a, b and c to a key, and its longest read is [a b]. Then a and
 // b have the `positions` 0 and 1. The `successors` of the reads [], [a] and [a b] are T1, T2 and
 // `none`. T3 is `unread`: all that is known is that c comes after b.
+//
+// Everything is identified by a number. A *version* is one appended element of a key, and a `mop`
+// (micro-operation) is one read or append in a transaction. A *chain* is a stored list that stands
+// for all reads that returned a prefix of it, so a `read` refers to a chain and a length. A key has
+// several chains only if its reads contradict each other.
 
 import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';
@@ -14,15 +19,9 @@ import type { ReadLists } from './lists.ts';
 export interface ListOrder {
   readonly transactions: Transactions;
   readonly lists: ReadLists;
-  /**
-   * For each key, the ID of the longest list that was read from it, or `none`. That list defines
-   * the key's append order. A stored list is called a chain (see `ReadLists`).
-   */
+  /** For each key, its longest chain, or `none`. That chain defines the key's append order. */
   readonly longestChains: Int32Array;
-  /**
-   * For each stored read result, the length of the prefix it shares with the longest list read from
-   * the same key.
-   */
+  /** For each chain, the length of the prefix that it shares with its key's longest chain. */
   readonly sharedLengths: Int32Array;
   /** For each appended element, its position in the longest list read from its key, or `none`. */
   readonly positions: Int32Array;

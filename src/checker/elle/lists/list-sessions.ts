@@ -1,3 +1,8 @@
+// Checks session guarantees in list-append histories. The longest list read from a key gives the
+// *order* of that key's appends, and an element's *position* is its index in that list. A *mop* is
+// a micro-operation (one read or append), given as an index into the arrays of
+// `order.transactions`.
+
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import { none } from '../versions.ts';
@@ -73,7 +78,9 @@ function orderedAccesses(order: ListOrder, transaction: number): Access[] {
   const writtenKeys = new Set<number>();
   for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
     const key = keys[mop]!;
+    // The id of the element that was appended, or of the list that was read.
     const operand = operands[mop]!;
+    // Skip a key to which several transactions may have appended the same value.
     if (isAmbiguous(versions, key)) {
       continue;
     }

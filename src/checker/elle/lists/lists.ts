@@ -3,8 +3,8 @@ import { InvalidValueError } from '../transactions.ts';
 import { none, toValue, type Value, type Versions } from '../versions.ts';
 
 /**
- * A stored list that represents one read of a key, and also all reads of that key that returned a
- * prefix of it.
+ * A *chain* is a stored list that represents one read of a key, and also all reads of that key that
+ * returned a prefix of it.
  */
 interface Chain {
   readonly elements: Value[];
@@ -15,8 +15,8 @@ interface Chain {
 }
 
 /**
- * The maximum number of a key's stored lists that a new read is compared against. A key has several
- * only if its reads contradict each other, which is already an anomaly. Without the limit, such a
+ * The maximum number of a key's chains that a new read is compared against. A key has several only
+ * if its reads contradict each other, which is already an anomaly. Without the limit, such a
  * history would take quadratic time.
  */
 const maxComparedChains = 8;
@@ -33,11 +33,11 @@ const maxComparedChains = 8;
 export class ReadLists {
   readonly #versions: Versions;
   readonly #chains: Chain[] = [];
-  /** For each key, the IDs of the lists stored for its reads. */
+  /** For each key, the IDs of its chains. */
   readonly #chainsByKey: number[][] = [];
-  /** For each key, the ID of the longest list read from it. */
+  /** For each key, the ID of its longest chain. */
   readonly #longestChains: number[] = [];
-  /** For each read, the ID of the stored list of which its result is a prefix, or `none`. */
+  /** For each read, the ID of the chain of which its result is a prefix, or `none`. */
   readonly #chainByRead = new IntList();
   readonly #lengths = new IntList();
   /** For each version, 1 if any read observed it. */
@@ -67,14 +67,14 @@ export class ReadLists {
   }
 
   /**
-   * Returns the ID of the stored list of which a read's result is a prefix, or `none` if the read
+   * Returns the ID of the chain of which a read's result is a prefix, or `none` if the read
    * returned an empty list.
    */
   chain(read: number): number {
     return this.#chainByRead.at(read);
   }
 
-  /** Returns the IDs of a stored list's elements, in order. */
+  /** Returns the IDs of a chain's elements, in order. */
   versionsOf(chain: number): readonly number[] {
     return this.#chains[chain]!.versions;
   }
@@ -110,12 +110,12 @@ export class ReadLists {
     return this.#chainsByKey[key] ?? [];
   }
 
-  /** Returns the ID of the longest list read from a key, or `none`. */
+  /** Returns the ID of a key's longest chain, or `none`. */
   longestChainOf(key: number): number {
     return this.#longestChains[key] ?? none;
   }
 
-  /** Returns the length of the common prefix of two stored lists. */
+  /** Returns the length of the common prefix of two chains. */
   commonPrefixLength(a: number, b: number): number {
     const first = this.versionsOf(a);
     const second = this.versionsOf(b);
@@ -176,8 +176,8 @@ export class ReadLists {
   }
 
   /**
-   * Whether a stored list contains an element. The linear search is skipped if only one list is
-   * stored for the key, because any element that was read must then be in it.
+   * Whether a chain contains an element. The linear search is skipped if the key has only one
+   * chain, because any element that was read must then be in it.
    */
   #contains(key: number, chain: Chain, version: number): boolean {
     return this.isSeen(version) && (this.chainsOf(key).length < 2 || chain.versions.includes(version));

@@ -5,6 +5,11 @@
 //
 //   R reads x first:   W -wr-> read x -via->  read y -rw-> W    observed-transaction-vanishes
 //   R reads y first:   W -wr-> read x -back-> read y -rw-> W    only a fractured-read
+//
+// `via` leads to the next operation of the same transaction, and `back` to the previous one. Some
+// nodes are *helper nodes*, which stand for neither a transaction nor an operation, and exist only
+// to reduce the number of edges. The edges that leave this file's helper nodes are also of the kind
+// `via`, which means that they continue a path without adding a dependency.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
@@ -86,12 +91,17 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
   return { graph: graph.build(), transactions: subgraph.transactions, nodes: Int32Array.from(nodes) };
 }
 
-/** Yields a transaction's operations on keys with a known write order. */
+/**
+ * Yields those reads and appends of a transaction that can be placed in their key's append order.
+ * It skips keys to which the same value may have been appended twice, reads that contradict the
+ * longest list read from their key, and elements that appear only in such reads.
+ */
 function* operationsOf(order: ListOrder, transaction: number, unread: UnreadOrder | null) {
   const { transactions, lists } = order;
   const { starts, keys, writes, operands, versions } = transactions;
   for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
     const key = keys[mop]!;
+    // The ID of the appended element (its *version*), or of the list that a read returned.
     const operand = operands[mop]!;
     if (isAmbiguous(versions, key)) {
       continue;
@@ -107,8 +117,9 @@ function* operationsOf(order: ListOrder, transaction: number, unread: UnreadOrde
 }
 
 /**
- * Returns an element's position in its list. Unobserved elements follow from `unreadPosition` on,
- * in the assumed order of their writers. Without such an order, their position is Infinity.
+ * Returns an element's position in its list. An element that no read observed gets
+ * `unreadPosition` plus the index of its writer in `assumedOrder`, or Infinity if the writer is
+ * not listed there.
  */
 function appendPosition(
   { transactions, positions }: ListOrder,

@@ -1,20 +1,24 @@
+// Transactions are stored in parallel arrays, indexed by micro-operation (`mop`): a single read or
+// append. For an append, `writes[mop]` is 1, and `operands[mop]` is the ID of the appended element,
+// which is called a *version*.
+
 import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
 import { outcomes } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { findLongerRead, formatRead, hasUnknownPosition, isAmbiguous, type ListOrder } from './list-order.ts';
 
 /**
- * Finds cyclic-versions, in which a transaction appended two elements to a key but a read shows
- * them in reverse order or shows only the second. It is reported once per transaction. If another
- * transaction's element lies between the two, the anomaly is also a G0.
+ * Finds the anomaly `cyclic-versions`, in which a transaction appended two elements to a key but a
+ * read shows them in reverse order or shows only the second. It is reported once per transaction.
+ * If another transaction's element lies between the two, the anomaly is also a G0 (a write cycle).
  */
 export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): void {
   const { transactions, positions } = order;
   const { starts, writes, keys, operands, versions } = transactions;
 
   /**
-   * Returns a version's position in its key's longest list. Unobserved appends come after all
-   * others.
+   * Returns a version's position in the longest list that was read from its key. Elements that no
+   * read shows come after all others.
    */
   const positionOf = (version: number): number => {
     const position = positions[version]!;
@@ -37,6 +41,8 @@ export function reportReversedAppends(order: ListOrder, report: ReportAnomaly): 
     for (let mop = start; mop < end; mop++) {
       const key = keys[mop]!;
       const version = operands[mop]!;
+      // Skip reads, keys to which the same value may have been appended twice, and elements that
+      // appear only in reads that contradict the longest list.
       if (writes[mop] !== 1 || isAmbiguous(versions, key) || hasUnknownPosition(order, version)) {
         continue;
       }
@@ -67,6 +73,7 @@ function describeReversal(order: ListOrder, writer: number, first: number, secon
   const earlier = operands[first]!;
   const later = operands[second]!;
   const last = Math.max(positions[earlier]!, positions[later]!);
+  // Find a read that is long enough to include the position `last`.
   const read = findLongerRead(order, keys[first]!, last);
   const reader = owners[read]!;
 

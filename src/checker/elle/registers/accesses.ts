@@ -1,3 +1,7 @@
+// Reduces register transactions to the reads and writes that matter for isolation. A *mop*
+// (micro-operation) is the number of one read or write. In `Transactions`, `owners[mop]` is its
+// transaction, and `operands[mop]` is the version that it read or wrote.
+
 import { groupInts, type IntGroups } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';
 import { isCommitted } from '../analysis.ts';
@@ -45,7 +49,7 @@ export function stateOf({ versions }: Transactions, key: number, version: number
  * Extracts the externally visible reads and writes from a history. `isExcluded` selects keys to
  * ignore because several transactions may have written the same value to them. A transaction with
  * an unknown outcome is included only if another transaction read from it; otherwise it cannot
- * affect the result.
+ * affect the result. `intermediate` is 1 for each write that its own transaction later overwrites.
  */
 export function extractAccesses(
   transactions: Transactions,

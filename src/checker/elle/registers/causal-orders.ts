@@ -1,11 +1,16 @@
 // Infers the order of writes that causal consistency requires.
 //
-// For example, A writes x = 1 and y = 1, B reads y = 1 and writes z = 1, and C reads z = 1 and x =
-// 2. C knows A through B, and yet did not read A's x. So x = 1 must precede x = 2.
+// A transaction *knows* the transactions in its causal past. For example, A writes `x = 1` and
+// `y = 1`, B reads `y = 1` and writes `z = 1`, and C reads `z = 1` and `x = 2`. C knows A through
+// B, and yet did not read A's x. So x = 1 must precede x = 2.
 //
 // To store what each transaction knows, the transactions are split into *chains*, in which each
 // knows all earlier ones. Whoever knows one transaction of a chain then knows the chain up to
 // there, so one position for each chain is enough: a vector clock.
+//
+// A *version* is the ID of a written value. A *state* is what a read returned: a version, or a
+// key's initial value, whose writer is `none`. The graph's first nodes are the transactions. Any
+// further nodes only connect them.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { groupInts, type IntGroups } from '../../int-groups.ts';
@@ -29,8 +34,8 @@ const maxChainsPerPass = 64;
  * the earlier one.
  *
  * The transactions are first split into `k` causally ordered chains, such as sessions. The cost is
- * then `n * k` steps for `n` graph nodes (AWDIT, Møldrup and Pavlogiannis 2025). Returns null if
- * the budget runs out.
+ * then `n * k` steps for `n` graph nodes (the AWDIT algorithm of Møldrup and Pavlogiannis 2025).
+ * Returns null if the budget runs out.
  *
  * `sorted` lists all nodes in topological order. `sessions` maps each transaction to its
  * predecessor in the same session, or `none`.

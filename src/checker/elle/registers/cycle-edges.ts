@@ -1,5 +1,10 @@
-// Turns the cycle with which a register check ended into a witness that a person can verify: a
-// cycle of transactions, with a proof for each edge that was inferred rather than observed.
+// Turns a cycle found in a history of read-write registers into a witness that a person can verify:
+// a cycle of transactions, with a proof for each edge that was inferred rather than observed.
+//
+// The cycle comes from the *event graph*, in which transaction `t` reads at node `t` and writes at
+// node `t + writeOffset`. The other nodes are *helper nodes*, which keep the graph small: linking m
+// transactions to n others through a helper takes m + n edges. Edges out of a helper have the kind
+// `via`.
 
 import type { CycleStep } from '../cycles/cycle-search.ts';
 import { type Edge, edgeKinds, type Graph, kindNames, shortestPath } from '../cycles/graph.ts';
@@ -8,8 +13,8 @@ import type { EventGraph } from './events.ts';
 
 /**
  * An edge between two transactions that no single read shows directly. It is deduced from the fact
- * that a key must have held the value `before` earlier than the value `after`. Both are state
- * numbers (see `Accesses`).
+ * that a key must have held the value `before` earlier than the value `after`. Each is a number
+ * that identifies a written value or a key's initial value.
  */
 export interface InferredEdge extends Edge {
   readonly before: number;

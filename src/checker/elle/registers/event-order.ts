@@ -1,3 +1,7 @@
+// The data structure behind the *order search*, a backtracking search for an order of the
+// transactions' reads and writes (the *events*) that explains a history. Events are graph nodes,
+// and an edge means that one event must precede another.
+
 import { IntList } from '../../int-list.ts';
 import { type Edge, edgeKindOf, type Graph, packEdge, targetOf, withEdges } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
@@ -16,7 +20,7 @@ export type Choices = readonly number[];
  * to undo after a contradiction.
  *
  * For example, the order is A B C D, with the one edge A -> C. A new edge D -> A points backwards.
- * So A and what it reaches move behind D, and the order becomes B D A C.
+ * So A and the nodes reachable from A move to just after D, and the order becomes B D A C.
  */
 export class EventOrder {
   readonly #graph: Graph;
@@ -30,6 +34,7 @@ export class EventOrder {
    */
   readonly #lastEdges: Int32Array;
   readonly #previousEdges = new IntList();
+  /** For each added edge, `#sources` has its source, and `#edges` its packed target and kind. */
   readonly #sources = new IntList();
   readonly #edges = new IntList();
   /**
@@ -37,13 +42,14 @@ export class EventOrder {
    */
   readonly #choices: Choices[] = [];
   /**
-   * For each node: the number of the last search that visited it, its parent in that search, and
-   * the added edge from the parent, if any.
+   * For each node: the number of the last traversal (a call of `#isReachable`) that visited it,
+   * its parent in that traversal, and the added edge from the parent, if any.
    */
   readonly #visits: Int32Array;
   readonly #parents: Int32Array;
   readonly #parentEdges: Int32Array;
   readonly #stack = new IntList();
+  /** The number of the latest traversal. */
   #search = 0;
   #steps = 0;
   #firstMoved = Number.POSITIVE_INFINITY;
@@ -123,7 +129,7 @@ export class EventOrder {
    */
   add(from: number, to: number, kind: number, causes: Choices | null): void {
     if (!this.isBefore(from, to)) {
-      // The search finds no path, but it marks the nodes that `#moveVisited` must move.
+      // This traversal finds no path, but it marks the nodes that `#moveVisited` must move.
       this.#isReachable(to, from);
       this.#moveVisited(this.#positions[to]!, this.#positions[from]!);
     }
@@ -164,8 +170,8 @@ export class EventOrder {
   }
 
   /**
-   * Whether there is a path from `from` to `to`. The search visits only nodes that lie between the
-   * two in the current order.
+   * Whether there is a path from `from` to `to`. The traversal visits only nodes that lie between
+   * the two in the current order.
    */
   #isReachable(from: number, to: number): boolean {
     const maxPosition = this.#positions[to]!;
@@ -207,8 +213,8 @@ export class EventOrder {
 
   /**
    * Repairs the order for a new edge that points backward, from position `last` to position
-   * `first`. Within that range, the nodes reachable from the edge's target move behind all others.
-   * The preceding reachability search has marked them.
+   * `first`. Within that range, the nodes reachable from the edge's target move to the end. The
+   * preceding call of `#isReachable` has marked them.
    */
   #moveVisited(first: number, last: number): void {
     const moved: number[] = [];

@@ -15,10 +15,12 @@ export type OrderRule = 'serial' | 'snapshot' | 'prefix';
 /**
  * A graph of the events that a search must put in order. Each transaction has two events: the
  * instant at which it reads and the instant at which it writes. Under the `serial` rule, both are
- * the same node. The helper nodes of the transaction graph are carried over.
+ * the same node. The graph from which it is built may also have helper nodes, which only connect
+ * transactions. Each of those remains a single node.
  */
 export interface EventGraph {
   readonly rule: OrderRule;
+  /** What each transaction read and wrote. */
   readonly accesses: Accesses;
   readonly transactions: number;
   /** The known order: each edge leads to an event that must come later. */
@@ -48,7 +50,8 @@ export function buildEventGraph(rule: OrderRule, accesses: Accesses, transaction
     graph.add(source, target, kind);
   });
 
-  // Each transaction reads before it writes.
+  // Each transaction reads before it writes. A `via` edge orders two nodes without being a
+  // dependency between transactions.
   for (let transaction = 0; transaction < transactions; transaction++) {
     graph.add(transaction, transaction + writeOffset, edgeKinds.via);
   }

@@ -14,6 +14,11 @@ const maxListed = 3;
  * Returns a clause for an anomaly report that explains why transaction `from` must precede `to`,
  * when that order was inferred rather than observed. `explainWr(a, b)` must describe how `b` read a
  * value written by `a`, or return null if it did not.
+ *
+ * The inference says that one key had the value `before` earlier than the value `after`. `proof` is
+ * a path of dependent transactions that shows this, or null if the opposite order was ruled out
+ * because it leads to a cycle. The path starts at the writer of `before`. It ends at `reader`,
+ * which read `after`, or at the writer of `after` if `reader` is `none`.
  */
 export function explainInference(
   transactions: Transactions,
@@ -26,8 +31,8 @@ export function explainInference(
   const first = name(from);
   const second = name(to);
 
-  // `before` is the number of a value. Written values are numbered first, and the keys' initial
-  // values after them (see `Accesses`).
+  // `before` and `after` are IDs of values. IDs below `versions.count` stand for written values,
+  // and the others for the keys' initial values.
   const isWritten = before < versions.count;
   const earlier = versions.format(before);
   const later = versions.format(after);

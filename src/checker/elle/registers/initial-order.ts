@@ -1,5 +1,9 @@
 // Chooses the order of events from which `OrderSearch` starts. Any topological order would be
 // correct, but the closer it is to what the database did, the less the search has to repair.
+//
+// The *events* are the nodes of a graph whose edges mean "comes before". Transaction `t` reads at
+// node `t`, and writes at node `t + writeOffset`. The edges that leave node `n` are stored in
+// `edges`, from index `starts[n]` up to `starts[n + 1]`.
 
 import { type Graph, targetOf } from '../cycles/graph.ts';
 import type { EventGraph } from './events.ts';

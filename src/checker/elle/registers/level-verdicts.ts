@@ -1,5 +1,9 @@
 // Turns the models and anomalies that a user requested for a register history into one verdict.
-// `register-models.ts` maps each name to isolation levels, and `levels.ts` decides those.
+// `register-models.ts` maps each name to isolation levels, and `levels.ts` decides whether a level
+// holds.
+//
+// A level consists of a `rule`, such as `serial`, and a `scope`. The scope says whether the level
+// also respects process order or real-time order. The scope `data` respects neither.
 
 import type { OrderVerdict } from '../analysis.ts';
 import type { CycleEdge } from './cycle-edges.ts';
@@ -16,7 +20,8 @@ export interface Violation {
 /**
  * Decides all requested models and anomalies for a register history. Most correspond to an
  * isolation level that can be decided exactly. The rest lie between two such levels: they pass if
- * the stronger level holds, fail if the weaker level is violated, and are otherwise undecided.
+ * the stronger level (`holdsIf`) holds, fail if the weaker level (`failsIf`) is violated, and are
+ * otherwise undecided.
  */
 export function decideLevels(
   names: readonly string[],
@@ -24,6 +29,7 @@ export function decideLevels(
   budget: SearchBudget,
   toVerdict: (violation: Violation) => OrderVerdict,
 ): OrderVerdict {
+  // A name has no bounds if the known order of the writes decides it. It is then not checked here.
   const allBounds = names.map(levelBoundsFor);
 
   // Try strict serializability first: most histories satisfy it, it is quick to prove, and it
@@ -74,6 +80,7 @@ function classifyViolation(
   budget: SearchBudget,
 ): Violation {
   const weaker: IsolationLevel[] = [];
+  // Try read atomic, except for monotonic atomic view and cursor stability, which do not imply it.
   if (level.rule !== 'monotonic' && level.rule !== 'cursor') {
     weaker.push({ rule: 'atomic', scope: 'data' });
   }
@@ -97,6 +104,10 @@ function classifyViolation(
   return { kind: weakestAnomalyOf(reportedLevel), cycle };
 }
 
+/**
+ * False for the weakest levels, which are cheap to decide because the reads directly show which
+ * writes must precede others.
+ */
 function needsSearch({ rule }: IsolationLevel): boolean {
   return rule !== 'committed' && rule !== 'monotonic' && rule !== 'atomic';
 }

@@ -12,7 +12,11 @@
 // A *version* is a written value, and a *state* is what a read can see: a version, or a key's
 // initial value. `Accesses` lists the states that each transaction read and the versions it wrote.
 // A level's *scope* says which order in time it also respects: none (`data`), that within each
-// process (also called a session), or real time. Budgets count work in *steps*.
+// process (also called a session), or real time. A *budget* limits a search's time and its units of
+// work (`steps`).
+//
+// Graph edges are named as in Elle: the later transaction reads the earlier one's write (wr),
+// overwrites its write (ww), or overwrites what it read (rw).
 
 import { findComponents } from '../cycles/components.ts';
 import { type Scope, scopes } from '../cycles/cycle-classes.ts';
@@ -62,8 +66,8 @@ type SearchLevel = { readonly rule: OrderRule; readonly scope: Scope };
 type Saturation = { readonly kind: 'saturated'; readonly graph: Graph } | Exclude<OrderDecision, { kind: 'holds' }>;
 
 /**
- * Order searches take turns. On its first turn, a search may take this many steps per edge in the
- * graph. The limit grows fourfold with each round.
+ * The searches for several levels take turns (see `#search`). On its first turn, a search may take
+ * this many steps per edge in the graph. The limit grows fourfold with each round.
  */
 const stepsPerEdge = 20;
 const stepLimitGrowth = 4;
@@ -84,8 +88,8 @@ export class IsolationChecker {
   readonly #versionEdges: readonly VersionEdge[];
   readonly #graphs = new Map<Scope, Graph>();
   /**
-   * The searches for a valid transaction order, keyed by isolation level and time order. Each
-   * search resumes where it last stopped.
+   * The searches for a valid transaction order, keyed by rule and scope. Each search resumes where
+   * it last stopped.
    */
   readonly #searches = new Map<string, OrderSearch>();
   #isStrictCache: boolean | null = null;
@@ -125,6 +129,7 @@ export class IsolationChecker {
    */
   get #hasRealtimeOrder(): boolean {
     const { invocations, recorded } = this.#transactions;
+    // `recorded` holds the original positions of a reordered history, and is otherwise empty.
     return recorded.length === 0 && !invocations.includes(none);
   }
 
@@ -133,6 +138,7 @@ export class IsolationChecker {
       case 'committed':
         return topologicalSort(this.#graphOf(scope)) === null ? { kind: 'violated', cycle: null } : { kind: 'holds' };
       case 'cursor':
+        // This is serializability, counting only the reads of keys that the reader also writes.
         return this.#search('serial', scope, budget, updatesOnly(this.#accesses));
       case 'parallel':
         return this.#checkPsi(scope, budget);
@@ -269,6 +275,7 @@ export class IsolationChecker {
     const edges: Edge[] = [];
 
     for (const node of sorted) {
+      // The nodes beyond the transactions are helpers that stand for points in time.
       if (node >= this.#transactions.count) {
         continue;
       }
@@ -345,9 +352,9 @@ export class IsolationChecker {
 
   /**
    * Starts a search for an order that satisfies a level. `previousSearch` is the search that ran
-   * just before, for a stricter level. If the history's real-time order is complete, the new search
-   * starts from the order that `previousSearch` has reached. Otherwise it starts from the order in
-   * which the transactions completed.
+   * just before, for a stricter level. If `#hasRealtimeOrder` is true, the new search starts from
+   * the order that `previousSearch` has reached. Otherwise it starts from the order in which the
+   * transactions completed.
    */
   #startSearch({ rule, scope }: SearchLevel, accesses: Accesses, previousSearch: OrderSearch | null): OrderSearch {
     const events = buildEventGraph(rule, accesses, this.#transactions.count, this.#graphOf(scope));

@@ -2,7 +2,17 @@
 // `Replay` finds the first read that the current order gets wrong, `OrderSearch` chooses an edge
 // that repairs it, and `EventOrder` reorders the events to fit that edge.
 //
-// Transaction `t` reads at node `t`, and writes at node `t + writeOffset` (see `events.ts`).
+// The *events* are the nodes of a graph whose edges mean "comes before". Transaction `t` reads at
+// node `t`, and writes at node `t + writeOffset`. Any other nodes are *helpers*, which only connect
+// transactions. The graph's `rule` says what is checked:
+//
+// - `serial`: a transaction reads and writes in one event, so `writeOffset` is 0.
+// - `snapshot`: it writes after it reads, and nobody else writes the same keys in between.
+// - `prefix`: like `snapshot`, but others may write the same keys in between.
+//
+// A *state* is the ID of something that a key can hold: a written value, or the key's initial
+// value. The initial values have the highest IDs. `Choices` is an ascending list of the search's
+// guesses, each given by its index among the added edges.
 
 import { IntList } from '../../int-list.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';
@@ -197,8 +207,8 @@ export class OrderSearch {
       reader,
     };
 
-    // This edge puts the interfering write after the read or, if two writers overlap, after the
-    // other writer.
+    // This edge puts the interfering write after the read. If the mismatch is that two writers
+    // overlap, it makes `otherWriter` begin after `writer` has finished.
     const second: InferredEdge =
       reader === none
         ? { from: writer + writeOffset, to: otherWriter, kind: edgeKinds.ww, before: state, after: other, reader }
@@ -263,10 +273,7 @@ class Replay {
     this.#undoLengths = new Int32Array(order.nodes.length);
   }
 
-  /**
-   * Executes events up to the next conflict and returns that conflict, or null if it reaches the
-   * end.
-   */
+  /** Executes events up to the next mismatch and returns it, or null if there is none. */
   next(): ReplayMismatch | null {
     const { nodes } = this.#order;
     for (; this.#position < nodes.length; this.#position++) {

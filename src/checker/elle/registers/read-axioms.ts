@@ -1,5 +1,5 @@
 // Infers the order of writes that monotonic atomic view and read atomic require. The caller adds
-// these orders to the dependency graph, and the model holds if they close no cycle.
+// these orders to the dependency graph, and the consistency model holds if they close no cycle.
 //
 // For example, this is a fractured read:
 //
@@ -11,7 +11,9 @@
 // Read atomic also applies this backwards. R saw B's y, so x = 2 precedes x = 1, and B precedes A:
 // a cycle. Monotonic atomic view allows the history, because R read x before it had seen B.
 //
-// A *state* is a written value (a version) or the initial value of a key; see `Accesses`.
+// A *state* is a written value (a version) or the initial value of a key. States and transactions
+// are numbered. `accesses.reads` lists the states that were read, and those of transaction t begin
+// at `readStarts[t]`. `writes` and `writeStarts` do the same for versions.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { IntList } from '../../int-list.ts';
@@ -26,7 +28,9 @@ import type { Accesses } from './accesses.ts';
  *
  * - `monotonic`: the reader knows the transactions that it has read from so far.
  * - `atomic`: it knows all transactions that it reads from, even later on.
- * - `causal` (see `causalOrders`): it also knows everything that those transactions knew.
+ *
+ * Both are *direct*, because the reader knows only transactions that it reads from itself. Causal
+ * consistency, in which it also knows all that they knew, is handled in `causal-orders.ts`.
  */
 export type DirectAxiom = 'monotonic' | 'atomic';
 

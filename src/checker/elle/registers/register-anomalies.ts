@@ -2,7 +2,9 @@
 // writes. The README of `elle/` has a table of their names.
 //
 // A *mop* (micro-operation) is one read or write of a transaction, and a *version* is a value
-// written to a key. Both are represented by numbers (see `transactions.ts`).
+// written to a key. Both are represented by numbers (see `transactions.ts`). These arrays are
+// indexed by mop: `owners` has its transaction, `keys` its key, `operands` the version that it read
+// or wrote, and `writes` has 1 for a write.
 
 import { beganAfter, isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';
@@ -12,8 +14,9 @@ import { stateOf } from './accesses.ts';
 
 /**
  * Reports anomalies within a single read (G1a, garbage-read, G1b) or a single transaction
- * (missed-own-write, internal, future-read, lost-update). `isAmbiguous` returns true for a key if
- * several transactions may have written the same value to it.
+ * (missed-own-write, internal, future-read, lost-update). `intermediate` has 1 for each write that
+ * its own transaction overwrote. `isAmbiguous` returns true for a key if several transactions may
+ * have written the same value to it.
  */
 export function reportRegisterAnomalies(
   transactions: Transactions,
@@ -40,10 +43,7 @@ class RegisterScan {
     this.#previous = linkMopsByKey(transactions);
   }
 
-  /**
-   * Checks where each value that was read came from. `intermediate` marks the writes that their own
-   * transaction overwrote.
-   */
+  /** Checks where each value that was read came from. */
   checkReads(intermediate: Uint8Array): void {
     const transactions = this.#transactions;
     const { owners, writes, keys, operands, versions } = transactions;
@@ -104,8 +104,8 @@ class RegisterScan {
   }
 
   /**
-   * Compares each operation with the transaction's previous one on its key: a read must return the
-   * same value.
+   * Checks that each read returns what the transaction itself last read or wrote at that key. Also
+   * passes the writes to `updates`, and checks that none of them was read in advance.
    */
   #checkTransaction(transaction: number, updates: LostUpdateDetector): void {
     const { starts, writes, keys, operands } = this.#transactions;
@@ -150,8 +150,8 @@ class RegisterScan {
   }
 
   /**
-   * Reports an anomaly in the read `mop`, which cites the `involved` transactions. `detail` ends
-   * the sentence.
+   * Reports an anomaly in the read `mop`. The `involved` transactions are its evidence. `detail`
+   * completes a sentence such as "T1 read x = 5, ...".
    */
   #reportRead(kind: string, mop: number, involved: readonly number[], detail: () => string): void {
     const transactions = this.#transactions;

@@ -1,5 +1,11 @@
 // Translates between the names that users request (models and anomalies) and the few isolation
 // levels that `levels.ts` can decide for registers.
+//
+// A level is a *rule* and a *scope*. The rules abbreviate read committed (`committed`), cursor
+// stability (`cursor`), monotonic atomic view (`monotonic`), read atomic (`atomic`), causal and
+// prefix consistency, parallel snapshot isolation (`parallel`), snapshot isolation (`snapshot`) and
+// serializability (`serial`). The scope says what the order of transactions must respect: only
+// their reads and writes (`data`), also each client's own order (`process`), or also real time.
 
 import { sessionAnomalies } from '../anomalies.ts';
 import { type Scope, withScope } from '../cycles/cycle-classes.ts';
@@ -19,9 +25,10 @@ export interface LevelBounds {
 type Rule = IsolationLevel['rule'];
 
 /**
- * Maps each model or anomaly to the isolation level that decides it. A pair gives a stronger level
- * that confirms it and a weaker level whose violation refutes it. `known` means that no level is
- * needed, because the known version order is enough.
+ * Maps each model or anomaly to the rule that decides it. In a pair, the check passes if the first,
+ * stronger rule holds, and fails if the second, weaker rule is violated. `known` means that no rule
+ * is needed, because the *known version order* is enough: the order of writes that the history
+ * shows directly, as when a transaction reads x = 1 and then writes x = 2.
  */
 const rules: Readonly<Record<string, Rule | 'known' | readonly [holdsIf: Rule, failsIf: Rule | null]>> = {
   'read-uncommitted': 'known',

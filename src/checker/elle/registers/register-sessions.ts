@@ -1,3 +1,8 @@
+// Everything here is referred to by number: transactions, keys, the reads and writes within
+// transactions (micro-operations, or *mops*), and written values (*versions*). `owners[mop]` is a
+// mop's transaction. `operands[mop]` is the version that it read or wrote, or `none` if it read the
+// initial state.
+
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
@@ -22,6 +27,9 @@ interface Session {
  * process's reads prove regardless of write order: rereading a version after reading a different
  * one (non-monotonic-reads), or reading the initial state after the process's own write
  * (missing-your-writes).
+ *
+ * Keys for which `isAmbiguous` returns true are skipped, because a read of such a key cannot be
+ * traced to a single write.
  */
 export function reportRegisterSessions(
   transactions: Transactions,
@@ -35,7 +43,8 @@ export function reportRegisterSessions(
       continue;
     }
 
-    // The transaction's first access to each key. Later accesses to the same key are ignored.
+    // The transaction's first access to each key. A read is checked only if it is such a first
+    // access.
     const firstAccesses = new Map<number, number>();
     const lastWrites = new Map<number, number>();
     for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {

@@ -1,9 +1,11 @@
 // Orders the writes of each register by the revisions that the database reported, such as etcd's
-// `mod_revision`. If x = a has revision 17 and x = b has 12, then b was written before a. Every
-// order known in this way is one less for the search to guess.
+// `mod_revision`. If x = a has revision 17 and x = b has 12, then b was written before a. Without
+// revisions, the checker has to search for an order of the writes that explains all reads.
 //
 // A *version* is a value written to a key, and a *mop* (micro-operation) is one read or write of a
-// transaction. Both are represented by numbers (see `transactions.ts`).
+// transaction. Both are represented by numbers (see `transactions.ts`). `operands[mop]` is the
+// version that a mop read or wrote, and `owners[mop]` is its transaction. Messages for users say
+// "version" for a revision.
 
 import { addToList } from '../../../base/multimap.ts';
 import { compareRevisions, type Revision } from '../../revision.ts';

@@ -1,11 +1,12 @@
 // The `Analysis` of histories of read-write registers. Its dependency graph has only the edges that
 // are certain, so a cycle proves an anomaly, but a graph without cycles does not prove the history
-// valid. The verdict `true` comes from `searchOrder`.
+// valid. Only `searchOrder` can prove that, by finding a legal order of the transactions.
 //
 // A *mop* (micro-operation) is one read or write, and a *version* is a value written to a key. Both
 // are represented by numbers (`transactions.ts`). A *revision* is a version number that the
 // database itself reported. A transaction *installs* a version if that is its last write to the
 // key; its earlier writes are *intermediate*. The version `none` stands for a key's initial value.
+// In place of a transaction or a mop, `none` means that there is no such thing.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';
@@ -42,7 +43,7 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
 /**
  * Analyses a history of registers in which each value is written only once per key. Unlike a list
  * read, a register read reveals nothing about the order of earlier writes. All that is known is
- * that the initial value comes first, plus any version numbers that the database reports.
+ * that the initial value comes first, plus any revisions that the database reports.
  *
  * `initialValue` is the initial value of every key, or an object that maps each key to its initial
  * value. Nil always counts as an initial value too.
@@ -108,9 +109,11 @@ const maxSteps = 5e8;
 
 class RegisterAnalysis implements Analysis {
   readonly transactions: Transactions;
+  /** Only list histories need a graph of single mops. Registers use `searchOrder` instead. */
   readonly toOperationGraph = null;
   /** The order that the database's revisions give. Empty if it reports none. */
   readonly #revisionOrder: VersionOrder;
+  /** The places where the reported revisions contradict each other. */
   readonly #mismatches: readonly Mismatch[];
   /** For each micro-operation, 1 if it is an intermediate write. */
   readonly #intermediate: Uint8Array;
@@ -169,6 +172,7 @@ class RegisterAnalysis implements Analysis {
     reportRegisterSessions(this.transactions, this.#isAmbiguous, report);
   }
 
+  /** Always empty, because `searchOrder` handles the writes whose order no read reveals. */
   unreadWriters(): UnreadWriters[] {
     return [];
   }
@@ -176,8 +180,8 @@ class RegisterAnalysis implements Analysis {
   /**
    * Returns a predicate that is false for a lost version, meaning that every final read returned a
    * provably older one. The initial value is older than all versions. Version A is older than B if
-   * the database's version numbers say so, or if transactions that each read the key and then wrote
-   * it lead from A to B.
+   * the database's revisions say so, or if transactions that each read the key and then wrote it
+   * lead from A to B.
    */
   survivalPredicate(key: number, reads: readonly number[]): ((version: number) => boolean) | null {
     if (this.#isAmbiguous(key)) {
@@ -186,9 +190,9 @@ class RegisterAnalysis implements Analysis {
     const { operands, versions } = this.transactions;
     this.#replacements ??= knownVersionOrder(this.transactions, this.#revisionOrder);
     const finalVersions = new Set(reads.map((mop) => operands[mop]!));
-    const isReplaced = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
+    const isNewerThanFinalReads = followsAll(finalVersions, none, this.#replacements.get(key) ?? []);
     // An intermediate write was replaced by its own transaction, so it cannot be lost.
-    return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isReplaced(version);
+    return (version) => this.#intermediate[versions.writers.at(version)] === 1 || !isNewerThanFinalReads(version);
   }
 
   describeRead(mop: number): string {
@@ -208,8 +212,9 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Adds the wr edges. Returns the transactions that read each version or initial value, keyed by
-   * `stateOf`. The rw edges are derived from this map.
+   * Adds the wr edges. Returns the transactions that read each version or initial value. The map is
+   * keyed by `stateOf`, which gives each key's initial value a number of its own. The rw edges are
+   * derived from this map.
    */
   #addReadEdges(graph: GraphBuilder): Map<number, Set<number>> {
     const { owners, writes, operands, keys } = this.transactions;
@@ -261,8 +266,8 @@ class RegisterAnalysis implements Analysis {
   }
 
   /**
-   * Decides the requested models by searching for a transaction order. A key is excluded if several
-   * transactions may have written the same value to it.
+   * Decides whether the requested consistency models hold, by searching for a transaction order. A
+   * key is excluded if several transactions may have written the same value to it.
    */
   searchOrder({ names, budget }: ResolvedOptions, effort: SearchEffort): OrderVerdict {
     this.#isolationChecker ??= new IsolationChecker(

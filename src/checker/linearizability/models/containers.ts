@@ -1,3 +1,11 @@
+// The model of a FIFO queue for the linearizability checker. It converts each call in the history
+// to one of four actions:
+//
+// - `insert`: an enqueue.
+// - `remove`: a dequeue that returned a value.
+// - `empty`: a dequeue that found the queue empty.
+// - `take`: a dequeue whose result is unknown.
+
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
@@ -48,6 +56,10 @@ export const fifoQueue: SequentialModel<Queue, ContainerAction> = {
   decide: decideQueue,
 };
 
+/**
+ * What the search may assume about each action: a `blind` one is legal in every state, `observe`
+ * never changes the state, and `update` may both depend on the state and change it.
+ */
 const effects = { insert: 'blind', empty: 'observe', remove: 'update', take: 'update' } as const;
 
 /** Returns null for a call that neither changed nor observed the queue. */
@@ -68,7 +80,8 @@ function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
     return { f: 'insert', value };
   }
   // A removal that failed because the queue was empty counts as an observation of the empty state.
-  // The option `failedCas` says whether failures can be trusted in this way, for queues too.
+  // Despite its name, the option `failedCas` applies here too: `value-differed` means that a failed
+  // call has really seen the state, and otherwise a failure says nothing.
   if (outcome === 'fail') {
     const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
     return wasEmpty ? { f: 'empty' } : null;

@@ -8,7 +8,10 @@ type CounterAction =
   /** `sum` is the counter's new value, if the operation returned it. */
   | { readonly f: 'add'; readonly amount: bigint; readonly sum: bigint | null };
 
-/** An integer counter with `add` and `read`. The state is null while the value is unknown. */
+/**
+ * An integer counter with `add` and `read`. The state is the counter's value. Null (`anyState`)
+ * matches any value, and serves to check a few calls regardless of what came before.
+ */
 export const counter: SequentialModel<bigint | null, CounterAction> = {
   name: 'counter',
   summary: 'an integer per key: add, increment, decrement (by 1 unless a value is given), read; initially 0',
@@ -16,6 +19,7 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
   semantics: { nilRead: 'absent' },
   initial: ({ initial = 0 }: Semantics) => toInteger(initial ?? 0, 'the initial value'),
   action: counterAction,
+  // A set also has `add` and `read`, but its reads return lists.
   accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || !Array.isArray(value),
   step: (state, action) => {
     const { amount } = action;
@@ -31,6 +35,7 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
     if (action.f === 'read' || action.amount === 0n) {
       return 'observe';
     }
+    // `blind` tells the search that the action is legal in every state.
     return action.sum === null ? 'blind' : 'update';
   },
   withoutResult: (action) => (action.f === 'read' ? null : { ...action, sum: null }),

@@ -25,11 +25,12 @@ export const keyValue: SequentialModel<string, RegisterAction> = {
   name: 'key-value',
   summary: 'a value per key: get, put (or set), delete (or del), cas [from, to]; initially absent',
   functions: Object.values(opNames).flat(),
-  // A read of nil means that the key has no value. This holds even for Knossos histories, because
-  // Knossos treats nil as an unknown result only in its register models.
+  // A read of nil means that the key has no value. Knossos's register models take nil for an
+  // unknown result instead, but that convention does not apply to key-value histories.
   semantics: { nilRead: 'absent' },
   initial: (semantics) => casRegister.initial({ ...semantics, initial: emptyToNull(semantics.initial) }),
   action,
+  // A write that returned `false` may have been refused, so its outcome counts as unknown.
   hasKnownResult: (invocation, completion) =>
     !isKind(invocation.f, 'write') || !isAmbiguousWrite(invocation, completion),
   describe,
@@ -78,6 +79,7 @@ function describe(action: RegisterAction): ActionText {
   if (action.f !== 'write') {
     return { name, outcome, brief };
   }
+  // An action holds its value as text, so this is a write of null.
   if (action.value === 'null') {
     return { name: 'delete', outcome: 'deleted the value', brief: 'delete' };
   }

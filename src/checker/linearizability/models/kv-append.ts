@@ -66,6 +66,10 @@ export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
 };
 
 const outcomes = { get: 'returned', put: 'put', append: 'appended' } as const;
+/**
+ * What the search may assume about each action. `observe` never changes the state. `blind` is legal
+ * in every state, and `overwrite` also always gives the same state. `update` promises nothing.
+ */
 const effects = { get: 'observe', differs: 'observe', put: 'overwrite', append: 'blind', cas: 'update' } as const;
 
 function isCas(action: KeyValueAction): action is KeyValueAction & { readonly f: 'cas' | 'differs' } {

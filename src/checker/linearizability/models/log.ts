@@ -41,6 +41,7 @@ export const log: SequentialModel<LogState, LogAction> = {
   step,
   stateKey: (state) => state,
   actionKey: (action) => (action.f === 'append' ? `append ${action.value}` : `read ${action.text}`),
+  // `blind` tells the search that an append is legal in every state.
   effect: ({ f }) => (f === 'read' ? 'observe' : 'blind'),
   withoutResult: (action) => (action.f === 'read' ? null : action),
   // Appends only extend the log, so the current log must be a prefix of whatever a later read
@@ -59,6 +60,7 @@ export const log: SequentialModel<LogState, LogAction> = {
     }
     const { values, total } = action;
     const part = truncateMiddle(`[${values.join(', ')}]`);
+    // The checker may have simplified the read to only some of the `total` values that it returned.
     const result = values.length < total ? `${part} among ${total} values` : part;
     return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   },

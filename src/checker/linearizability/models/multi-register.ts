@@ -40,6 +40,7 @@ export const multiRegister: SequentialModel<MultiRegisterState, MultiRegisterAct
     if (action.every(({ f }) => f === 'read')) {
       return 'observe';
     }
+    // A blind action writes without reading, so it is legal in any state.
     return action.every(({ f }) => f === 'write') ? 'blind' : 'update';
   },
   withoutResult: (action) => {

@@ -25,10 +25,11 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
   },
   stateKey: (state) => state,
   actionKey: (action) => action,
-  // A refused acquire changes nothing, but is classified as an update so that explanations do not
-  // call it a stale read.
+  // A refused acquire changes nothing, but is classified as an update so that the report of a
+  // violation does not call it a stale read.
   effect: () => 'update',
   withoutResult: (action) => (action === 'refused' ? null : action),
+  // The version that an acquire returns is checked as a fencing token.
   versionRole: (action) => (action === 'acquire' ? 'grant' : undefined),
   transition,
   anyState: 'free or held',
@@ -45,12 +46,12 @@ export const mutex: SequentialModel<MutexState, MutexAction> = {
  * Decides which acquires were refused, and which refusals prove that the lock was held. Two
  * behaviors of correct lock services must be allowed for:
  * - Some clients return null for a refused acquire. Null counts as a refusal only if the history
- *   shows that successful acquires return a status, such as `OK`. Echoing the owner's name is not a
- *   status.
- * - A refusal that overlaps another acquire does not prove that the lock was held, so it is
- *   ignored. Two clients waiting in a queue may each see the other ahead of it and give up. An
- *   acquire with an unknown outcome overlaps everything after it, because it may still be waiting
- *   or may hold the lock until its lease expires.
+ *   shows that successful acquires return a status, such as `OK`. A result that only repeats the
+ *   acquire's argument is not a status.
+ * - A refusal that overlaps another acquire does not prove that the lock was held, so it gets the
+ *   code `contended`, which the model ignores. Two clients waiting in a queue may each see the
+ *   other ahead of it and give up. An acquire with an unknown outcome overlaps everything after it,
+ *   because it may still be waiting or may hold the lock until its lease expires.
  */
 function classifyRefusals(pairs: readonly Pair[]): readonly Pair[] {
   const nilMeansRefused = pairs.some(returnsStatus);
@@ -125,10 +126,16 @@ function returnsStatus({ invocation, completion }: Pair): boolean {
   );
 }
 
+/** Whether an acquire returned `false` or 0, or failed with the code `held`. */
 function foundLockHeld(pair: Pair): boolean {
   return wasRejected(pair) || (pair.completion?.type === 'fail' && pair.completion.error?.code === 'held');
 }
 
+/**
+ * Returns a call's action, or null if the call is to be ignored. A refused acquire is treated like
+ * a failed compare-and-set: it proves that the lock was held only if `failedCas` is
+ * `value-differed`.
+ */
 function mutexAction(pair: Pair, { failedCas }: Semantics): MutexAction | null {
   if (pair.invocation.f === 'release' && pair.completion?.version !== undefined) {
     throw new InvalidOpError('it has a version, but only an acquire returns a fencing token');
@@ -142,6 +149,7 @@ function mutexAction(pair: Pair, { failedCas }: Semantics): MutexAction | null {
   return pair.invocation.f === 'acquire' ? 'acquire' : 'release';
 }
 
+/** Returns the state that an action requires, and the new state, which is null if unchanged. */
 function transition(action: MutexAction): { readonly from: MutexState; readonly to: MutexState | null } {
   if (action === 'refused') {
     return { from: 'held', to: null };

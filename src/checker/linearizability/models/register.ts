@@ -1,3 +1,8 @@
+// The sequential models of a register, against which the linearizability checker tests a history.
+// An *action* is an operation together with its result. The action `cas` is a compare-and-set that
+// succeeded, and `differs` is one that found a value other than `from`. A state is the register's
+// value, encoded by `stringify`.
+
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
@@ -30,6 +35,7 @@ export const register: SequentialModel<string, RegisterAction> = {
   functions: ['read', 'write'],
   initial: ({ initial = null }) => stringify(initial),
   action: registerAction,
+  // A write that returns `false` is ambiguous, because some clients report a refusal that way.
   hasKnownResult: (invocation, completion) => invocation.f !== 'write' || !isAmbiguousWrite(invocation, completion),
   step,
   stateKey: (state) => state,
@@ -76,6 +82,7 @@ function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null
   }
 }
 
+/** Returns the state after an action, or no state if the action's result is impossible here. */
 function step(state: string, action: RegisterAction): readonly string[] {
   switch (action.f) {
     case 'read':
@@ -108,6 +115,10 @@ function effect(action: RegisterAction): 'observe' | 'overwrite' | 'update' {
   return action.f === 'cas' && action.from !== action.to ? 'update' : 'observe';
 }
 
+/**
+ * Classifies an action for the check of version numbers, such as etcd's revisions. Writing null
+ * counts as a `delete`, and reading null as a `miss`. The version of a failed cas is ignored.
+ */
 function versionRole(action: RegisterAction): VersionRole | undefined {
   if (action.f === 'differs') {
     return undefined;
@@ -119,6 +130,10 @@ function versionRole(action: RegisterAction): VersionRole | undefined {
   return isAbsent ? 'delete' : 'write';
 }
 
+/**
+ * Returns the value that an action requires (`from`, null if there is no single one), and the value
+ * that it leaves behind (`to`, null if it changes nothing).
+ */
 function transition(action: RegisterAction): { readonly from: string | null; readonly to: string | null } {
   switch (action.f) {
     case 'read':

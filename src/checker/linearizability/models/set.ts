@@ -1,3 +1,6 @@
+// The sequential model of a set, against which the linearizability checker tests a history. An
+// *action* is an operation together with its result.
+
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
 import {
@@ -15,7 +18,8 @@ import { truncateMiddle } from '../values.ts';
 
 /**
  * The state of a set. `known` maps an element's string form to whether the element is in the set.
- * `others` says whether all remaining elements are absent or unknown.
+ * `others` says whether all remaining elements are absent or unknown. They are unknown if the check
+ * starts from `anyState`, which assumes nothing about the set.
  */
 interface SetState {
   readonly others: 'absent' | 'unknown';
@@ -27,6 +31,7 @@ export const set: SequentialModel<SetState, SetAction> = {
   name: 'set',
   summary: 'a set: add, remove (both may return whether the set changed), contains, read; initially empty',
   functions: ['add', 'remove', 'contains', 'read'],
+  // A read that returns null has found an empty set.
   semantics: { nilRead: 'absent' },
   initial: ({ initial = [] }: Semantics) => setOf(parseElements(initial ?? [], 'the initial value')),
   action: setAction,
@@ -39,10 +44,12 @@ export const set: SequentialModel<SetState, SetAction> = {
     if (action.f === 'read' || action.f === 'contains') {
       return 'observe';
     }
+    // `blind` means legal in every state, which holds if there is no result to contradict.
     return action.changed === null ? 'blind' : 'update';
   },
   withoutResult: (action) => (action.f === 'add' || action.f === 'remove' ? { ...action, changed: null } : null),
   anyState: { others: 'unknown', known: new Map() },
+  // A fast path that avoids the search if each element is added only once.
   decide: decideSet,
   describeState: ({ others, known }) => {
     const members = [...known].filter(([, isMember]) => isMember).map(([element]) => element);
@@ -52,6 +59,7 @@ export const set: SequentialModel<SetState, SetAction> = {
   describe,
 };
 
+/** Returns an operation's action, or null if it failed or is a read without a result. */
 function setAction(pair: Pair, semantics: Semantics): SetAction | null {
   const { invocation, completion } = pair;
   if (completion?.type === 'fail') {
@@ -91,6 +99,7 @@ function partition(pairs: readonly Pair[]): ((pair: Pair) => string) | null {
   return ({ invocation }) => stringify(invocation.value);
 }
 
+/** Returns the state after an action, or no state if the action's result is impossible here. */
 function step(state: SetState, action: SetAction): readonly SetState[] {
   switch (action.f) {
     case 'read':
@@ -177,6 +186,7 @@ function actionKey(action: SetAction): string {
 function describe(action: SetAction): ActionText {
   if (action.f === 'read') {
     const part = truncateMiddle(`{${action.elements.join(', ')}}`);
+    // A counterexample keeps only the relevant elements of a read. `total` is the original count.
     const result = action.elements.length < action.total ? `${part} among ${action.total} elements` : part;
     return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   }

@@ -3,6 +3,10 @@
 // A call is *open* if it has been invoked but not yet placed in the order. It is *required* if it
 // must take effect, and *optional* otherwise. An *overwrite* is a call that replaces the whole
 // state. It *hides* a write that is ordered just before it, because no read can see that write.
+//
+// A call's *action* is its operation and result, such as "write 3". Calls, actions and states are
+// represented by numbers. `config` is the point that the search has reached: its position in the
+// history, the object's state, and the open calls.
 
 import { IntList } from '../../int-list.ts';
 import type { SequentialModel } from '../model.ts';
@@ -29,8 +33,8 @@ export const skipCall = -1;
  * - An optional call (one that need not take effect) that changes nothing, or that makes a required
  *   call impossible.
  * - An overwrite or optional call whose resulting state no open call can observe, because it can
- *   wait. The next call to complete cannot wait. Nor can an overwrite if the next call to complete
- *   is a write that it may have to hide.
+ *   be placed later instead. There are two exceptions. The next call to complete must be placed
+ *   now. And if that call is a required write, overwrites are tried too, since one may hide it.
  * - An overwrite B directly after an overwrite A that nothing observed, if B was invoked early
  *   enough to go before A.
  *
@@ -38,7 +42,9 @@ export const skipCall = -1;
  */
 export class Candidates {
   readonly #config: SearchConfiguration;
+  /** Detects states from which the result of a later read can no longer be reached. */
   readonly #lookahead: Lookahead;
+  /** The model's test for whether a state makes an action impossible from then on. */
   readonly #rulesOut: SequentialModel['rulesOut'];
   /**
    * The choices that the search has yet to try, as (call, resulting state) pairs. The choices for
@@ -70,8 +76,11 @@ export class Candidates {
 
   /**
    * Pushes the calls that could be linearized next onto the stack, with the first one to try on
-   * top. Overwrites that were invoked before the time `unseenSince` are left out (the last rule
-   * above).
+   * top.
+   *
+   * `unseenSince` implements the last rule above. If the previous call was an overwrite A that
+   * nothing observed, it is the time of the first completion after A. Overwrites that were invoked
+   * before then could have gone before A, and are left out. A value of 0 leaves out nothing.
    */
   push(unseenSince: number): void {
     const config = this.#config;
@@ -83,6 +92,7 @@ export class Candidates {
     }
 
     const completing = config.timeline.returns[config.position]!;
+    // A *blind* call is a write that is legal in every state.
     const completingNeedsHiding = config.isRequired(completing) && config.isBlind[completing] === 1;
     if (config.canSkip) {
       this.#add(skipCall, config.state);
@@ -105,7 +115,7 @@ export class Candidates {
       if (next >= 0) {
         this.#consider(call, next, canWait);
       } else if (next < none) {
-        // The model allows several next states.
+        // `none` (-1) means that the call is illegal. A lower number stands for several states.
         for (const nextState of config.transitions.statesFor(next)) {
           this.#consider(call, nextState, canWait);
         }

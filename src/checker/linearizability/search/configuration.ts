@@ -7,10 +7,13 @@ import { advanced, callOf, entryKindOf, madeOptional, skipped, Trail, usedOption
 import { Transitions } from './transitions.ts';
 
 /**
- * The current position of a search: the completions passed so far, the object's state, and the open
- * calls. A call is open if it has been invoked but not yet placed in the order. An open call is
- * either required to take effect (`required`) or optional (`optional`). Every change is recorded in
- * an undo log, the trail, so that the search can backtrack.
+ * The linearizability search walks through the completions of a history's calls in time order, and
+ * builds a linearization (*the order*) as it goes. Calls are identified by their indices in
+ * `calls`. This class holds where the search stands: the completions passed so far, the object's
+ * state, and the open calls. A call is open if it has been invoked but not yet placed in the order.
+ * An open call is either required to take effect (`required`) or optional (`optional`), for example
+ * because its outcome is unknown. Every change is recorded in an undo log, the trail, so that the
+ * search can backtrack.
  *
  * A *blind* call is a write that is legal in every state. When a call overwrites the state, all
  * open blind calls become optional, because each can be assumed to have happened just before the
@@ -18,23 +21,34 @@ import { Transitions } from './transitions.ts';
  */
 export class SearchConfiguration {
   readonly transitions: Transitions;
+  /**
+   * `timeline.returns` lists the calls in completion order, and `timeline.opened[p]` is the number
+   * of calls invoked before completion `p`.
+   */
   readonly timeline: CallTimeline;
   readonly calls: readonly Call[];
   /** For each call, 1 if it definitely took effect. */
   readonly #opensAsRequired: Int32Array;
   /**
-   * Four arrays indexed by call. `action` holds the number that identifies the call's action. The
-   * others hold 1 for true and 0 for false: `observes` if the call never changes the state,
-   * `overwrites` if it replaces the state entirely, and `isBlind` if it is a write that is legal in
-   * every state.
+   * Four arrays indexed by call. `action` holds the number that identifies what the call does, such
+   * as "write 3". The others hold 1 for true and 0 for false: `observes` if the call never changes
+   * the state, `overwrites` if it replaces the state entirely, and `isBlind` if it is a write that
+   * is legal in every state.
    */
   readonly action: Int32Array;
   readonly observes: Int32Array;
   readonly overwrites: Int32Array;
   readonly isBlind: Int32Array;
+  /**
+   * Counts, for each state, the remaining calls that need it and those that can produce it. For
+   * example, a read of 3 needs the state 3, and a write of 3 produces it.
+   */
   readonly #stateDemand: StateDemand | null;
 
-  /** The open calls, as two disjoint sets of slots (see `slots.ts`). */
+  /**
+   * The open calls, as two disjoint bit sets. Each call has a *slot*, its bit position, which a
+   * later call may reuse.
+   */
   readonly required: Int32Array;
   readonly optional: Int32Array;
   readonly #callInSlot: Int32Array;
@@ -80,7 +94,8 @@ export class SearchConfiguration {
 
   /**
    * Starts the search by opening the calls invoked before the first completion. This is not done in
-   * the constructor because it runs the model, which may exceed the budget.
+   * the constructor because opening a read evaluates it on the object's model, which may exceed the
+   * budget.
    */
   start(): void {
     if (!this.atEnd) {
@@ -100,10 +115,7 @@ export class SearchConfiguration {
     return this.transitions.bytes + this.#trail.bytes;
   }
 
-  /**
-   * Returns the open call in this slot. A slot is the call's bit position in the `required` and
-   * `optional` sets.
-   */
+  /** Returns the open call that occupies this slot. */
   callInSlot(slot: number): number {
     return this.#callInSlot[slot]!;
   }
@@ -121,10 +133,7 @@ export class SearchConfiguration {
     return hasSlot(this.required, this.timeline.slot[call]!);
   }
 
-  /**
-   * Whether an open call that must still take effect is a write that is legal in every state. An
-   * overwrite could hide such a write, which would make it optional.
-   */
+  /** Whether any required open call is blind, so that an overwrite would make it optional. */
   get awaitsOverwrite(): boolean {
     for (let word = 0; word < this.required.length; word++) {
       for (let bits = this.required[word]!; bits !== 0; bits = withoutLowestBit(bits)) {

@@ -10,9 +10,10 @@ const noCall = -1;
  * end, because [2] can never grow into [1, 2].
  *
  * A call is *open* if it has been invoked but not yet placed in the order, and *required* if it
- * must take effect.
+ * must take effect. Calls are numbered in the order of their invocations.
  */
 export class Lookahead {
+  /** The calls, and the point that the search has reached in ordering them. */
   readonly #config: SearchConfiguration;
   readonly #canReach: ((state: unknown, action: unknown) => boolean) | undefined;
   /**
@@ -78,8 +79,8 @@ export class Lookahead {
   }
 
   /**
-   * Whether applying a call that results in the state `next` would make some required read
-   * impossible.
+   * Whether applying `call` would make some required read impossible. `next` is the ID of the state
+   * that the call results in.
    */
   isDeadEnd(call: number, next: number): boolean {
     // The reads say nothing about this state if an open call may still shrink it.
@@ -96,28 +97,33 @@ export class Lookahead {
    */
   #findUpcomingReads(open: Int32Array, count: number): void {
     const config = this.#config;
+    // The number of calls invoked so far, which is also the number of the next call to be invoked.
     const opened = config.timeline.opened[config.position]!;
-    const overwriting = this.#nextShrinking[opened]!;
-    const overwrittenFrom = config.calls[overwriting]?.invoked ?? Number.POSITIVE_INFINITY;
+    const shrinkingCall = this.#nextShrinking[opened]!;
+    const mayShrinkFrom = config.calls[shrinkingCall]?.invoked ?? Number.POSITIVE_INFINITY;
 
     for (let index = 0; index < count; index++) {
       const call = open[index]!;
       if (config.observes[call] === 1 && config.isRequired(call)) {
-        this.#addRead(call, overwrittenFrom);
+        this.#addRead(call, mayShrinkFrom);
       }
     }
-    this.#addRead(this.#nextObserving[opened]!, overwrittenFrom);
+    this.#addRead(this.#nextObserving[opened]!, mayShrinkFrom);
   }
 
-  #addRead(id: number, overwrittenFrom: number): void {
+  #addRead(id: number, mayShrinkFrom: number): void {
     const call = this.#config.calls[id];
-    if (call !== undefined && call.completed < overwrittenFrom) {
+    if (call !== undefined && call.completed < mayShrinkFrom) {
       this.#upcomingReads.push(call);
     }
   }
 }
 
-/** Whether a call can remove something from the model's state. */
+/**
+ * Whether a call may remove something from the model's state. Only two kinds of call cannot: a read
+ * (`observes`), and a write that is legal in every state (`isBlind`) and does not overwrite it,
+ * such as an append.
+ */
 function mayShrink({ observes, isBlind, overwrites }: SearchConfiguration, call: number): boolean {
   return overwrites[call] === 1 || (observes[call] === 0 && isBlind[call] === 0);
 }

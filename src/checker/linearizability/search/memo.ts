@@ -1,3 +1,6 @@
+// The visited set of the linearizability search. A *configuration* is a point that the search has
+// reached (see `Memo`). A call is *open* if it has been invoked but not yet placed in the order.
+
 import { mixBits } from '../../../base/mix-bits.ts';
 
 /** Entries are stored in chunks of this many, so that growing never copies them. */

@@ -10,6 +10,11 @@
 //
 // It applies A, which completes first, and then B. C is illegal in the state [1, 2], so it
 // backtracks, and applies B before A. In the state [2, 1], C is legal: the order is B, A, C.
+//
+// A *configuration* is a point in the search: the completions passed, the model's state, and the
+// open calls. Its *candidates* are the calls that may be applied next. An *overwrite* is a call
+// that replaces the whole state, such as a write to a register. A call's number, or ID, is its
+// index in `problem.calls`.
 
 import { type Budget, BudgetExceeded, type BudgetLimit, isBudgetExhausted, withinBudget } from '../../budget.ts';
 import type { Call, CallRef, Problem } from '../model.ts';
@@ -41,7 +46,7 @@ const budgetCheckInterval = 512;
 /**
  * Searches for an order of the calls that satisfies both the model and real-time order. The search
  * is an iterative depth-first search (Wing and Gong 1993) that memoizes visited configurations
- * (Lowe 2017). See `SearchConfiguration`, `Memo` and `Candidates` for the orders that it can skip.
+ * (Lowe 2017). It gives up when the budget of time, work or memory runs out.
  */
 export function search(problem: Problem, budget: Budget): LinearizationResult {
   if (budget.deadlineReached()) {
@@ -102,6 +107,7 @@ function completedBefore(problem: Problem, reduced: Problem, explained: number):
  * return.
  */
 interface Frame {
+  /** The length of the configuration's undo log (its *trail*) at this point. */
   readonly trailLength: number;
   readonly state: number;
   /**
@@ -186,8 +192,9 @@ class Search {
   }
 
   /**
-   * Takes one step: applies a candidate and all reads that it allows, and enters the resulting
-   * configuration.
+   * Takes one step: applies a candidate and all open reads that are legal in the resulting state
+   * `next`, and enters that configuration. The special candidate `skipCall` applies no call, and
+   * assumes instead that the next call to complete had no effect.
    */
   #tryCall(call: number, next: number, unseenSince: number): void {
     const config = this.#config;
@@ -199,6 +206,7 @@ class Search {
       return;
     }
 
+    // This is the next call to complete. `observed` says whether any read saw the new state.
     const completing = config.timeline.returns[config.position]!;
     config.apply(call, next);
     const observed = config.applyReads();
@@ -215,7 +223,11 @@ class Search {
    *
    * `overwrittenBefore` is `nothingUnseen` unless the last call was an overwrite whose value
    * nothing has observed yet. It is then the time of the first completion after that overwrite.
-   * Another overwrite invoked before that time could have gone first, so it need not be tried next.
+   * Another overwrite invoked before that time is not tried next. It would only erase the unread
+   * value, and the search has already had the chance to apply it before the first overwrite.
+   *
+   * This shortcut is not taken while an unconditional write is open that must still take effect
+   * (`awaitsOverwrite`), because a further overwrite could explain why nothing read that write.
    */
   #enter(overwrittenBefore: number): void {
     const config = this.#config;
@@ -232,8 +244,8 @@ class Search {
   }
 
   /**
-   * Checks that the search is within its memory and work budgets. The time budget is checked by
-   * `Transitions` before each new model step.
+   * Throws if the budget of time, work or memory has run out. To stay cheap, it checks only once in
+   * `budgetCheckInterval` calls.
    */
   #checkBudget(): void {
     this.#stepsUntilCheck--;

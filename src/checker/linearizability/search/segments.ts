@@ -7,6 +7,11 @@
 //
 // The two writes form a segment, whose two orders end in the states 2 and 1. The read is the next
 // segment, and only the order that ended in 1 can be extended by it.
+//
+// A *call* is one client operation, identified by its index in `calls`. It is *open* from its
+// invocation to its completion. It is `required` if it definitely took effect, and otherwise
+// *optional*, as after a timeout. In a result, `explained` counts the calls that are known to have
+// a legal order.
 
 import { type Budget, isBudgetExhausted, withDeadline, withinBudget } from '../../budget.ts';
 import type { Call, Problem, SequentialModel } from '../model.ts';
@@ -14,8 +19,7 @@ import type { LinearizationResult } from './search.ts';
 
 /**
  * The maximum number of calls in a segment, and the maximum number of candidate orders kept at any
- * time. A segment is the set of calls between two points at which no call is open. If either limit
- * is exceeded, the general search is used instead.
+ * time. If either limit is exceeded, the general search (search.ts) is used instead.
  */
 const maxSegmentCalls = 8;
 const maxPrefixes = 32;
@@ -41,10 +45,7 @@ interface Path {
 
 /**
  * Checks histories in which few calls overlap, for example because the clients are spread over many
- * keys. This is faster than the general search. It splits the history into segments wherever no
- * call is open, and tries every order of the few calls in each segment. Only the possible end
- * states carry over from one segment to the next. Returns null if any call is optional or too many
- * calls overlap.
+ * keys. Returns null if any call is optional or too many calls overlap.
  */
 export function decideBySegments(problem: Problem, budget: Budget): LinearizationResult | null {
   // The first call of the current segment. All earlier calls have a legal order.

@@ -2,9 +2,12 @@ import type { Problem } from '../model.ts';
 import { none, type Transitions } from './transitions.ts';
 
 /**
- * Lets the search detect dead ends early. For each object state, counts the remaining calls that
- * must take effect and are legal only in that state, and the remaining calls that can produce it.
- * For example, a read of 3 needs the state 3, and a write of 3 produces it.
+ * Lets the linearizability search detect dead ends early. For each state of the object, it counts
+ * two kinds of calls that the search has not yet placed in its order: those that can produce the
+ * state, and the required calls that are legal only in that state. For example, a write of 3
+ * produces the state 3, and a read of 3 needs it.
+ *
+ * A call is *required* if it is known to have taken effect. Calls and states are given as numbers.
  */
 export class StateDemand {
   /**

@@ -2,10 +2,13 @@ import { assert } from '../../../base/assert.ts';
 import type { Call } from '../model.ts';
 
 /**
- * A history's calls, arranged by time so that the search knows which calls are open at each
- * completion. The search moves from one completion to the next; at position `p`, it has passed the
- * first `p`. To pass a completion, it must apply the completing call. It may first apply any other
- * calls that have been invoked by then (Wing and Gong 1993; Lowe 2017).
+ * A history's calls, arranged by time so that the search for a linearization knows which calls are
+ * *open* (invoked, but not yet completed) at each completion. A call's *number* is its index in
+ * invocation order.
+ *
+ * The search moves from one completion to the next; at position `p`, it has passed the first `p`.
+ * To pass a completion, it must have applied the completing call to the model's state. It may first
+ * apply any other calls that have been invoked by then (Wing and Gong 1993; Lowe 2017).
  *
  * Each call is assigned a slot, a small integer that is unique among the calls open at the same
  * time. A set of open calls therefore fits in a bitset of a few words, regardless of the history's
@@ -24,7 +27,10 @@ export interface CallTimeline {
   readonly opened: Int32Array;
   /** Each call's slot. */
   readonly slot: Int32Array;
-  /** For each call, the previous call that had its slot, or -1. Backtracking restores it. */
+  /**
+   * For each call, the previous call that had its slot, or -1. When the search backtracks past a
+   * call's invocation, it gives the slot back to this previous call.
+   */
   readonly previousInSlot: Int32Array;
   /** The number of slots. */
   readonly slots: number;

@@ -20,7 +20,7 @@ export const skipped = 3;
  */
 export const advanced = -1;
 
-/** An undo log of the changes that a search has made on the path to its current configuration. */
+/** An undo log of the choices that the search has made so far, which lets it backtrack. */
 export class Trail {
   /**
    * The undo log's entries. Each packs a call's index and what the search did with that call into
@@ -50,7 +50,7 @@ export class Trail {
   }
 
   /**
-   * Returns the call numbers in the order in which the calls took effect. A call that was
+   * Returns the calls' indexes in the order in which the calls took effect. A call that was
    * immediately overwritten is placed just before the call that overwrote it.
    */
   order(callCount: number): Int32Array {
@@ -70,9 +70,9 @@ export class Trail {
         continue;
       }
 
-      // The entries directly after an overwrite list the open writes that it may have hidden. Any
-      // of them that the search never applied goes just before the overwrite, where its effect is
-      // invisible.
+      // An overwrite is followed by a `madeOptional` entry for each concurrent write that it may
+      // have hidden. If the search never applied such a write, place it just before the overwrite,
+      // where no read can see it.
       for (let next = index + 1; next < this.#entries.length; next++) {
         const other = this.#entries.at(next);
         if (other === advanced || entryKindOf(other) !== madeOptional) {

@@ -35,8 +35,8 @@ export function sortByTime(times: Int32Array | Float64Array): Int32Array {
 }
 
 /**
- * Returns the calls at the given indices, deduplicated and sorted by invocation time. An index of
- * -1 is skipped.
+ * Returns the calls at the given indices, deduplicated and sorted by invocation time. `calls` is
+ * already in that order, so it suffices to sort the indices. An index of -1 is skipped.
  */
 export function selectCalls<Action>({ calls }: Problem<unknown, Action>, ids: readonly number[]): CallRef<Action>[] {
   return [...new Set(ids)]

@@ -1,6 +1,10 @@
-// The first step of the fast path for queues (`queue.ts`): it matches each removal with its
-// insertion. The two make an *element*, and elements are numbered in the order in which their
-// insertions were invoked.
+// `queue.ts` decides whether a queue's history is linearizable without the general search. This
+// file is its first step: it matches each removal with its insertion. The two make an *element*,
+// and elements are numbered in the order in which their insertions were invoked.
+//
+// The *container* is the queue. A removal is a `remove` if it returned a value, `empty` if it found
+// none, and `take` if its result is unknown. A call is *required* if it must take effect, and
+// *optional* otherwise, as after a timeout. A call's number, or ID, is its index in `calls`.
 
 import { addToList } from '../../../base/multimap.ts';
 import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';
@@ -47,7 +51,8 @@ export interface ElementIntervals {
 }
 
 /**
- * Computes the intervals of all elements. Returns null if the container was not initially empty.
+ * Computes the intervals of all elements. Returns null if the general search is needed: the
+ * container was not initially empty, or a completed call is optional or has an unknown result.
  * Returns a contradiction if a value was removed before it was inserted, or was removed too many
  * times. If duplicate values were inserted, guesses which removal matches which insertion (see
  * `pairing.ts`).
@@ -282,8 +287,9 @@ const maxSpans = 200;
 
 /**
  * Returns the indices of a small set of spans that together cover every moment from `first` to
- * `last`. Greedily picks the span that reaches furthest at each step. Returns null if some moment
- * is not covered, or if it takes too many spans.
+ * `last`. Span i is the interval from `starts[i]` to `ends[i]`, inclusive. Greedily picks the span
+ * that reaches furthest at each step. Returns null if some moment is not covered, or if it takes
+ * too many spans.
  */
 export function findCover(
   first: number,

@@ -14,9 +14,13 @@ import { type Conflict, callsInConflict, type GrowOnlyCalls, orderByReads, type 
  * Decides linearizability for logs in which each value is appended only once. A read returns the
  * whole log in order, so for any two reads, one must be a prefix of the other. Values that were
  * never read come last. Runs in time linear in the total length of the reads.
+ *
+ * Returns null if this method does not apply: the log does not start empty, a value is appended
+ * twice, or a completed call has been made optional in order to minimize a counterexample.
  */
 export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: BudgetCheck): Decision<LogAction> | null {
   const { calls, initial, model } = problem;
+  // `step` returns the possible next states, so this asks whether a first read may return [].
   const startsEmpty = model.step(initial, createLogRead([], 0)).length > 0;
   const growOnly = startsEmpty && areCompletedCallsRequired(calls) ? classifyCalls(calls) : null;
   if (growOnly === null) {
@@ -33,7 +37,11 @@ export function decideLog(problem: Problem<unknown, LogAction>, checkBudget: Bud
   return { kind: 'contradiction', items: items.map((item) => restrictRead(item, result.values)) };
 }
 
-/** Separates the appends from the reads. Returns null if a value was appended twice. */
+/**
+ * Separates the appends (`inserts`) from the reads, and numbers the appended values. Both lists
+ * hold indices into `calls`, and the reads are sorted shortest first. Returns null if a value was
+ * appended twice.
+ */
 function classifyCalls(calls: readonly Call<LogAction>[]): GrowOnlyCalls | null {
   const valueNumbers = new Map<string, number>();
   const inserts: number[] = [];
@@ -63,6 +71,7 @@ function orderValues(
   checkBudget: BudgetCheck,
 ): ValueOrder | Conflict {
   const seen: number[] = [];
+  // For each value, the index of the first read that returned it, or `reads.length` if none has.
   const firstSeen = new Int32Array(inserts.length).fill(reads.length);
   for (const [index, call] of reads.entries()) {
     checkBudget();
@@ -95,7 +104,10 @@ function valuesRead({ action }: Call<LogAction>): readonly string[] {
   return action.f === 'read' ? action.values : [];
 }
 
-/** Restricts a read's result to the `cited` values. An append is returned unchanged. */
+/**
+ * Restricts a read's result to the `cited` values, which are those involved in the conflict, to
+ * keep the counterexample short. An append is returned unchanged.
+ */
 function restrictRead({ id, call }: CallRef<LogAction>, cited: readonly string[]): CallRef<LogAction> {
   const { action } = call;
   if (action.f === 'append') {

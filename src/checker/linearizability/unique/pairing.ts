@@ -1,13 +1,15 @@
-// Guesses which insertion each removal took if a queue holds the same value several times, so that
-// the fast path (`queue.ts`) can treat the copies as different elements. A wrong guess cannot cause
-// a wrong verdict, but leaves the history to the search, which may not finish.
+// The fast linearizability check for queues (`queue.ts`) needs unique values. If a value was
+// inserted several times, this file guesses which copy each removal took, so that the copies can be
+// treated as different elements. A wrong guess cannot cause a wrong verdict, but leaves the history
+// to the general search, which may not finish.
 //
 // For example, one enqueue of 5 runs from time 1 to 9, another from 2 to 3, and a dequeue returns 5
 // from 4 to 5. Both copies are possible, but the second is the better guess: it had to be in the
 // queue by then, whereas the first can still enter later.
 //
 // The result is the array `removedBy`, which maps the call number of each insertion to the call
-// number of its removal, or to -1.
+// number of its removal, or to -1. A *call number* is an index into `calls`. A call is *open* if it
+// has begun and has not been matched yet, even if it has already completed.
 
 import type { Call, ContainerAction } from '../model.ts';
 
@@ -19,7 +21,9 @@ export interface ContainerCalls {
   readonly calls: readonly Call<ContainerAction>[];
   readonly inserts: ReadonlyMap<string, readonly number[]>;
   readonly removals: ReadonlyMap<string, readonly number[]>;
+  /** The removals that found the container empty. */
   readonly emptyRemovals: readonly number[];
+  /** The removals whose result is unknown. Each may have removed any value. */
   readonly pendingRemovals: readonly number[];
 }
 
@@ -298,8 +302,8 @@ class QueueMatcher {
   }
 
   #pair(insertion: number, removal: number): void {
-    // Do not record the match if the removal's result is unknown, because the checker assigns such
-    // removals later.
+    // Do not record the match if the removal's result is unknown, because `queue.ts` later decides
+    // which values such removals took.
     if (this.#input.calls[removal]?.action.f === 'remove') {
       this.#removedBy[insertion] = removal;
     }

@@ -5,6 +5,12 @@
 //
 // The enqueues put a ahead of b, and the dequeues put b ahead of a: a contradiction. If the two
 // enqueues overlapped, or the two dequeues, there would be an order.
+//
+// Time is measured in *moments*: moment m is the instant just before history event m. So a call can
+// take effect from `invoked + 1` to `completed`. Values and calls are identified by their indexes.
+// Value v enters the queue between `minInsert[v]` and `maxInsert[v]`, and leaves it between
+// `minRemove[v]` and `maxRemove[v]`. `insertion[v]` is the call that enqueued it, and `removal[v]`
+// is the call that dequeued it, or -1.
 
 import type { BudgetCheck, Call, ContainerAction, ContainerProblem, Decision } from '../model.ts';
 import { sortByTime } from './common.ts';
@@ -20,6 +26,8 @@ import { callsOnElements, computeIntervals, type ElementIntervals, findCover } f
  * 2. Interleave the calls. Insertions go as late as possible and removals as early as possible, so
  *    that the queue is empty as often as possible. It is a contradiction if a removal found the
  *    queue empty although it held some value at every moment of that call.
+ *
+ * Returns null if this method cannot decide the history, which then needs the general search.
  */
 export function decideQueue(problem: ContainerProblem, checkBudget: BudgetCheck): Decision<ContainerAction> | null {
   const intervals = computeIntervals(problem);
@@ -162,8 +170,8 @@ function interleave(
   const { insertion, removal, minRemove, maxInsert, maxRemove, emptyRemovals, infinity } = intervals;
   const removals = sequence.filter((value) => removal[value]! >= 0);
 
-  // For each position in each of the three lists, the earliest deadline among the calls from that
-  // position on. The call at that position must happen by then.
+  // The insertions, the removals and the empty removals each keep their order. So a call must
+  // happen by its own deadline, and also by the deadlines of all later calls in its list.
   const insertDeadlines = suffixMinima(sequence, (value) => maxInsert[value]!, infinity);
   const removeDeadlines = suffixMinima(removals, (value) => maxRemove[value]!, infinity);
   const emptyDeadlines = suffixMinima(emptyRemovals, (call) => calls[call]!.completed, infinity);
@@ -187,7 +195,8 @@ function interleave(
       order.push(removal[front]!);
       dequeued++;
     } else if (due === emptyDeadline || enqueued === sequence.length) {
-      // No removal is possible, and another insertion would not help.
+      // No removal is possible, and another insertion would not help. If the call that is due found
+      // the queue empty, try to prove that the queue cannot have been empty.
       const blocked = emptyRemovals.find((call) => calls[call]?.completed === due);
       return blocked === undefined ? null : proveNonEmpty(problem, intervals, blocked);
     } else {

@@ -6,7 +6,8 @@ import { areCompletedCallsRequired, selectCalls, sortByTime } from './common.ts'
 
 /**
  * Decides linearizability for registers in which every value that was read was written only once
- * (Gibbons and Korach 1997).
+ * (Gibbons and Korach 1997). Returns null if this algorithm does not apply, so that the general
+ * search must decide.
  *
  * A write and the reads of its value form a *block*, which no other write may interrupt. A block's
  * *zone* is the interval between its first completion and its last invocation. There are two kinds:
@@ -29,6 +30,8 @@ export function decideRegister(
   problem: Problem<string, RegisterAction>,
   checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
+  // A call is *required* if it must take effect. The algorithm assumes that all completed calls
+  // are, which may not hold while a counterexample is being minimized.
   if (!areCompletedCallsRequired(problem.calls)) {
     return null;
   }
@@ -51,7 +54,7 @@ export function decideRegister(
   return { kind: 'linearizable', order: blocks.order() };
 }
 
-/** Stands for a missing call or block. */
+/** Calls and blocks are numbered by their index. This number stands for a missing one. */
 const none = -1;
 const initialBlock = 0;
 
@@ -102,8 +105,8 @@ class Blocks {
   }
 
   /**
-   * Groups the calls into blocks. Returns null if there is a cas, or if any value that was read was
-   * written twice.
+   * Groups the calls into blocks. Returns null if there is a compare-and-set, whether successful
+   * (`cas`) or failed (`differs`), or if any value that was read was written twice.
    */
   static of({ calls, initial }: Problem<string, RegisterAction>): Blocks | null {
     // Number the values that were read.

@@ -6,6 +6,9 @@ import { type Conflict, callsInConflict, type GrowOnlyCalls, orderByReads, type 
  * Decides linearizability for sets in which each element is added only once and reads return the
  * whole set. For any two reads, one must be a subset of the other. Runs in time linear in the total
  * size of the reads.
+ *
+ * Returns a legal order of the calls, or a few calls that contradict each other. Returns null if
+ * this algorithm does not apply, in which case the caller falls back to a general search.
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
   const { calls, initial, model } = problem;
@@ -26,8 +29,11 @@ export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: Bud
 }
 
 /**
- * Separates the adds from the reads. Returns null if there are other calls, if an add has a result,
- * or if an element was added twice.
+ * Separates the adds from the reads. Returns null if there are other calls, if an add reported
+ * whether it changed the set, or if an element was added twice.
+ *
+ * `inserts` and `reads` hold indexes into `calls`, with the smallest read first. `valueNumbers`
+ * numbers the elements in the order in which their adds were invoked.
  */
 function classifyCalls(calls: readonly Call<SetAction>[]): GrowOnlyCalls | null {
   const valueNumbers = new Map<string, number>();
@@ -48,7 +54,13 @@ function classifyCalls(calls: readonly Call<SetAction>[]): GrowOnlyCalls | null 
   return { valueNumbers, inserts, reads };
 }
 
-/** Goes through the reads, smallest first. Each must contain all elements seen so far. */
+/**
+ * Infers the order in which the elements were added. Goes through the reads, smallest first, and
+ * returns a conflict unless each contains all elements seen so far.
+ *
+ * `seen` lists the numbers of the elements that were read. `firstSeen` maps an element's number to
+ * the index of the first read that returned it, or to `reads.length` if none did.
+ */
 function orderElements(
   calls: readonly Call<SetAction>[],
   growOnly: GrowOnlyCalls,
@@ -112,7 +124,10 @@ function elementsRead({ action }: Call<SetAction>): readonly string[] {
   return action.f === 'read' ? action.elements : [];
 }
 
-/** Restricts a read's result to the elements in `cited`. Other calls are returned unchanged. */
+/**
+ * Restricts a read's result to the `cited` elements, those involved in the conflict, to keep the
+ * counterexample small. Other calls are returned unchanged.
+ */
 function restrictRead({ id, call }: CallRef<SetAction>, cited: readonly string[]): CallRef<SetAction> {
   const { action } = call;
   if (action.f !== 'read') {

@@ -31,15 +31,16 @@ export async function cleanDocker(): Promise<CleanReport> {
 interface FoundCluster {
   readonly id: string;
   readonly run: string;
+  /** Identifies the cluster's controller: the harness process that created it. */
   readonly owner: string | undefined;
   readonly createdMs: number;
   hasRunningAgent: boolean;
 }
 
 /**
- * How long to keep a new cluster that has no running agent yet, in milliseconds. This applies when
- * its controller cannot be checked, for example because it is on another machine. That controller
- * may be starting it.
+ * How long to keep a new cluster that has no running agent, in milliseconds. This applies if it is
+ * unknown whether the controller is alive, for example because it is on another machine. Such a
+ * controller may still be starting the cluster.
  */
 const startupGraceMs = 120_000;
 

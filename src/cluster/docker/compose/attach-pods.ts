@@ -1,11 +1,13 @@
-// Makes pods of the containers that docker-compose has started. A pod that the harness creates has
-// an agent that owns the namespaces and outlives the node. Here the user's container owns them, so
-// each start of it needs a new agent, and may give it a new address. `ComposeAgent` hides that
-// behind one lasting `AgentLink`.
+// Adds an agent to each container that docker-compose has started, so that the two form a pod. A
+// pod that the harness creates has an agent that owns the namespaces and outlives the node. Here
+// the user's container owns them, so after each restart the container needs a new agent, and may
+// have a new address. `ComposeAgent` makes these successive agents look like a single connection
+// (`AgentLink`).
 //
-// A *pod* is a node together with its *agent*, the container that injects its faults. A service may
-// also have a *sidecar*, a container for disk faults that holds its PID namespace. Its agent then
-// survives the node's exit, but is *stale*: it remains in the old network namespace.
+// In this file, a *service* is a Compose service, and *sidecar* does not mean the agent. It is an
+// optional third container, which carries out disk faults and owns the node's PID namespace.
+// Without a sidecar, the agent exits with the node. With one, the agent survives the node's exit,
+// but is *stale*: it remains in the old network namespace.
 
 import type { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -53,7 +55,7 @@ export interface AttachRequest {
 
 /**
  * Starts an agent in each existing container's namespaces, where it can cut links and observe the
- * node. An agent exits with its container, so a new one is started after every restart.
+ * node. A new agent is started after every restart of the container.
  *
  * Resolves to the nodes, whose `host` property always returns the current address. If one agent
  * fails to start, waits for the others to finish starting before it rejects.
@@ -130,10 +132,7 @@ async function composePod(
   };
 }
 
-/**
- * The disk operations. A container's last agent still serves them after the container stops, if a
- * sidecar holds its PID namespace.
- */
+/** The requests that a stale agent can still serve, because they do not use the network. */
 const diskOperations: readonly AgentOperation[] = [
   'disk',
   'stopDisk',
@@ -166,6 +165,7 @@ interface AttachedService {
  * new agent replaces the old one.
  */
 export class ComposeAgent implements AgentLink {
+  /** Pauses must use the cgroup freezer, because the node's PID 1 ignores the agent's SIGSTOP. */
   readonly needsFreezer = true;
   readonly #docker: Docker;
   readonly #options: AttachRequest;
@@ -284,7 +284,7 @@ export class ComposeAgent implements AgentLink {
     return startAttachedAgent(this.#docker, { node, attachedTo: id, usesSidecar, containerName, image, labels });
   }
 
-  /** Called when the container, and therefore its agent, has stopped. */
+  /** Called when the node's container has stopped. */
   handleExit(): void {
     this.addresses = {};
   }
@@ -315,8 +315,8 @@ export class ComposeAgent implements AgentLink {
 
   /**
    * Retries a failed request, replacing the agent if it has died. If the node's container has
-   * stopped, resolves to the fallback reply `fallback`, or rejects if there is none. Makes several
-   * attempts, because the engine may report a container as running for a while after it has exited.
+   * stopped, resolves to `fallback`, or rejects if there is none. Makes several attempts, because
+   * the engine may report a container as running for a while after it has exited.
    */
   async #retryWithNewAgent<T>(firstError: unknown, send: (agent: AgentLink) => Promise<T>, fallback?: T): Promise<T> {
     let lastError = firstError;
@@ -386,6 +386,7 @@ export class ComposeAgent implements AgentLink {
     return { process: null, connection: await tryConnection(target.address, target.port, target.waitMs) };
   }
 
+  /** Opens a stream through which the agent's container forwards connections to the node. */
   async relay(): Promise<Duplex> {
     const openRelay = async (): Promise<Duplex> => (await this.#agent).relay();
     return openRelay().catch((thrown) => this.#retryWithNewAgent(thrown, (agent) => agent.relay()));
@@ -402,7 +403,7 @@ export class ComposeAgent implements AgentLink {
     await this.#enqueue(async () => undefined);
   }
 
-  /** Whether the engine has reported an exit of the container since its `nthStart`. */
+  /** Whether the container has exited since the time when its `startCount` was `nthStart`. */
   #hasExitedSince(nthStart: number): boolean {
     return !this.#lifecycle.alive || this.#lifecycle.startCount > nthStart;
   }

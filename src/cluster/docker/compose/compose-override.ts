@@ -21,8 +21,9 @@ const overrideName = 'raft-chaos.override.yml';
 const launcherName = '.raft-chaos-launch';
 
 /**
- * Explains why these containers do not support disk faults. Each container needs its own sidecar,
- * whose PID namespace it shares, and docker-compose cannot give a separate sidecar to each replica.
+ * Says that Compose replicas, the containers of a scaled service, do not support disk faults. Each
+ * container must share the PID namespace of its own sidecar, which handles its intercepted calls,
+ * and docker-compose cannot give a separate sidecar to each replica.
  */
 export function describeReplicaLimit(replicas: readonly ServiceContainer[]): string {
   return `the disk I/O of Compose replicas (${formatList(replicas.map(({ name }) => name))}) cannot be intercepted`;
@@ -31,9 +32,9 @@ export function describeReplicaLimit(replicas: readonly ServiceContainer[]): str
 /**
  * Resolves if all containers, except replicas, run under the current launcher. Otherwise writes the
  * override file that makes them do so into the project's directory, and rejects with
- * `needs-launcher` or `outdated-launcher` and the command that applies it. Restarting is left to
- * the user, because it replaces the containers. Rejects with `cannot-launch` if the launcher does
- * not support them, and with `cannot-write` if the file cannot be written.
+ * `needs-launcher` or `outdated-launcher` and the command that applies the file. Restarting is left
+ * to the user, because it replaces the containers. Rejects with `cannot-launch` if the launcher
+ * does not support the containers, and with `cannot-write` if the file cannot be written.
  */
 export async function requireLauncher(
   docker: Docker,
@@ -48,7 +49,8 @@ export async function requireLauncher(
     });
   }
 
-  // A label says which launcher and agent a container was started with.
+  // The override labels each container with a hash of the launcher and the agent's image. A
+  // container needs a restart if that label is missing or differs from the current hash.
   const launches = await Promise.all(nonReplicas.map((container) => readLaunchConfig(docker, container)));
   const { launcher } = present(launches[0], 'at least one container must not be a replica');
   const version = createHash('sha256').update(agentImage.id).update(launcher).digest('hex').slice(0, 16);
@@ -104,6 +106,7 @@ export async function requireLauncher(
 
 interface LaunchConfig {
   readonly service: string;
+  /** The contents of the launcher's executable. */
   readonly launcher: Buffer;
   /** The service's original entrypoint, without the wrapper that intercepts system calls. */
   readonly entrypoint: readonly string[];
@@ -168,8 +171,9 @@ function toYaml(service: string, fields: object): string[] {
 function composeProject({ labels }: ServiceContainer): { readonly directory: string; readonly command: string } {
   const directory = labels[`${projectLabel}.working_dir`] ?? process.cwd();
   const files = (labels[`${projectLabel}.config_files`] ?? 'docker-compose.yml').split(',');
-  // Version 1 of docker-compose records the files as they were typed. The first one is in the
-  // project's directory.
+  // Version 1 of docker-compose records the files as they were typed. They may thus be relative to
+  // an unknown working directory. But the first file is in the project's directory, so the others
+  // can be located from there.
   const directoryAsTyped = dirname(files[0]!);
   const paths = files.map((file) => (isAbsolute(file) ? file : resolve(directory, relative(directoryAsTyped, file))));
   const userFiles = paths.filter((path) => path !== join(directory, overrideName));

@@ -1,5 +1,6 @@
 // Finds the containers of a running docker-compose project by their labels, checks that faults can
-// be confined to them, and leaves them running after a run.
+// be confined to them, and leaves them running after a run. In this file, a *service* is a
+// docker-compose service.
 
 import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
@@ -22,8 +23,9 @@ export interface ServiceContainer {
 }
 
 /**
- * Whether the container's system calls are intercepted by a sidecar container that owns its PID
- * namespace. See `compose-override.ts`.
+ * Whether the container's system calls are intercepted, as disk faults require. An extra sidecar
+ * container, separate from the agent, does that and owns the container's PID namespace. See
+ * `compose-override.ts`.
  */
 export function hasSidecar({ labels }: ServiceContainer): boolean {
   return labelNames.launcher in labels;
@@ -35,8 +37,8 @@ export const serviceLabel = 'com.docker.compose.service';
 const numberLabel = 'com.docker.compose.container-number';
 
 /**
- * Finds each service's container. For a replicated service, a name such as `orders-2` selects the
- * second replica of `orders`. Rejects with `no-service` if a service is not running,
+ * Finds each service's container. For a service with several replicas, a name such as `orders-2`
+ * selects the second replica of `orders`. Rejects with `no-service` if a service is not running,
  * `unsupported-service` if a name matches several containers, or `project-in-use` if another run is
  * already testing them.
  */
@@ -106,6 +108,7 @@ export async function clientNetworks(
     containers.map(async (container) => {
       const { name, id } = container;
       const { Config, HostConfig, NetworkSettings } = await docker.getContainer(id).inspect();
+      // Remember the secrets in the container's settings, so that they are redacted from output.
       noteContainer(Config);
       rejectSharedNamespaces(container, HostConfig);
       const networks = Object.entries(NetworkSettings.Networks);

@@ -3,11 +3,15 @@ import type { Breakpoints, Watch } from '../../breakpoints.ts';
 import type { AgentLink } from '../../containers/agent-link.ts';
 
 /**
- * Implements breakpoints through the nodes' agents. The nodes' system calls must be intercepted
- * (see ../launcher.ts).
+ * Implements breakpoints for containers. A *breakpoint* blocks a node, or one of its threads, at a
+ * chosen event, such as a file operation or a line of output, so that a fault can hit exactly
+ * there. The node's agent sees these events only if it intercepts the node's system calls (see
+ * ../launcher.ts).
  */
 export function agentBreakpoints(linkOf: (node: string) => AgentLink): Breakpoints {
   let watchCount = 0;
+  // Without a breakpoint, a watch records all of the node's events. With one, it records only the
+  // event that triggers the breakpoint, so any event means that the node has reached it.
   const watch = async (node: string, breakpoint: ScopedBreakpoint | null, onReached?: () => void): Promise<Watch> => {
     const watchId = ++watchCount;
     await linkOf(node).request('watch', { watchId, breakpoint });

@@ -1,3 +1,11 @@
+// Clock faults for containers. A node's wall clock and monotonic clock each have a *shift* from the
+// real time: an offset, and a drift, which is the clock's rate minus 1.
+//
+// Only the node's view of the time is shifted, not the kernel's. So if a node asks the kernel to
+// wait until a time that it computed from a shifted clock (an *absolute timeout*), the wait has the
+// wrong length, and the node may hang through no fault of its own. The agent can correct such
+// timeouts only if it intercepts the node's system calls.
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../../base/errors.ts';
 import type { ClockChange } from '../../../base/ports/conditions.ts';
@@ -6,8 +14,9 @@ import type { ClockFaults } from '../../cluster.ts';
 import type { DockerPod } from '../create-pods.ts';
 
 /**
- * The number of attempts to stop a node at a moment at which none of its threads is reading the
- * clock. Together they outlast a pause of 30 s.
+ * To change a node's clocks, its threads are suspended, and none of them may be in the middle of
+ * reading a clock. Otherwise the change is retried. The delays between this many attempts add up to
+ * over 30 s, in case a pause fault holds a thread at that point.
  */
 const maxAttempts = 80;
 /**
@@ -17,7 +26,7 @@ const maxAttempts = 80;
 const watchMs = 500;
 
 /**
- * Skews node clocks through their agents. The controller remembers each node's current skew,
+ * Skews node clocks through their agents. This class remembers each node's current skew,
  * because an agent may lose it: an agent attached to an existing container exits whenever that
  * container stops.
  */
@@ -49,8 +58,8 @@ export class AgentClockFaults implements ClockFaults {
   }
 
   /**
-   * Changes a node's clocks. Rejects if skew has affected one of its absolute timeouts, because the
-   * resulting hang would be a false positive.
+   * Changes a node's clocks. Rejects if the agent has seen an absolute timeout that it could not
+   * correct, because a resulting hang would wrongly be blamed on the system.
    */
   async set(node: string, change: ClockChange): Promise<void> {
     await this.#change(node, change);
@@ -67,8 +76,8 @@ export class AgentClockFaults implements ClockFaults {
     if (shifts === undefined && !this.#postponed.has(node)) {
       return;
     }
-    // The restarted process has already read the real monotonic clock. Restore only that clock's
-    // rate, because restoring its offset would make it jump.
+    // If the node has restarted too, its new process has already read the real monotonic clock.
+    // Restore only that clock's rate, because restoring its offset would make it jump.
     if (shifts !== undefined && this.#startCounts.get(node) !== this.#podOf(node).lifecycle.startCount) {
       this.#shifts.set(node, { ...shifts, monotonic: unshiftedClocks.monotonic });
       this.#postponed.set(node, { rate: 1 + shifts.monotonic.drift, ...this.#postponed.get(node) });

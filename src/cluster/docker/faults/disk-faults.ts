@@ -5,6 +5,7 @@ import type { FlippedBit } from '../../../system/observer.ts';
 import type { DiskFaults } from '../../cluster.ts';
 import type { AgentLink } from '../../containers/agent-link.ts';
 
+/** An `impaired` disk is full or slow, or returns errors. `flipped` is a bit flip in a file. */
 type ActiveDiskFault =
   | { readonly kind: 'impaired'; readonly diskFault: DiskFault }
   | ({ readonly kind: 'flipped' } & FlippedBit);

@@ -163,9 +163,11 @@ async function buildBaseImage(docker: Docker, reference: string): Promise<void> 
 }
 
 /**
- * Returns the hooks of mmdebstrap that copy a Node.js binary into the image. `libraries` lists the
- * paths of its shared libraries. Builds such as conda-forge's bundle libraries in `../lib`. Such a
- * build goes into /opt/node, so that other programs keep using Debian's libraries.
+ * Returns the commands with which mmdebstrap, Debian's tool for building a root file system, copies
+ * a Node.js binary into the image. `$1` is the image's root. `libraries` lists the paths of the
+ * binary's shared libraries. Some builds of Node.js, such as conda-forge's, bring their own
+ * libraries in `../lib`. Such a build goes into /opt/node, so that other programs keep using
+ * Debian's libraries.
  */
 export function nodeHooks(node: string, libraries: readonly string[]): readonly string[] {
   const bundledLibraries = libraries.filter((path) => resolvePath(path, '..') === resolvePath(node, '../../lib'));

@@ -1,7 +1,9 @@
-// Builds a Docker image, and explains the failure if there is one. A user's Dockerfile goes to
-// `docker build` if that is installed, because testcontainers gives BuildKit no credentials:
-// without the CLI, only private images that a `FROM` line names can be used. All other builds need
-// only the engine's socket.
+// Builds a Docker image, and explains the failure if there is one.
+//
+// A user's Dockerfile is built with the `docker` command if that is installed. All other builds go
+// through the Docker engine's socket. The command is preferred because a build through the socket
+// gives BuildKit no registry credentials. Such a build can use a private image only if a `FROM`
+// line names it, because those images are pulled beforehand.
 
 import { execFile } from 'node:child_process';
 import { promisify, stripVTControlCharacters } from 'node:util';
@@ -13,6 +15,7 @@ import { type BuildContext, contextArchive, posixPath } from './build-context.ts
 import { buildArchive, buildFolder, pullBaseImages } from './image-client.ts';
 
 export interface Build {
+  /** The name and tag of the image to build. */
   readonly reference: string;
   /** A selection of files, or the path of a folder. */
   readonly context: BuildContext | string;
@@ -62,8 +65,9 @@ const remedies: readonly (readonly [RegExp, string])[] = [
 const run = promisify(execFile);
 
 /**
- * Whether the `docker` command can be used for builds. It is not used with Podman, which
- * understands BuildKit's syntax itself, and would not receive the image from buildx.
+ * Whether the `docker` command can be used for builds. That is not so if the engine is Podman,
+ * because an image built by Docker's buildx plugin would not end up in Podman's image store. Podman
+ * understands BuildKit's Dockerfile syntax without the plugin.
  */
 function hasDockerCli(): Promise<boolean> {
   return run('docker', ['version']).then(
@@ -130,6 +134,7 @@ async function buildWithSocket(docker: Docker, build: Build): Promise<void> {
     t: reference,
     dockerfile: pathInContext,
     buildargs: { ...dockerProxies(), ...buildArgs },
+    // Version 2 is BuildKit, and version 1 is the classic builder.
     version: dockerfile !== undefined && (await usesBuildKit(docker)) ? '2' : '1',
     platform: platform ?? '',
     forcerm: true,

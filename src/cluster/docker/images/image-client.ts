@@ -1,8 +1,8 @@
 // Pulls and builds through the image client of testcontainers, which knows `docker login`,
-// credential helpers and .dockerignore. Its public builder is not used, because that needs the
-// image of Ryuk (the cleanup container of testcontainers), drops the engine's errors, and may
-// choose another engine than the run's. The imports below rely on the exact version in
-// package.json.
+// credential helpers and .dockerignore. That client is internal. The public API for building images
+// is not used, because that needs the image of Ryuk (the cleanup container of testcontainers),
+// drops the engine's errors, and may choose a different Docker engine than the run uses. The
+// imports below rely on the exact version of testcontainers in package.json.
 
 import { PassThrough, Readable } from 'node:stream';
 import type Docker from 'dockerode';
@@ -54,14 +54,16 @@ export async function pullBaseImages(
   buildArgs: Readonly<Record<string, string>>,
   platform?: string,
 ): Promise<void> {
-  // This import reads config.json. An empty or invalid file is an unhandled rejection, unless a
-  // search for credentials follows at once.
+  // Importing this module starts reading Docker's config.json. If that file is empty or invalid,
+  // the read rejects with nobody awaiting it. Looking up credentials at once awaits the read, and
+  // so prevents an unhandled rejection.
   const { getAuthConfig } = await import('testcontainers/build/container-runtime/auth/get-auth-config.js');
   await getAuthConfig(defaultRegistry).catch(() => undefined);
 
   const { getDockerfileImages } = await import('testcontainers/build/utils/dockerfile-parser.js');
   for (const { string: reference } of await getDockerfileImages(dockerfile, buildArgs)) {
-    // A name without a slash is that of an official image, or of an earlier stage.
+    // A name without a slash is that of an official image, or of an earlier build stage. Neither
+    // needs credentials.
     if (reference.includes('/')) {
       await nullIfNotFound(docker.getImage(reference).inspect())
         .then(async (image) => image ?? pullImage(docker, reference, platform))
@@ -94,7 +96,7 @@ async function withImageClient(docker: Docker, use: (client: DockerImageClient) 
   await outcome;
 }
 
-/** Builds an image from a tar archive, which testcontainers does not accept. */
+/** Builds an image from a tar archive. Uses dockerode, since testcontainers builds only folders. */
 export async function buildArchive(
   docker: Docker,
   archive: NodeJS.ReadableStream,

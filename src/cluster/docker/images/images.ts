@@ -2,8 +2,9 @@
 // whichever kind of `ImageSource` it has. An image's tag is a hash of its inputs where possible, so
 // a later run reuses it.
 //
-// Built images start from one *base* image, although the type `BaseImage` describes any image. A
-// *context* is the set of files that a build is given, including its Dockerfile.
+// The *base* image is the one on which raft-chaos builds its own images. Despite its name, the type
+// `BaseImage` is used for all images. A *context* is the set of files that a build is given,
+// including its Dockerfile.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -49,8 +50,8 @@ export interface ImageOptions {
 }
 
 /**
- * The systems' `image` functions for which a progress message has been logged. Such a function is
- * synchronous and may take minutes, so the message is always logged before the first call.
+ * A system's `image` may be a function, which can block the process for minutes. So a progress
+ * message is logged before its first call. This set holds the functions that have had theirs.
  */
 const announcedImages = new WeakSet<object>();
 
@@ -171,6 +172,7 @@ class ImageBuilder {
     const remedy = 'Correct the Dockerfile, or `context` and `buildArgs` of `image` in the system definition.';
     // The context is either a selection of files or the path of a folder.
     const files = typeof context === 'string' ? context : await loadContext(dockerfile, context);
+    // A Dockerfile in `nodeImageFolder` is one of raft-chaos's own, so all its inputs are known.
     if (typeof files !== 'string' && dirname(dockerfile) === nodeImageFolder) {
       return this.buildIfMissing(name, files, { buildArgs, remedy: baseRemedy });
     }
@@ -185,9 +187,10 @@ class ImageBuilder {
   }
 
   /**
-   * Builds an image unless it already exists. The tag is a hash of all the build inputs, so an
-   * existing image is never stale. The files from `createFiles` must follow from the other inputs.
-   * They are not hashed, so an existing image is found without creating them first.
+   * Builds an image unless it already exists. The tag is a hash of the base image, the context and
+   * the build arguments. `createFiles` adds files that are slow to produce, such as installed
+   * packages, and is called only if a build is needed. Those files are not hashed, so the hashed
+   * inputs must determine their contents.
    */
   async buildIfMissing(name: string, context: BuildContext, settings: BuildSettings): Promise<BaseImage> {
     const { buildArgs, createFiles } = settings;
@@ -204,6 +207,7 @@ class ImageBuilder {
     return this.#build(reference, files, settings);
   }
 
+  /** Builds an image from conda or Go packages, which are first installed in a local folder. */
   async #installedImage(name: string, installer: Installer, setup: ImageSetup): Promise<BaseImage> {
     const folder = await mkdtemp(join(tmpdir(), 'raft-chaos-install-'));
     const createFiles = async () => {

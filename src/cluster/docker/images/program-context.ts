@@ -49,8 +49,9 @@ export async function programContext(program: string): Promise<BuildContext> {
 }
 
 /**
- * Rethrows the error of a failed image build. If check-add-ons.ts found a native add-on that does
- * not load, the error becomes a UsageError that says what to do.
+ * Rethrows the error of a failed image build. The build runs check-add-ons.ts, which tries to load
+ * the native add-ons copied from this machine. If one of them did not load, the error becomes a
+ * UsageError that says what to do.
  */
 export function rethrowProgramFailure(error: Error): never {
   const refusals = error.message.match(/the native add-on of .*/g);
@@ -98,8 +99,9 @@ const loaderFile = 'start-program.js';
 const checkFile = 'check-add-ons.js';
 
 /**
- * The files that a container needs to run a TypeScript program. They include a compiler, because
- * Node.js 20 has none built in. Simulations use the same compiler.
+ * The files that a container needs to run a TypeScript program. They include the compiler jiti,
+ * because Node.js 20 cannot load TypeScript files itself. The script that checks native add-ons is
+ * added here too.
  */
 async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
   const contextPath = 'packages/raft-chaos';
@@ -234,6 +236,7 @@ async function* walkFolder(folder: string): AsyncGenerator<Dirent> {
 async function readDockerignore(folder: string): Promise<(path: string) => boolean> {
   const text = await readFile(join(folder, '.dockerignore'), 'utf8').catch(() => '');
   const ignored = dockerIgnore.default({ ignorecase: false });
+  // `runs` is the default folder for the results of raft-chaos.
   ignored.add('runs').add(text).add(['!package.json', '!**/node_modules']);
   return (path) => ignored.ignores(path);
 }

@@ -16,16 +16,22 @@ export interface Migration {
   /** The file or command that the SQL comes from. */
   readonly source: string;
   readonly sql: string;
-  /** Present if the SQL is a dump of a command's result. */
+  /**
+   * Set if `sql` is a dump of the database after a `MigrationCommand`. It holds hashes of that data
+   * and of the project's files.
+   */
   readonly digests?: DumpDigests;
 }
 
 /**
- * The tested project's own migration command. It runs on this machine, against a temporary server
- * that is installed or in a container. No other dependency is running. Every run of either backend
- * starts from a dump of the result, which is cached until the variables or a file of the project
- * change. Times and random values in that dump are real, so a run whose history contains them can
- * be replayed exactly only with the same cached dump.
+ * The tested project's own migration command. It runs outside the simulation, against a temporary
+ * PostgreSQL server, which is either a local installation or a container. No other dependency is
+ * running at that time.
+ *
+ * The migrated database is dumped, and every run, simulated or in Docker, starts from that dump.
+ * The dump is cached until the environment variables or a file of the project change. Its
+ * timestamps and random values do not come from the run's seed. If they appear in a run's history,
+ * an exact replay therefore needs the same cached dump.
  */
 export interface MigrationCommand {
   /** A shell command, such as `prisma migrate deploy` or `npm run migrate && npm run seed`. */
@@ -33,11 +39,12 @@ export interface MigrationCommand {
   /** Its working directory, relative to the system's module. */
   readonly cwd?: string;
   /**
-   * Variables that override the system's `environment`. The temporary server is reached through
-   * `DATABASE_URL`, `PGHOST` and `PGPORT`, and through every PostgreSQL URL in a variable or a
-   * `.env` file. Node.js programs also reach it by the dependency's name, and their other TCP
-   * connections fail. Where Linux allows namespaces, other connections fail for programs in any
-   * language (SECURITY.md).
+   * Environment variables for the command, which override the system's `environment`.
+   *
+   * The harness points `DATABASE_URL`, `PGHOST` and `PGPORT` at the temporary server, and likewise
+   * every PostgreSQL URL in a variable or a `.env` file. Node.js programs can also use the
+   * dependency's name as the host. Their TCP connections to anything else are blocked. If Linux
+   * namespaces are available, they are blocked for programs in any language (SECURITY.md).
    */
   readonly environment?: Readonly<Record<string, string>>;
 }

@@ -1,3 +1,10 @@
+// Runs the user's schema migration command, such as `prisma migrate deploy`, against a temporary
+// PostgreSQL server, and dumps the resulting database as SQL.
+//
+// Migration tools start native programs and take many seconds, so they are not simulated. A tool
+// runs once for real, and the dump is cached. All processes share that cache, so a run starts from
+// the same rows when it is later shrunk or replayed.
+
 /**
  * Migration tools start native engines and take many seconds, so they are not simulated. A tool
  * runs once for real, and a dump of its result is cached. All processes share that cache, so a
@@ -36,8 +43,9 @@ import { type InitialContent, type Migration, type MigrationCommand, migrationEr
 import { PostgresInstance } from './installed/instance.ts';
 import { inPrivateNetwork } from './private-network.ts';
 
+/** A migration command, and the database that it runs against. */
 interface Job extends Required<MigrationCommand> {
-  /** The name of the dependency. */
+  /** The name of the database dependency, which programs use as its host name. */
   readonly host: string;
   readonly content: InitialContent;
 }
@@ -48,8 +56,9 @@ const maxOutputChars = 2000;
 const timeoutMs = 600_000;
 
 /**
- * Resolves to the SQL that recreates the result of a command. `image` is null for the installed
- * server. Rejects with a UsageError if the command fails.
+ * Resolves to the SQL that recreates the result of a command. `image` is the Docker image of the
+ * temporary server, or null to use the PostgreSQL installed on this machine. Rejects with a
+ * UsageError if the command fails.
  */
 export async function dumpMigrated(
   { command, cwd = '.', environment }: MigrationCommand,
@@ -77,6 +86,7 @@ export async function dumpMigrated(
     .digest('hex');
   const folder = join(cache, `migrations-${jobHash.slice(0, 16)}`);
   mkdirSync(folder, { recursive: true });
+  // Hashing a large project blocks the thread, which the watchdog must not mistake for a hang.
   const dumpFile = (): string => join(folder, `${withoutWatchdog(() => hashProject(job.cwd))}.sql`);
 
   const lock = await awaitLock(folder);
@@ -87,7 +97,8 @@ export async function dumpMigrated(
     }
 
     const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
-    // The project is hashed again, because the command may have built it.
+    // The project is hashed again, because the command may have written files into it, such as
+    // build output. The next lookup will hash those files too.
     const migration = toMigration(dumpFile(), dump.replace(unportableLine, ''));
     replaceFile(migration.source, [migration.sql]);
     return migration;
@@ -185,7 +196,11 @@ function isReadable(path: string): boolean {
   }
 }
 
-/** Runs the command, and forwards a loopback port to the server meanwhile. */
+/**
+ * Runs the command, which reaches the server through a loopback port. If possible, the command gets
+ * its own network namespace, from which that port is forwarded to `unixProxy`. Otherwise it runs on
+ * the machine's network, and connects to `proxy`.
+ */
 async function runCommand(job: Job, server: NetConnectOpts): Promise<void> {
   let isConnected = false;
   const forward = (socket: Socket): void => {
@@ -266,9 +281,11 @@ function commandEnvironment({ cwd, host, environment, content }: Job, port: numb
 /**
  * The source of a module that redirects a Node.js program's PostgreSQL connections to `port`.
  *
- * Drivers also take the host and port from separate variables, or from a configuration file. Any
- * other address may be a real database, queue or payment service from `.env`, so it is refused.
- * Tools such as tsx need their own Unix sockets.
+ * Rewriting URLs is not enough, because drivers may take the host and port from separate
+ * variables, or from a configuration file. So connections to `host`, to port 5432 or to a
+ * PostgreSQL socket are redirected. Any other TCP address may be a real database, queue or payment
+ * service from `.env`, so it is refused. Other Unix sockets are allowed, because tools such as tsx
+ * use them internally.
  */
 function redirectModule(host: string, port: number): string {
   return `import { Socket } from 'node:net';

@@ -3,8 +3,8 @@ import { basename, join } from 'node:path';
 import { type Migration, migrationError } from './content.ts';
 
 /**
- * Matches `1_a.down.sql`, `1_a/down.sql`, `1.undo.a.sql`, `down/1_a.sql`, and Flyway's undo and
- * baseline files, such as `U1__a.sql`.
+ * Matches the files that are not up migrations: `1_a.down.sql`, `1_a/down.sql`, `1.undo.a.sql`,
+ * `down/1_a.sql`, and Flyway's undo and baseline files, such as `U1__a.sql`.
  */
 const skippedFile = /(?:^|[./\\])(?:down|undo|rollback|revert)[./\\]|(?:^|[/\\])[UB]\d[\d._]*__/;
 
@@ -12,8 +12,8 @@ const skippedFile = /(?:^|[./\\])(?:down|undo|rollback|revert)[./\\]|(?:^|[/\\])
 const toolPrefix = String.raw`(?:migrate:|\+goose |\+migrate )`;
 
 /**
- * Matches the comments with which dbmate, goose, sql-migrate and node-pg-migrate begin the two
- * parts of a file.
+ * Matches the comments with which dbmate, goose, sql-migrate and node-pg-migrate begin the up part
+ * and the down part of a file.
  */
 const partStart = new RegExp(String.raw`^(?=--\s*(?:${toolPrefix}(?:up|down)\b|(?:up|down)(?: migration)?\s*$))`, 'im');
 /** Matches a part that begins like `-- +goose Down` or `-- Down Migration`. */

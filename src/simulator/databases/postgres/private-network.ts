@@ -1,5 +1,6 @@
-// Keeps a migration tool in any language away from real databases. On Linux it runs in a network
-// namespace of its own, whose only way out is a Unix socket that leads to the temporary server.
+// The user's schema migration tool is run against a temporary PostgreSQL server, and must not reach
+// a real database by mistake. So on Linux it runs in a network namespace of its own, whose only way
+// out is a Unix socket that leads to the temporary server.
 
 import { spawnSync } from 'node:child_process';
 
@@ -35,6 +36,8 @@ export function inPrivateNetwork(script: string, socketPath: string, port: numbe
     return ['/bin/sh', ['-c', script]];
   }
 
+  // $1 to $4 are the last four arguments below. The command substitution starts the forwarder in
+  // the background, and waits until it closes its standard output.
   const start = `${setUp}
 : "$(NODE_OPTIONS= "$1" -e "$2" "$3" ${port} 2>/dev/null &)"
 exec /bin/sh -c "$4"`;

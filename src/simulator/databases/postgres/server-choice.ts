@@ -1,3 +1,6 @@
+// A simulation that depends on PostgreSQL uses a real server, which is either installed on this
+// machine or runs in a container. This file chooses between the two.
+
 import { spawnSync } from 'node:child_process';
 import { ChaosError, UsageError } from '../../../base/errors.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
@@ -10,9 +13,10 @@ export const postgresServers = ['installed', 'container'] as const;
 export type PostgresServerKind = (typeof postgresServers)[number];
 
 /**
- * Throws `no-postgres` unless Docker runs on this machine: the server trusts every client, so its
- * port is published only on the loopback address. This uses the `docker` command instead of the
- * engine's API, because a run's options are resolved synchronously.
+ * Throws `no-postgres` unless Docker runs on this machine. A remote container would be unreachable:
+ * the server accepts clients without a password, so its port is published only on the loopback
+ * address. This uses the `docker` command instead of the engine's API, because a run's options are
+ * resolved synchronously.
  */
 function requireLocalEngine(): void {
   const isRemote = /^(?:tcp|ssh|https?):\/\/(?!localhost\b|127\.)/.test(findDockerEngine().DOCKER_HOST ?? '');
@@ -75,9 +79,12 @@ export function findPostgresServer(required: PostgresServerKind | undefined): Po
 }
 
 /**
- * Chooses the kind of server for a run. `pinned` is the kind that the system asks for. Throws a
- * UsageError if a replay would get another kind than its run had, or if a fault cannot be
- * simulated. Throws `no-postgres` if the server is missing.
+ * Chooses the kind of server for a run. `pinned` is the kind that the system asks for. In a replay,
+ * `recorded` is the kind that the original run used. `isDurable` says whether the server is
+ * configured to sync every commit.
+ *
+ * Throws a UsageError if a replay cannot use the recorded kind, or if a fault cannot be simulated.
+ * Throws `no-postgres` if the server is missing.
  */
 export function choosePostgresServer(
   { name, faults, recorded }: ServerRequest,
@@ -100,6 +107,7 @@ export function choosePostgresServer(
   // simulated crash loses nothing. That is realistic only for a plain kill or power cut, and only
   // if the server syncs every commit.
   for (const fault of faults) {
+    // The option `call` cuts the power just before a particular disk call.
     const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
     const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name) && fault.options['signal'] !== 'term';
     if (fault.name === 'disk' || fault.options['data'] === 'erase' || isCrashPoint || losesCommits) {

@@ -28,7 +28,9 @@ interface RedisExports {
   /** Runs all work that is ready. Returns the time until the next timer, in microseconds. */
   turn(): number;
   terminate(): void;
+  /** Does a forked child's work. `purpose` selects a snapshot or an append-only file rewrite. */
   run_child(purpose: number): void;
+  /** Tells Redis that a sync started by `sync_later` has ended. `error` is an errno, or 0. */
   end_job(job: number, error: number): void;
 }
 
@@ -75,7 +77,10 @@ function loadRedisModule(): WasmModule {
   return compiled;
 }
 
-/** Thrown by `longjmp` to unwind Lua's stack back to `setjmp`. */
+/**
+ * Thrown by `longjmp` to unwind the stack back to `call_until_jump`. Redis's Lua interpreter uses
+ * such jumps to raise errors.
+ */
 const longjmpError = new Error('Lua longjmp');
 
 /** The real Redis, running as a process on a simulated machine. */
@@ -218,7 +223,7 @@ export class RedisProcess {
         const connection = wasi.openFiles.get(fd) as OpenConnection;
         return mask & ((connection.canRead ? readable : 0) | (connection.canWrite ? writable : 0));
       },
-      /** Writes the host of one end to `text`, as a C string, and returns its port. */
+      /** Writes a connection's local or remote host to `text` as a C string. Returns the port. */
       address_of: (fd: number, isLocal: number, text: number, length: number) => {
         const connection = wasi.openFiles.get(fd) as Partial<OpenConnection> | undefined;
         const address: Address | undefined = isLocal === 0 ? connection?.remote : connection?.local;
@@ -248,6 +253,7 @@ export class RedisProcess {
         return 0;
       },
 
+      /** Starts an fsync that Redis would run on a background thread, and then calls `end_job`. */
       sync_later: (job: number, fd: number) => {
         const file = present(wasi.openFiles.get(fd)?.fd, 'Redis synced a descriptor that is not a file');
         this.#files.callAsync('sync', [file], (outcome) => {

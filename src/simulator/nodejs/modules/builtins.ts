@@ -48,6 +48,7 @@ interface BuiltinDeps {
   /** The program's package folder. */
   readonly folder: string;
   readonly requireFrom: (file: string) => NodeJS.Require;
+  /** Commands that the program can do without. Running one fails as if it were not installed. */
   readonly optionalCommands: readonly string[];
 }
 
@@ -166,7 +167,7 @@ function createPerfHooksModule({ globals, machine: { clock } }: SimProcess): Mod
 
 /**
  * Creates `node:cluster` for a primary process that never has workers. Loggers such as log4js
- * listen to it in any case.
+ * subscribe to its events even in a program without workers.
  */
 function createClusterModule(): object {
   const cluster = Object.assign(new EventEmitter(), { isPrimary: true, isMaster: true, isWorker: false, workers: {} });

@@ -48,7 +48,7 @@ interface Command {
 
 /**
  * Creates `node:child_process` for a machine that has no other programs. A probe, such as `git
- * --version`, fails as it would there, and the verdict lists it. The programs in `optional` are
+ * --version`, fails as it would there, and causes a warning. The programs in `optional` are
  * treated as probes. Any other command ends the run, even if the caller would handle its failure.
  */
 export function createChildProcessModule(simProcess: SimProcess, optional: readonly string[]): ModuleExports {
@@ -69,6 +69,8 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
         : 'If the service cannot do without it, use --backend docker.';
       const error = new NotSimulatedError(`the child process \`${program}\``, remedy);
 
+      // If this call is already known to fail the run, return a dummy value. The program can then
+      // go on, so that the run's error also lists the other unsupported features that it needs.
       if (refusals.bypasses(error)) {
         return createPlaceholder();
       }
@@ -77,6 +79,8 @@ export function createChildProcessModule(simProcess: SimProcess, optional: reado
         throw error;
       }
 
+      // Remember the error text that the program will see. If the program exits with that text, it
+      // needed the command after all.
       const failureText = command.shellError === null ? `${command.file} ENOENT` : `Command failed: ${command.line}`;
       refusals.note(error, failureText);
       machine.warn?.(`the child process \`${program}\` failed as if it were not installed${site}`);
@@ -106,6 +110,7 @@ class CommandClassifier {
    * arguments may hold credentials.
    */
   countAndClassify({ line }: Command, site: string, { isServing }: SimProcess): { program: string; isWork: boolean } {
+    // The first program in the command line that counts as work, or undefined if all are probes.
     const workingProgram = findWorkingProgram(line, this.#optional);
     const firstWord = /[\w./-]+/.exec(line)?.[0] ?? '';
     const program = workingProgram ?? basename(firstWord);

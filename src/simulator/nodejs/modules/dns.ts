@@ -121,7 +121,8 @@ function createLookup(simProcess: SimProcess) {
  */
 function createLookupService(simProcess: SimProcess) {
   function lookupService(address: string, port: number, callback: Done): void {
-    // Let Node throw its usual error. Without a callback it asks no name server.
+    // For invalid arguments, call Node's function so that it throws the usual error. The callback
+    // is left out, so that it cannot send a real query.
     if (isIP(address) === 0 || typeof callback !== 'function') {
       dns.lookupService(address, port, undefined as never);
     }

@@ -1,11 +1,14 @@
-// Simulates the event loop metrics of `node:perf_hooks`. Load-shedding middleware reads them, and
-// may treat an empty histogram as a sign that the loop is blocked.
-
-// Reports an event loop that is always idle, because computation takes no virtual time.
+// Simulates the event loop metrics of `node:perf_hooks`. They show a loop that is always idle,
+// because computation takes no virtual time. Empty stubs would not do: load-shedding middleware may
+// treat an empty histogram as a sign that the loop is blocked.
 
 import { createHistogram, type EventLoopUtilization } from 'node:perf_hooks';
 import type { Clock } from '../../../base/ports/clock.ts';
 
+/**
+ * As in Node.js, `first` and `second` are earlier results. The result covers the time since
+ * `first`, or the time from `second` to `first` if both are given.
+ */
 export function eventLoopUtilization(
   clock: Clock,
   first?: EventLoopUtilization,
@@ -26,6 +29,7 @@ export function monitorEventLoopDelay(clock: Clock, { resolution = 10 } = {}): o
     throw Object.assign(new RangeError(message), { code: 'ERR_OUT_OF_RANGE' });
   }
   const intervalNs = resolution * 1e6;
+  // Infinity while sampling is disabled.
   let nextSampleNs = Infinity;
   const setEnabled = (isEnabled: boolean): boolean => {
     if (isEnabled === Number.isFinite(nextSampleNs)) {

@@ -4,8 +4,9 @@
 // As in Node, a function may take several system calls, and a crash can come between any two. For
 // example, `writeFile` opens and truncates, writes, and closes, so a kill can leave an empty file.
 //
-// Each call has two names. In `paths.syscall('unlink', 'remove', path)`, the first is the one in
-// Node's error messages, and the second is the method of the simulated file system.
+// Each system call has two names. In `paths.syscall('unlink', 'remove', path)`, the first is the
+// one in Node's error messages, and the second is the method of the simulated file system. The same
+// goes for `syscall({ call: 'fsync' }, 'sync', fd)`.
 
 import fs from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -110,8 +110,8 @@ function addOperations({ operations, overrides, promises, runSync, runAsync, per
 }
 
 /**
- * Makes `util.promisify(fs.read)` and the other `bufferFunctions` resolve to an object, such as `{
- * bytesRead, buffer }`.
+ * Makes `util.promisify(fs.read)` and the other `bufferFunctions` resolve to an object, such as
+ * `{ bytesRead, buffer }`.
  */
 function addPromisifiedIo({ overrides, perform }: FsDraft): void {
   for (const name of bufferFunctions) {
@@ -204,8 +204,8 @@ function runStepsSync(simProcess: SimProcess, disk: FileSystem, steps: FileSteps
       : disk.callSync(name, ...(args as Parameters<FileSyscalls[typeof name]>));
 
   // Save the simulated event loop phase, and restore it below. Disk calls advance virtual time,
-  // which resets the phase to `sockets`. In real Node, a synchronous call returns in the phase
-  // in which it started.
+  // which resets the phase to the one that handles socket events. In real Node, a synchronous call
+  // returns in the phase in which it started.
   const { phase } = simProcess;
   try {
     let step = steps.next();
@@ -373,7 +373,8 @@ function wrapStreamClass(real: object, files: ModuleExports): new (...args: read
     if (!(handle instanceof SimFileHandle)) {
       return [path, { fs: files, ...streamOptions }];
     }
-    // Node does not recognize a simulated handle. Give it the descriptor, but close the handle.
+    // Node does not recognize a simulated handle. So give the stream the handle's descriptor, and a
+    // `close` function that closes the handle itself.
     const close = (_fd: number, done: NodeCallback): void => {
       handle.close().then(
         () => done(null),

@@ -1,11 +1,15 @@
+// A *machine* runs one node or dependency, and has its name. A *host* is a place on the simulated
+// network, with a fixed name and IP address. Machine n1 starts on host n1, but a fault may move it
+// to a spare host or to another node's former host, which changes its address.
+
 import type { ClusterInfo, NodeDescriptor } from '../../../system/cluster-info.ts';
 
 /** Wildcard addresses, which make a server listen on all of its machine's addresses. */
 const wildcardAddresses = ['0.0.0.0', '::'];
 
 /**
- * The name of the node on this machine, and the cluster plan, which says which host each node is
- * currently on.
+ * The name of the node on this machine, and the description of the cluster, which says which host
+ * each node is currently on.
  */
 interface MachineInfo {
   readonly node: string;
@@ -47,13 +51,16 @@ export class HostAddresses {
    * unknown.
    */
   addressOf(name: string): string | undefined {
-    // Match the nodes' `host` fields before their names. After an address change, a node's `host`
-    // may equal the name of the node that had that address before.
+    // After an address change, node n1 may have the `host` n2, which is also the name of another
+    // node. Such a name means the host, so match the `host` fields first.
     const node = this.#nodes.find(({ host }) => host === name);
     return this.#addresses.get(this.#hostOf(node?.name ?? name));
   }
 
-  /** The simulated host that a machine is currently on. */
+  /**
+   * The simulated host that a machine is currently on. A node that runs a Node.js program has that
+   * host in its `address` field, because its `host` field is a DNS name.
+   */
   #hostOf(machine: string): string {
     const node = this.#nodes.find(({ name }) => name === machine);
     return node?.address ?? node?.host ?? machine;

@@ -33,8 +33,8 @@ interface TrackedConnection {
 
 /**
  * A version of `node:http` that runs Node's own code over simulated sockets. This works because
- * servers accept any stream through their `connection` event, and clients get their sockets from
- * agents.
+ * servers accept any stream through their `connection` event, and clients get their sockets from an
+ * `http.Agent`.
  */
 export function createHttpModule(simProcess: SimProcess, net: SimNet, timers: SimTimers): ModuleExports {
   const ServerResponse = createResponseClass(simProcess);
@@ -88,6 +88,7 @@ export function createHttpServerClass(
     }
 
     override close(done?: (error?: Error) => void): this {
+      // `servers` records unanswered requests and 5xx responses for the harness.
       simProcess.servers?.onClose(this.address());
       return super.close(done);
     }
@@ -167,6 +168,7 @@ export function createHttpServerClass(
   };
 }
 
+/** Registers a request with the harness, which reports it if the server never responds. */
 function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, response: http.ServerResponse): void {
   const { socket, method, url } = request;
   const { bytesWritten } = socket;
@@ -180,6 +182,7 @@ function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, 
   const isPending = () => !response.writableEnded && socket.writable && !isStream();
   // Leave out the query string, which may contain credentials.
   machine.watchRequest?.(peer.host, `${method} ${url?.split('?')[0]}`, isPending);
+  // Attribute the handler's promises to this request, so that a trace shows what it waits for.
   waits?.enterHandler({ client: `${peer.host}:${peer.port}`, isPending });
 }
 
@@ -239,6 +242,7 @@ export function withHttpClients(
     } else {
       started = realRequest(withAgent((first ?? {}) as RequestOptions), done);
     }
+    // In a traced run, record which line of the user's code made the request.
     callSites?.announce(`${started.method} ${started.path}`);
     return started;
   };

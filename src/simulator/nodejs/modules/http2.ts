@@ -1,7 +1,10 @@
-// `node:http2`. Node's own code runs the protocol, over a simulated socket that this file calls the
-// transport. A session is one connection, and a stream is one request on it. Node creates both
-// itself, so each is patched as it appears: to use virtual time, and to emit its events in the
-// order that a real socket would cause.
+// The simulated `node:http2`. Node's own code runs the protocol, over a simulated socket that this
+// file calls the transport. A session is one connection, and a stream is one request on it. Node
+// creates both itself, so each is patched as it appears: to use virtual time, and to emit its
+// events in the order that a real socket would cause.
+//
+// Node's HTTP/2 code may need several turns of the real event loop to handle one event.
+// `enableExtraTurns` makes the simulator wait for them before it advances virtual time.
 
 import http2, {
   type ClientHttp2Session,
@@ -92,6 +95,7 @@ function createHttp2ServerClass(context: Http2Context, BaseServer: ServerClass<S
       if (name === 'connection') {
         simProcess.enableExtraTurns();
       } else if (name === 'session') {
+        // The session's transport is the socket that was last accepted or last received data.
         patchSession(context, eventArgs[0] as Http2Session, net.activeSocket());
       } else if (name === 'stream') {
         patchServerStream(context, eventArgs[0] as ServerHttp2Stream);

@@ -22,6 +22,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
   readonly #host: NetHost;
   readonly #options: SocketOptions & { readonly pauseOnConnect?: boolean };
   #listener: { readonly port: number; close(): void } | null = null;
+  /** The path of a Unix socket. Null for a TCP server. */
   #path: string | null = null;
   #address = '::';
   #asyncResource = new AsyncResource('TCPSERVERWRAP');
@@ -154,6 +155,7 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
     this.#path = path ?? null;
     const { simProcess, unixSockets } = this.#host;
     const requestedPort = Number(port ?? 0);
+    // A server can listen only on an address of its own host.
     if (simProcess.addresses.hostAt(address) !== simProcess.addresses.localHost) {
       this.#emitError(systemError('EADDRNOTAVAIL', 'listen', { address, port: requestedPort }));
       return;
@@ -222,6 +224,8 @@ export class SimServer extends legacyBaseClass(EventEmitter) {
       this.#closeIfUnused();
     });
 
+    // Lets the TLS and HTTP/2 modules find the simulated socket under the connection that Node's
+    // own code is about to create.
     this.#host.activeSocket = socket;
     if (this.#options.pauseOnConnect === true) {
       socket.pause();

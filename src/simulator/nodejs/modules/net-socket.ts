@@ -2,8 +2,12 @@
 // (world/sockets.ts), which this file calls its handle.
 //
 // Node's own HTTP, TLS and HTTP/2 code runs on top of it, and so do database drivers. They depend
-// on the order of events and on the tick in which each comes, so both follow Node's. The programs
-// in test/simulator/nodejs/programs compare the two.
+// on the order of events and on the tick in which each comes, so this class matches Node in both
+// respects. The programs in test/simulator/nodejs/programs compare it with real sockets.
+//
+// `simProcess.callSites` exists only if the run records traces. It finds the line of the user's
+// code behind a message or a crash, and its `remember(socket)` saves the current stack for that
+// purpose.
 
 import { AsyncResource } from 'node:async_hooks';
 import net, { type AddressInfo, isIP, type TcpNetConnectOpts } from 'node:net';
@@ -38,7 +42,10 @@ export interface NetHost {
   readonly lookup: Lookup;
   readonly unixSockets: UnixSockets;
   createSocket(options: SocketOptions): SimSocket;
-  /** The socket that most recently received data or was accepted. */
+  /**
+   * The socket that most recently received data or was accepted. The TLS and HTTP/2 modules use it
+   * to find the socket underneath a new session.
+   */
   activeSocket: SimSocket | null;
 }
 
@@ -49,7 +56,9 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   timeout: number | undefined;
   /** The server that accepted the socket. Node's HTTP code uses this field. */
   server: object | null = null;
-  /** Called when data arrives, so that HTTP servers can detect slow requests. */
+  /**
+   * Called when data arrives, so that an HTTP server can time out requests that arrive too slowly.
+   */
   onActivity: (() => void) | null = null;
   /**
    * The idle timers that reset whenever this socket sends or receives data: the socket's own timer,
@@ -71,6 +80,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
   #local: AddressInfo | undefined;
   #isOpen = false;
   #family: SocketFamily = 'IPv4';
+  /** Whether this side has finished writing, and sent its FIN. */
   #hasEnded = false;
   #isReferenced = true;
   #hasKeepAlive = false;
@@ -500,7 +510,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
     if (!machine.trace || this.#handle === null) {
       return;
     }
-    // Record where the program closed the socket, unless it called `end` earlier. In that case the
+    // Record where the program closed the socket, unless it called `end` earlier. After `end`, the
     // stream destroys itself, and the stack has none of the program's code.
     if (!this.writableEnded) {
       callSites?.remember(this);

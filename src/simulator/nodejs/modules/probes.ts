@@ -1,6 +1,7 @@
 // Decides whether a shell command is a *probe*: a command such as `git --version`, which only
-// inspects the machine. A simulation runs no child processes. It lets a probe fail as if the
-// program were missing, whereas any other command ends the run (child-process.ts).
+// inspects the machine. (This is unrelated to src/probe.) A simulation runs no child processes. It
+// lets a probe fail as if the program were missing, whereas any other command ends the run
+// (child-process.ts).
 
 import { basename } from 'node:path';
 
@@ -21,10 +22,12 @@ const filterPattern = /^(true|:|echo|head|tail|grep|cut|tr|wc)( |$)/;
 
 /**
  * Returns the first program in a command line that may do real work, or undefined if the line only
- * probes. The programs in `optional` count as probes.
+ * probes. `optional` lists the programs that the system says it can do without. They count as
+ * probes.
  *
  * The decision rests on the command, not on whether the caller handles its failure. A service may
- * just log that its migration or its mailer has failed, and go on.
+ * just log that its migration or its mailer has failed, and go on, so a handled failure does not
+ * show that the command was unimportant.
  */
 export function findWorkingProgram(line: string, optional: readonly string[]): string | undefined {
   // Drop a leading `sh -c`, harmless redirections and quotes, and split at the shell's operators.

@@ -63,6 +63,7 @@ class Timeout {
     this.#id = id;
     this.#args = args;
     this.#repeats = repeats;
+    // Record which line of the program created this timer.
     process.callSites?.remember(this);
     this.#start();
   }
@@ -92,6 +93,7 @@ class Timeout {
     return this.#isReferenced;
   }
 
+  /** The simulator patches Node's real `clearTimeout` to call this for a simulated timer. */
   [stopTimer](): void {
     this.close();
   }
@@ -228,7 +230,8 @@ class Immediate {
 }
 
 /**
- * The pending `setImmediate` callbacks. Each runs as a separate event, so that `process.nextTick`
+ * The pending `setImmediate` callbacks. Those added by another immediate wait for the next turn of
+ * the event loop. Each runs as a separate event of the simulator, so that `process.nextTick`
  * callbacks and promise continuations run between them.
  */
 class ImmediateQueue {
@@ -266,7 +269,9 @@ class ImmediateQueue {
   };
 }
 
-/** Throws Node's own error if the callback is not a function. */
+/**
+ * Throws if the callback is not a function. `queueMicrotask` is called only to get Node's error.
+ */
 function validateCallback(callback: unknown): void {
   if (typeof callback !== 'function') {
     queueMicrotask(callback as never);
@@ -347,7 +352,10 @@ function createPromiseTimers(
   };
 }
 
-/** Starts a timer, and resolves to `value` when it fires. An abort stops it, and rejects. */
+/**
+ * Starts a timer, and resolves to `value` when it fires. If `signal` aborts first, stops the timer
+ * and rejects.
+ */
 function waitForTimer<Value, Handle extends { unref(): unknown }>(
   start: (fire: () => void) => Handle,
   stop: (handle: Handle) => void,

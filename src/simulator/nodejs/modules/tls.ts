@@ -1,6 +1,9 @@
 // `node:tls` and `node:https`. Node's own code encrypts, over a simulated socket that this file
 // calls the transport. This file adds the parts that Node implements only for real sockets or in
 // real time: opening the connection, emitting events such as `connect`, and timeouts.
+//
+// Node's TLS code may take several turns of the real event loop to handle one event. So every use
+// of TLS calls `enableExtraTurns`, which makes the simulator wait for them before advancing time.
 
 import type http from 'node:http';
 import https from 'node:https';
@@ -271,7 +274,7 @@ function tracePlaintext(socket: TLSSocket, transport: SimSocket): void {
 
   const traceSent = (bytes: Buffer): void => {
     const trace = () => transport.trace('sent', bytes, 'tls');
-    // Data that is written early leaves only after the handshake.
+    // Data that is written while the socket is connecting is sent only after the handshake.
     if (socket.connecting) {
       socket.prependOnceListener('secureConnect', trace);
     } else {

@@ -1,3 +1,6 @@
+// Loads native add-ons (`.node` files) for a simulated program. Native code bypasses the simulated
+// clock, disk and network, so only add-ons that do pure computation can be used.
+
 import { AsyncResource } from 'node:async_hooks';
 import type fs from 'node:fs';
 import { createRequire } from 'node:module';
@@ -14,7 +17,7 @@ import type { NativeFunction, ProgramModules } from './types.ts';
 
 /**
  * Well-known add-ons that use the disk, the network or other processes. They have no fallback in
- * JavaScript, and cannot be allowed.
+ * JavaScript, and are refused even if the system lists them in `addOns`.
  */
 const ioAddOns = {
   nameParts: ['sqlite', 'libsql', 'duckdb', 'rocksdb', 'prisma', 'kafka'],
@@ -41,8 +44,8 @@ const ioAddOns = {
 const callTimeoutMs = 60_000;
 
 /**
- * Loads a native add-on that only computes: a well-known one, or one in `allowed`. Throws
- * `NotSimulatedError` for all others.
+ * Loads a native add-on that only computes: a password hash, the image library sharp, or one in
+ * `allowed`, which is the system's `addOns`. Throws `NotSimulatedError` for all others.
  */
 export function loadAddOn(
   simProcess: SimProcess,
@@ -72,11 +75,13 @@ export function loadAddOn(
 
   const remedy = `If it only computes, add \`addOns: ['${name}']\` to the system. Otherwise use --backend docker.`;
   const error = new NotSimulatedError(subject, remedy);
+  // If this error is already certain to fail the run, return a stub that does nothing. The program
+  // then continues, and reveals what else it needs that cannot be simulated.
   if (simProcess.refusals.bypasses(error)) {
     return createPlaceholder();
   }
-  // Only note the refusal instead of ending the run, because many packages try an add-on and then
-  // fall back to JavaScript.
+  // Record the error and throw it to the program, but do not end the run, because many packages try
+  // an add-on and then fall back to JavaScript.
   simProcess.refusals.note(error);
   if (simProcess.isServing) {
     simProcess.machine.warn?.(`${error.message}, and the program went on without it`);
@@ -169,8 +174,9 @@ class AddOnWrapper {
   }
 
   /**
-   * The add-on may call `callback` during the call, or else once later. Any further call is an
-   * event in real time, which ends the run.
+   * Calls a native function that takes a callback. The add-on may invoke the callback
+   * synchronously, or else once later. Any further invocation would come at an unpredictable real
+   * time, which cannot be simulated, so it ends the run with an error.
    */
   #callWithCallback(real: NativeFunction, args: readonly unknown[], callback: NativeFunction): unknown {
     let stage: 'calling' | 'waiting' | 'over' = 'calling';
@@ -206,7 +212,8 @@ class AddOnWrapper {
   }
 
   #waitFor<Value>(work: Promise<Value>): Promise<Value> {
-    // Avoid an unhandled rejection if the work fails while it is still queued behind earlier tasks.
+    // Avoid an unhandled rejection if `work` fails before the simulated thread pool, which may be
+    // busy with earlier tasks, begins to await it.
     work.catch(() => undefined);
     return this.#process.runInThreadPool(() => this.#withRealTimeout(work));
   }

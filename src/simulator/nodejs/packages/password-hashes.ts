@@ -1,5 +1,6 @@
-// Adapts the add-ons for bcrypt and Argon2. They draw salts from the real machine, which would make
-// runs differ, and they are slow by design. So salts come from a counter, and results are cached.
+// Adapts the native add-ons for bcrypt and Argon2. They draw salts from the real machine, which
+// would make runs differ, and they are slow by design. So salts come from a counter, and results
+// are cached.
 
 import { createHash } from 'node:crypto';
 import { getOrCreate } from '../../../base/multimap.ts';
@@ -22,6 +23,7 @@ const saltAsArgument: Salter =
   (password, cost, salt, ...rest) =>
     real(password, cost, salt ?? nextSalt(password), ...rest);
 
+/** For bcrypt's `gen_salt`, which formats a salt from the random bytes in its third argument. */
 const saltAsSeed: Salter =
   (real, nextSalt) =>
   (version, cost, _seed, ...rest) =>
@@ -29,7 +31,7 @@ const saltAsSeed: Salter =
 
 /**
  * Replaces the 22 random characters of a result such as `$2b$10$...`. Hexadecimal digits are valid
- * in bcrypt's Base64, and `e` is a valid last one.
+ * in bcrypt's Base64, but only a few characters may end a salt; `e` is one of them.
  */
 const saltInResult: Salter =
   (real, nextSalt) =>
@@ -88,8 +90,8 @@ export function saltArgon2(simProcess: SimProcess, argon2: ModuleExports): Modul
 }
 
 /**
- * How many salts each password has had in a run. The key is the random stream that all machines of
- * the run share.
+ * How many salts each password has had in a run. The outer key is `machine.random`, which
+ * identifies the run because all its machines share that object.
  */
 const saltCounts = new WeakMap<object, Map<string, number>>();
 
@@ -116,8 +118,8 @@ const results = new Map<string, unknown>();
 function memoize(id: string, real: NativeFunction): NativeFunction {
   const copy = (value: unknown): unknown => (Buffer.isBuffer(value) ? Buffer.from(value) : structuredClone(value));
   return (...given) => {
-    // Drop abort signals, because an abort would race with a real thread. The work takes no virtual
-    // time, so it counts as finishing first.
+    // Drop abort signals, because real timing would decide whether an abort reaches the add-on's
+    // thread in time. Hashing takes no simulated time, so it always finishes before any abort.
     const args = given.map((value) => (value instanceof AbortSignal ? undefined : value));
     const key = createHash('sha256')
       .update(JSON.stringify([id, args]))

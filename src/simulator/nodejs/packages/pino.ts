@@ -11,8 +11,9 @@ interface StreamOptions {
 }
 
 /**
- * Runs pino's transports in the process that logs. On Node.js, the package thread-stream gives each
- * a worker thread.
+ * Runs the transports of the logger pino inside the simulated process that logs. A transport is a
+ * module that formats or ships log lines, such as pino-pretty. Outside a simulation, pino runs
+ * transports in worker threads, through the package thread-stream.
  */
 export class LogTransports {
   readonly #process: SimProcess;
@@ -25,8 +26,8 @@ export class LogTransports {
   constructor(simProcess: SimProcess, modules: ProgramModules) {
     this.#process = simProcess;
     this.#modules = modules;
-    // Replay the last message to a new listener, because a real port buffers messages until it has
-    // one.
+    // Replay the last message to a new listener, because a real port buffers messages until someone
+    // listens.
     this.#port.on('newListener', (_, listener) => {
       if (this.#lastMessage !== undefined) {
         process.nextTick(listener, this.#lastMessage);
@@ -74,8 +75,8 @@ export class LogTransports {
   }
 
   /**
-   * Loads a module that expects to be in a transport's thread. The rest of the program must still
-   * see the main thread.
+   * Loads pino-abstract-transport, which expects to run in a worker thread. `parentPort` and
+   * `workerData` are faked only while it loads, so that other modules do not see them.
    */
   requireAsWorker(file: string): unknown {
     const threads = this.#modules.require('node:worker_threads') as ModuleExports;
@@ -131,7 +132,7 @@ class TransportStream extends EventEmitter {
     return transport;
   }
 
-  /** Uses the transport in a later event, once it is open. */
+  /** Calls `use` asynchronously, as soon as the transport is open. */
   #send(use: (transport: Writable) => void): void {
     this.#process.scheduleSoon(() => void this.#transport.then(use));
   }

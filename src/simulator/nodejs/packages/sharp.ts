@@ -59,7 +59,10 @@ export function redirectSharpFiles(addOn: ModuleExports, files: typeof fs): Modu
   return addOn;
 }
 
-/** Copies sharp's options, and adds each description of an input file in the copy to `inputs`. */
+/**
+ * Deep-copies sharp's options. Each copied object that names an input file, such as `{ file:
+ * 'a.png' }`, is also added to `inputs`, so that the caller can replace the path by data.
+ */
 function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
   if (Array.isArray(value)) {
     return value.map((item) => copyOptions(item, inputs));
@@ -68,7 +71,8 @@ function copyOptions(value: unknown, inputs: ModuleExports[]): unknown {
     return value;
   }
   const copy = Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOptions(item, inputs)]));
-  // Any profile other than the built-in ones is a file, which the add-on would read itself.
+  // Any ICC color profile other than the built-in ones is a file, which the add-on would read
+  // itself.
   const profile = copy['withIccProfile'] ?? copy['withMetadataIcc'] ?? '';
   if (copy['textFontfile'] || !/^(srgb|p3|cmyk|)$/i.test(String(profile))) {
     throwNotSimulated("sharp's reading of a font or an ICC profile");

@@ -37,7 +37,14 @@ const completions = [
   replyType.portalSuspended,
 ];
 
-/** A real connection to the server, and the backend process that serves it. */
+/**
+ * A real connection to the PostgreSQL server that a simulation uses, and the *backend*: the server
+ * process that serves this connection.
+ *
+ * A client sends either a simple query, or requests of the *extended protocol*, such as `Parse`,
+ * `Bind` and `Execute`. A batch of those ends with `Sync`, which the server answers with
+ * `ReadyForQuery`, or with `Flush`, which only asks for the replies so far.
+ */
 export class PostgresBackend {
   /** The ID of the backend process, or 0 until the server has sent it. */
   pid = 0;
@@ -110,6 +117,7 @@ export class PostgresBackend {
       // other request, the server may stop to ask for that data.
       this.#awaited = types.includes(requestType.query) ? 'ready' : 'ready-or-copy';
     }
+    // The messages must not overtake earlier commands to the server's host, such as a signal.
     this.#host.afterPending(() => this.#socket.write(Buffer.concat(messages)));
   }
 

@@ -13,9 +13,8 @@ const unsupportedPrefix = 'not simulated: ';
 
 /**
  * Returns SQL that makes the built-in functions whose names match `pattern` fail. They are replaced
- * in the catalog, so that calls from other functions and from triggers are seen too.
- * `assert_failure` is an error that `exception when others` does not catch. The originals get the
- * prefix `real_`.
+ * in the catalog, so that calls from other functions and from triggers fail too. `assert_failure`
+ * is an error that `exception when others` does not catch. The originals get the prefix `real_`.
  */
 function refuseFunctionsSql(pattern: string): string {
   return `do $$ declare f record; begin
@@ -75,8 +74,8 @@ export function rejectConfinedError(message: string): void {
 }
 
 /**
- * Matches comments and quoted text. Quoted text is `code` if it is the body of a function, or looks
- * like dynamic SQL.
+ * Matches comments and quoted text. The group `code` matches if the quoted text is the body of a
+ * function, or looks like dynamic SQL.
  */
 const quotedPattern = new RegExp(
   [

@@ -30,7 +30,8 @@ interface Reply {
 /**
  * Runs the programs of PostgreSQL in a container, whose main process is a shell that reads commands
  * from this thread. When the thread ends, that input closes and the engine removes the container.
- * So testcontainers' reaper, which is another image to pull, is not needed.
+ * So there is no need for testcontainers' cleanup container (Ryuk), which would be another image to
+ * pull.
  */
 export class ContainerHost implements PostgresHost {
   readonly folder = '/tmp';
@@ -99,8 +100,8 @@ export class ContainerHost implements PostgresHost {
       const mappings = ports.map((port) => ({ port, published: Number(Ports[`${port}/tcp`]?.[0]?.HostPort) }));
       const host = new ContainerHost(shell, output, mappings);
 
-      // dockerode also writes the options of `attach` to the shell's input. The leading line break
-      // separates the script from them.
+      // dockerode sends the options of `attach` as a request body, which ends up in the shell's
+      // input. The leading line break keeps that text out of the script's first command.
       const { text } = await host.#run(`\n${setUpScript}`, '$(postgres --version)');
       const majorVersion = Number(/\d+/.exec(text)?.[0]);
       if (majorVersion >= minVersion) {

@@ -1,17 +1,17 @@
 import type { NetConnectOpts } from 'node:net';
 
 /**
- * The oldest major version of PostgreSQL that signals listeners before it acknowledges the commit
- * of a `NOTIFY`.
+ * The oldest supported major version of PostgreSQL. From this version on, the server signals
+ * listeners before it acknowledges the commit of a `NOTIFY`.
  */
 export const minVersion = 14;
 
 /**
- * The place where a real server runs: this machine, or a container. Nothing on it outlasts this
- * thread.
+ * The place where the real PostgreSQL server behind a simulation runs: this machine, or a
+ * container. Its processes and files last no longer than the thread that created the host.
  */
 export interface PostgresHost {
-  /** A temporary folder, which is private to the programs. */
+  /** A temporary folder, used only by the programs that `start` runs. */
   readonly folder: string;
   /** Starts a shell script in the temporary folder. `args` are its arguments. */
   start(script: string, args: readonly string[]): RunningProgram;

@@ -76,7 +76,10 @@ const dumpScript = `set -e; export PGHOST="$1" PGPORT="$2" PGUSER="$3" PGDATABAS
   pg_dump --rows-per-insert 100
   pg_dump --create --schema-only | sed -n '/^ALTER .*DATABASE .* SET /p'`;
 
-/** This thread's hosts, keyed by their image, or by null for this machine. */
+/**
+ * The places where this thread runs servers: containers, keyed by their image, and this machine,
+ * keyed by null.
+ */
 const hosts = new Map<string | null, Promise<PostgresHost>>();
 /**
  * The data directories from which new servers are copied, keyed by their image and content. They
@@ -96,8 +99,8 @@ function hostFor(image: string | null): Promise<PostgresHost> {
 }
 
 /**
- * A real PostgreSQL server with a data directory of its own. Each run gets a new one, so even the
- * IDs of tables and transactions repeat.
+ * A real PostgreSQL server with a data directory of its own. Each run gets a fresh copy of the
+ * template, so even the IDs of tables and transactions are the same when a run is repeated.
  */
 export class PostgresInstance {
   readonly #host: PostgresHost;
@@ -109,6 +112,7 @@ export class PostgresInstance {
     readonly monitor: PostgresBackend;
     readonly endpoint: PostgresEndpoint;
   } | null = null;
+  /** The backends that `stop` has suspended. */
   readonly #stopped = new Set<PostgresBackend>();
 
   private constructor(host: PostgresHost, content: InitialContent, template: string) {
@@ -120,8 +124,9 @@ export class PostgresInstance {
   }
 
   /**
-   * Creates a server that has not been started, in a container if `image` is given. Rejects if it
-   * is unavailable, or if the content's SQL fails.
+   * Creates a server that has not been started, in a container if `image` is given. `content` has
+   * the migrations and SQL that fill the database. Rejects if they fail, or if PostgreSQL is
+   * unavailable.
    */
   static async create(content: InitialContent, image: string | null = null): Promise<PostgresInstance> {
     for (const { sql } of [...(content.migrations ?? []), content]) {
@@ -175,17 +180,20 @@ export class PostgresInstance {
     await this.#start({}, database);
   }
 
-  /** Initializes the data directory, and resolves to its path. */
+  /** Builds a template in this server's data directory, and resolves to its path. */
   async #initialize(): Promise<string> {
     const { migrations = [], sql } = this.#content;
     try {
       await this.#startEmpty();
-      // Removing the template databases leaves only a third of the files for each run to copy.
+      // Drop PostgreSQL's own `template0` and `template1` databases. That leaves only a third of
+      // the files for each run to copy.
       await this.query('update pg_database set datistemplate = false');
       for (const name of ['template0', 'template1']) {
         await this.query(`drop database ${name}`);
       }
 
+      // Keep SQL from reaching outside the database, and give it simulated time and seeded
+      // randomness. `rewriteSql` below removes the remaining uses of real time from the user's SQL.
       await this.query(`${confinementSql}; ${virtualFunctions}; select setseed(0)`);
       this.setClock([initialContentTimeUs, initialContentTimeUs, initialContentTimeUs]);
 
@@ -212,9 +220,9 @@ export class PostgresInstance {
   }
 
   /**
-   * Starts the server. If it is running, it crashes first, and recovers from its write-ahead log.
-   * The log is flushed before the crash, because real time would otherwise decide how much of it
-   * survives.
+   * Starts the server. A running server is first made to crash, and then recovers from its
+   * write-ahead log. The log is flushed before the crash, because real time would otherwise decide
+   * how much of it survives.
    */
   async restart(settings: Settings): Promise<void> {
     if (this.#running !== null) {
@@ -236,7 +244,7 @@ export class PostgresInstance {
     return new PostgresBackend(this.#host, endpoint.address, parameters);
   }
 
-  /** Runs SQL in a session that belongs to the simulation itself. */
+  /** Runs SQL in the monitor's session. */
   query(sql: string): ReturnType<PostgresBackend['query']> {
     return present(this.#running, 'the server is not running').monitor.query(sql);
   }
@@ -252,14 +260,17 @@ export class PostgresInstance {
     return row.map((pids) => JSON.parse(pids ?? '[]') as readonly number[]);
   }
 
-  /** Sets the time that SQL sees. */
+  /**
+   * Sets the times that SQL sees: the start of the transaction, the start of the statement, and
+   * now. The server's time functions read them from `clockFile`.
+   */
   setClock(times: SqlTimes): void {
     this.#host.overwrite(`${this.#directory}/${clockFile}`, formatClockFile(times));
   }
 
   /**
-   * Stops a backend process, so that it does not continue on its own when it gets the lock that it
-   * is waiting for.
+   * Suspends a backend process, so that it does not continue on its own when it gets the lock that
+   * it is waiting for.
    */
   stop(backend: PostgresBackend): void {
     this.#stopped.add(backend);
@@ -322,6 +333,7 @@ function serverArguments(settings: Settings, endpoint: PostgresEndpoint): readon
     // One more connection is allowed for the simulation's own session.
     max_connections: Number(settings['max_connections'] ?? 100) + 1,
   };
+  // `realSettingName` renames timeouts, so that the server does not enforce them in real time.
   const allSettings = [
     ...Object.entries(baseSettings).map(([name, value]) => [realSettingName(name), value]),
     ...Object.entries({ ...forcedSettings, ...endpoint.settings }),

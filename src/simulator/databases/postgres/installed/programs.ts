@@ -13,9 +13,9 @@ import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgr
 const debianFolder = '/usr/lib/postgresql';
 
 /**
- * Creates a temporary folder, and removes it when the standard input ends. This thread and every
- * program that it starts hold the other end of that pipe. So the folder is removed once they have
- * all ended, even if the harness was killed.
+ * A shell script that creates a temporary folder, and removes it when its stdin pipe closes. The
+ * harness thread that runs this module and every program that it starts hold the other end of that
+ * pipe. So the folder is removed once they have all ended, even if the harness was killed.
  */
 const cleanupScript =
   'folder=$(mktemp -d /tmp/raft-chaos-postgres-XXXXXX) || exit; echo "$folder"; read _; rm -rf "$folder"';
@@ -100,6 +100,7 @@ export class InstalledHost implements PostgresHost {
     return new InstalledHost(folder, cleanupProcess, options);
   }
 
+  /** The server listens only on a Unix socket in `directory`, so no TCP port must be reserved. */
   reserveEndpoint(directory: string): PostgresEndpoint {
     const address = { path: join(directory, '.s.PGSQL.5432') };
     return { settings: { listen_addresses: '', port: '5432' }, address, release: () => undefined };
@@ -124,6 +125,10 @@ export class InstalledHost implements PostgresHost {
     }
   }
 
+  /**
+   * Runs `action` once earlier calls of `signal` and `overwrite` have taken effect. Both are
+   * synchronous here, so there is nothing to wait for.
+   */
   afterPending(action: () => void): void {
     action();
   }

@@ -50,7 +50,10 @@ export interface RelayDeps {
   readonly random: Random;
   readonly port: number;
   readonly settings: Readonly<Record<string, string>>;
-  /** Called when a client mentions `synchronous_commit`, which it may be turning off. */
+  /**
+   * Called when a client mentions `synchronous_commit`, to warn the user that commits may no longer
+   * be durable.
+   */
   readonly warnNotDurable: () => void;
   /** Called if the real server fails. */
   readonly onError: (error: Error) => void;
@@ -72,8 +75,8 @@ export class PostgresRelay {
   /** The sessions that are waiting for a lock or sleeping, the longest waiter first. */
   readonly #waiting = new Set<RelayedSession>();
   /**
-   * Queued tasks that must all finish before virtual time may advance. The first one is in
-   * progress.
+   * Queued pieces of work (*steps*) that must all finish before virtual time may advance. The first
+   * one is in progress.
    */
   readonly #steps: (() => Promise<void>)[] = [];
 
@@ -93,7 +96,10 @@ export class PostgresRelay {
     this.#listener = listening.value;
   }
 
-  /** Ends every session as a fast shutdown does, which is how packages and images stop a server. */
+  /**
+   * Ends every session like PostgreSQL's "fast" shutdown mode, which is the mode that Linux
+   * packages and Docker images use.
+   */
   shutDown(): void {
     this.#listener.close();
     for (const connection of [...this.#sessions.keys()]) {
@@ -155,8 +161,8 @@ export class PostgresRelay {
   }
 
   /**
-   * Runs a session's queued requests. Like a real server, it does not notice that a client has left
-   * while the client's request is waiting.
+   * Runs a session's queued requests. As on a real server, a disconnect goes unnoticed while the
+   * client's previous request is still waiting for a lock or sleeping.
    */
   async #serve(session: RelayedSession): Promise<void> {
     const { instance, machine } = this.#deps;
@@ -164,6 +170,7 @@ export class PostgresRelay {
     while (requests.isReady && !this.#waiting.has(session)) {
       const request = requests.take();
       session.cancelTimers();
+      // A fault has delayed the request. The queue calls `#serve` again when the delay is over.
       if (request === null) {
         return;
       }
@@ -347,6 +354,7 @@ export class PostgresRelay {
   async #reply(session: RelayedSession, received: readonly PostgresMessage[]): Promise<void> {
     const { instance } = this.#deps;
     const { backend, connection, requests } = session;
+    // The queue may hold back replies while a fault delays the rest of their request.
     const replies = requests.release(received, backend.isClosed);
 
     // If the backend has exited, check that the server is still up. If it is not, this query
@@ -357,7 +365,8 @@ export class PostgresRelay {
     this.#logErrors(replies);
 
     // Drop the server's `CopyInResponse`, because the simulated connection has already sent one to
-    // the client. If it comes last, the server is waiting for data that it will never get.
+    // the client. If that message is the last reply, the server is waiting for data that it will
+    // never get.
     const forwarded = replies.filter((item) => messageType(item) !== replyType.copyInResponse);
     if (replies.map(messageType).at(-1) === replyType.copyInResponse) {
       throw new Error('COPY FROM STDIN is only simulated as a separate simple query');
@@ -375,8 +384,8 @@ export class PostgresRelay {
   }
 
   /**
-   * Logs errors as the server would. Throws if an error comes from the simulator's own restrictions
-   * (confinement.ts).
+   * Logs errors as the server would. Throws if an error comes from SQL that the simulator forbids
+   * (confinement.ts), since a real server would not have raised it.
    */
   #logErrors(replies: readonly PostgresMessage[]): void {
     const errors = replies.filter((item) => messageType(item) === replyType.error);

@@ -9,13 +9,14 @@ import {
 } from '../../../tracing/postgres-messages.ts';
 import { isWriteStatement } from '../statements.ts';
 
+/** Messages of PostgreSQL's wire protocol that are sent to the server together. */
 type Request = readonly PostgresMessage[];
 
 /**
  * Holds a client's requests until they are sent to the server, and implements the fault
  * `late-writes`. A *late write* is a write that this fault delays. It waits either before it runs,
- * or between its execution and its `Sync` message, which commits it unless it is in a transaction.
- * The client gets the same response as without the delay.
+ * or between its execution and the protocol's `Sync` message. Outside an explicit transaction,
+ * `Sync` is what commits the write. The client gets the same response as without the delay.
  */
 export class RequestQueue {
   readonly #machine: Pick<HookedMachine, 'clock' | 'nextWriteDelay'>;
@@ -63,6 +64,7 @@ export class RequestQueue {
       return request;
     }
     const execution = withoutCommit(request);
+    // Ask the fault whether to delay this write, and offer the points at which it could wait.
     const delay = this.#machine.nextWriteDelay?.(execution === null ? ['run'] : ['run', 'commit']);
     if (delay == null) {
       return request;
@@ -89,7 +91,7 @@ export class RequestQueue {
 
   /**
    * Takes the server's replies, and returns those that may be sent to the client now. `isLast`
-   * means that the backend has exited.
+   * means that the server process of this connection has exited.
    */
   release(replies: readonly PostgresMessage[], isLast: boolean): readonly PostgresMessage[] {
     if (this.#earlyReplies === null) {

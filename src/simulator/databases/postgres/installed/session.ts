@@ -13,12 +13,16 @@ import { rejectServerSideCopy } from './confinement.ts';
 import type { RequestQueue } from './request-queue.ts';
 import { parseTimeoutMs, rewriteSql, type TimeoutChange, type TimeoutName } from './virtual-sql.ts';
 
-/** A simulated client's connection, and the real backend that serves it. */
+/**
+ * A simulated client's connection, and the backend (a process of a real PostgreSQL server) to which
+ * its requests are relayed. The server knows only real time, so the session tracks settings such as
+ * `lock_timeout` itself, for the simulator to enforce in virtual time.
+ */
 export class RelayedSession {
   readonly connection: PostgresConnection;
   readonly backend: PostgresBackend;
   readonly requests: RequestQueue;
-  /** Whether the session may be listening for notifications. */
+  /** Whether the session may have run `LISTEN`, and so may receive notifications. */
   mayListen = false;
   /**
    * The virtual times at which the transaction and the request began, in microseconds since the
@@ -31,6 +35,7 @@ export class RelayedSession {
    */
   readonly timers: Timer[] = [];
   readonly #initialSettings: Readonly<Record<string, string>>;
+  /** The `SET` and `RESET` commands for timeouts that are in effect, oldest first. */
   #changes: readonly TimeoutChange[] = [];
   /**
    * The `SET` and `RESET` commands for timeouts in each prepared statement, keyed by the
@@ -66,6 +71,7 @@ export class RelayedSession {
   /** Records the start of a request, and returns it with its SQL rewritten for virtual time. */
   begin(request: readonly PostgresMessage[], nowUs: number): readonly PostgresMessage[] {
     this.requestUs = nowUs;
+    // `I` means idle, outside a transaction. So a new one begins, and `SET LOCAL` values expire.
     if (this.backend.status === 'I') {
       this.transactionUs = nowUs;
       this.#changes = this.#changes.filter(({ isLocal }) => !isLocal);

@@ -13,8 +13,8 @@ const shutdownMs = 50;
  * Starts a real PostgreSQL server for a simulated machine, in a container unless `image` is null.
  * Resolves once the server is accepting connections.
  *
- * The files are on the real disk. After a kill or a power cut, the server recovers from a real
- * crash in which it has lost no commit.
+ * A simulated kill or power cut really crashes the server, which then runs its recovery. But its
+ * files are on the real disk, which loses nothing, so even unsynced commits survive.
  */
 export async function simulatePostgres(
   machine: HookedMachine,
@@ -23,9 +23,10 @@ export async function simulatePostgres(
 ): Promise<void> {
   const random = machine.random.fork(`postgres on ${machine.node}, start ${machine.incarnation}`);
   const instance = await runInRealTime(machine, async () => {
+    // The instance is created on the node's first start, and kept until the run ends.
     const created = await machine.runScoped(
       () => PostgresInstance.create(content, image),
-      // If this fails, the files are removed when the thread ends.
+      // If discarding fails, the files are removed when the thread ends.
       (resource) => void resource.then((server) => server.discard()).catch(() => undefined),
     );
     await created.restart(settings);
@@ -43,6 +44,7 @@ export async function simulatePostgres(
   }
 
   const onError = (error: Error): void => machine.exit(toUsageError(error));
+  // The relay connects the simulated network to the real server.
   const relay = new PostgresRelay({
     instance,
     machine,

@@ -36,20 +36,21 @@ const timeKeywords = {
 
 /**
  * The SQL body of the UUID functions. It hashes `random()` with the virtual time, so that UUIDs
- * stay unique even if an application calls `setseed`.
+ * stay unique even if an application calls `setseed`. The `4` and the `8` are the UUID's version
+ * and variant.
  */
 const uuidBody = `returns uuid language sql volatile security definer as $body$ select overlay(overlay(
   md5(random()::text || random()::text || real_pg_read_file('${clockFile}')) placing '4' from 13) placing '8' from 17)::uuid $body$`;
 
 /**
- * The SQLSTATE of the notice by which `pg_sleep` asks to be woken. Its message is a duration in
- * milliseconds.
+ * The SQLSTATE of the notice that our replacement for `pg_sleep` raises when it starts to sleep.
+ * The notice's text tells the simulator after how many virtual milliseconds to wake the session.
  */
 export const sleepCode = 'RC002';
 
 /**
- * The setting that marks the simulation's own session. Virtual time stands still for that session,
- * so it never sleeps.
+ * The setting that marks the session in which the simulator runs its own SQL, such as migrations.
+ * Virtual time does not advance during those queries, so there `pg_sleep` returns at once.
  */
 export const monitorSetting = 'virtual.is_monitor';
 
@@ -105,7 +106,8 @@ function keywordFunction(name: string, type: string): string {
 
 /**
  * SQL that makes a new database use the virtual clock, and derive UUIDs from `random()`, which is
- * seeded in each session. It must run after `confinementSql`, which creates `real_pg_read_file`.
+ * seeded in each session. It must run after the SQL of confinement.ts, which provides PostgreSQL's
+ * `pg_read_file` under the name `real_pg_read_file`.
  */
 export const virtualFunctions = [
   ...Object.entries(timeFunctions).flatMap(([name, index]) => replaceTimeFunction(name, index)),
@@ -117,7 +119,8 @@ export const virtualFunctions = [
   ),
   ...sleepFunctions,
 
-  // The trigger replaces the UUID functions that extensions bring along.
+  // Replace the built-in UUID function. Extensions such as uuid-ossp define their own, so an event
+  // trigger replaces those after each CREATE EXTENSION.
   'alter function pg_catalog.gen_random_uuid() rename to real_gen_random_uuid',
   `create function pg_catalog.gen_random_uuid() ${uuidBody}`,
   `create function pg_catalog.seed_extensions() returns event_trigger language plpgsql security definer as $$
@@ -194,8 +197,8 @@ const tokenPattern = new RegExp(
 );
 
 /**
- * Rewrites SQL so that it does not depend on real time. Also returns the changes of timeouts that
- * it makes.
+ * Rewrites SQL so that it does not depend on real time. Also returns the timeouts that the SQL sets
+ * or resets.
  *
  * For example, `set lock_timeout = 5; select current_date` becomes
  * `set virtual.lock_timeout = 5; select "current_date"()`.
