@@ -36,7 +36,7 @@ export function isSecret(name: string, value: string): boolean {
   }
   // Split camelCase, so that `dbPass` ends in the word `pass` and `bypass` does not.
   const words = name.replaceAll(/(?<=[a-z])(?=(Pass|Key)$)/g, '-');
-  return secretName.test(words) || (/(^|[-_])key$/i.test(name) && value.length >= minApiKeyChars);
+  return secretName.test(words) || (/(^|[-_])key$/i.test(words) && value.length >= minApiKeyChars);
 }
 
 /**
