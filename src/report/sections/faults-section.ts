@@ -46,7 +46,7 @@ ${episodes.length > 0 ? [episodeTable(episodes, timeline), folded] : details}${m
 function episodeTable(episodes: readonly Episode[], { bands }: Timeline): Html {
   const rows = episodes.map(({ startNs, title, outcome, faults }) => {
     const ids = faults.flatMap((index) => bands[index]?.id ?? []);
-    return html`<tr><td class="num">${formatElapsed(startNs)}</td><td><a href="${momentLink(startNs, ids[0])}">${title}</a>
+    return html`<tr><td class="num">${formatElapsed(startNs)}</td><td class="wide"><a href="${momentLink(startNs, ids[0])}">${title}</a>
 <span class="note">${ids.join(' ')}</span></td><td class="wide">${outcome}</td></tr>`;
   });
   return html`<div class="scroll" id="episodes" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
