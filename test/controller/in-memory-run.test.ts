@@ -60,7 +60,9 @@ function testPlantedBugs(cases: typeof plantedBugs, options: TestOptions = {}): 
     // The sentence names two operations, or one and the value that replaced it, or the node that
     // violated a Raft invariant or did not recover.
     const [{ kind = '', operations = [], nodes = [] } = {}] = results?.anomalies ?? [];
-    expect(isProtocolRule(kind) || kind === 'no-recovery' ? nodes.length + 1 : operations.length).toBeGreaterThanOrEqual(2);
+    expect(
+      isProtocolRule(kind) || kind === 'no-recovery' ? nodes.length + 1 : operations.length,
+    ).toBeGreaterThanOrEqual(2);
   });
 }
 

@@ -102,12 +102,7 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
     ['no-sync', 'queue', cuts, /missing fsync: .*queue.* to \/data\/db /],
     ['no-sync', 'append', cuts, /missing fsync: .*append.* to \/data\/db /],
     ['unread-wal', 'set', cuts, /^Possibly a missing fsync: .* synced has a copy/],
-    [
-      'ignored-error',
-      'set',
-      'power:at=2:for=0.1,disk:fault=eio:at=0:for=1.5',
-      /^A response despite a failed fsync: /,
-    ],
+    ['ignored-error', 'set', 'power:at=2:for=0.1,disk:fault=eio:at=0:for=1.5', /^A response despite a failed fsync: /],
     ['unsynced-contents', 'set', cuts, /^A missing fsync: .* to \/data\/db /],
     ['unsynced-rename', 'set', cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
     ['unsynced-creation', 'set', cuts, /missing fsync of a directory: .*directory \/data .*creation/],

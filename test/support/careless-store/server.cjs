@@ -45,7 +45,9 @@ const styles = {
   },
   'ignored-error': (line) => {
     writeWithRetry(db, line);
-    canSync &&= succeeds(() => fs.fsyncSync(db));
+    if (canSync) {
+      canSync = succeeds(() => fs.fsyncSync(db));
+    }
   },
   'unread-wal': (line) => {
     fs.writeSync(db, line);
