@@ -161,7 +161,8 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
   });
   const lines = [
     [...reached, `seeds from ${firstSeed} up`].join(', '),
-    livenessChecked > 0 && `in ${plural(livenessChecked, 'run')}, whether clients are served during a fault`,
+    livenessChecked > 0 &&
+      `availability during a fault, in the ${plural(livenessChecked, 'run')} with a fault long and mild enough to check it`,
     verified > 0 && `determinism, by repeating ${plural(verified, 'run')} and getting the same history`,
   ];
   return lines.filter(Boolean).join('\n');

@@ -49,6 +49,7 @@ export async function createCluster(
   const { nodes, seed, kubernetes } = spec;
   const kinds = spec.nemeses.map(({ name }) => getNemesisKind(name, definitions.userNemeses));
   const system = systemOf(spec, definitions);
+  // Some faults need features of the containers, such as the interception of system calls.
   const features = spec.nemeses.flatMap((nemesis) => featuresOf(nemesis, system, definitions.userNemeses));
   const common = { log, system, features, systemOptions: spec.system.options };
   if (kubernetes !== undefined) {

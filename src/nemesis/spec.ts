@@ -26,8 +26,8 @@ import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } f
 import { checkFitsTimeLimit, type RunFacts, resolveSchedule, scheduleOptions } from './schedule.ts';
 
 /**
- * The general nemeses. The others, which `nemesisKinds` adds, need a dependency such as a database,
- * custom actions in the system's definition, or Kubernetes.
+ * The nemeses that act on the nodes and the links between them. `nemesisKinds` adds those that need
+ * a dependency such as a database, custom actions in the system's definition, or Kubernetes.
  */
 export const nodeNemesisKinds: readonly NemesisKind[] = [
   partition,
@@ -93,7 +93,8 @@ export function formatNemeses(specs: readonly NemesisSpec[]): string {
 
 /**
  * Whether `name` refers to user code, such as `./fill-memory.ts`, rather than to something built
- * in. Code that was passed as an object has a name in angle brackets.
+ * in. A caller of the API may give an object instead of a module's path. Such an object gets a name
+ * in angle brackets.
  */
 export function isModule(name: string): boolean {
   return /[./\\<]/.test(name);
@@ -122,7 +123,8 @@ export function createNemesis(
   }
 
   const schedule = resolveSchedule(kind, options, run);
-  // `every=dense` injects faults too quickly to query the nodes, so it uses the last known leader.
+  // A nemesis normally queries the nodes to find the leader. The schedule `every=dense` injects
+  // faults in such quick succession that there is no time for that, so it uses the last known one.
   const knownLeader = schedule.kind === 'dense' ? context.knownLeader : undefined;
   const chooseTarget = kind.create(options, { ...context, knownLeader });
   checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);

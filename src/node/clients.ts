@@ -13,6 +13,8 @@ export const raftClients: SystemClients = {
   sessions: (node) => ({
     ...broadcastClient(node),
     openSession: async () => (await post<{ session: number }>(node, '/sessions', {})).session,
+    // `number` is the message's sequence number in its session. The client will never resend the
+    // messages numbered up to `acknowledged`.
     send: async (message, session, number, acknowledged) => {
       const response = await post<BroadcastResponse>(node, '/broadcast', { message, session, number, acknowledged });
       return response.position;

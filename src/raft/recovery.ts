@@ -256,12 +256,15 @@ async function verifySource(from: Directory): Promise<Source> {
   const manifest = await verifyManifest(from);
   const boot = await readBoot(from);
   if (manifest === null && boot?.owner.id === backupOwner.id) {
-    throw corruptBackupError(from.pathOf(manifestName), 'is missing: the backup or its copy was not completed');
+    throw corruptBackupError(
+      from.pathOf(manifestName),
+      'is missing: the backup was interrupted, or only some of its files were moved here',
+    );
   }
   if (boot !== null) {
     return { ...boot, manifest };
   }
-  const problem = `is not a node's data directory or a complete backup: it contains neither boot nor ${manifestName}`;
+  const problem = `is not a node's data directory or a complete backup: it has no file named "boot" or "${manifestName}"`;
   throw new ChaosError('wrong-directory', `${from.path} ${problem}`, {
     remedy: 'Pass a backup, or the data directory (`path`) of a node.',
   });
@@ -433,7 +436,10 @@ async function storeState(
   }
 }
 
-/** Write 1 starts the log after the snapshot, and each entry follows in a write of its own. */
+/**
+ * Returns the storage writes that build the log, numbered from 1. The first starts an empty log
+ * after the snapshot, and each of the others appends one entry.
+ */
 function toLogWrites(term: number, snapshot: SnapshotMeta | null, entries: readonly Entry[]): Write[] {
   const restartAfter = snapshot === null ? null : { index: snapshot.index, term: snapshot.term };
   const writes: Write[] = [{ write: 1, term, votedFor: null, restartAfter, truncateFrom: null, entries: [] }];

@@ -298,7 +298,7 @@ function untestedSituations({ test, results, operations }: RunData, missed: read
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
     ...subjects,
     ...(progress?.untested === true ? ['availability under faults'] : []),
-    ...(missed.length > 0 ? ['some kinds of fault on some nodes'] : []),
+    ...(missed.length > 0 ? ['hitting every node with each kind of fault'] : []),
   ];
 }
 

@@ -102,7 +102,10 @@ export interface Explanation {
   readonly steps: readonly ExplanationStep[];
   /** The one of `steps` that caused the anomaly. Null if the traces show none. */
   readonly cause: ExplanationStep | null;
-  /** The index of the fault that the cause cites, such as the power cut after a missing fsync. */
+  /**
+   * The index of the fault that exposed the cause, such as the power cut after a missing fsync. In
+   * contrast, `cause.fault` is set only if that step itself describes a fault.
+   */
   readonly fault?: number | undefined;
   /** The number of steps in the same period that the page does not show. */
   readonly omitted: { readonly messages: number; readonly others: number };

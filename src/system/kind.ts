@@ -21,6 +21,9 @@ export function kindOf({
  * the kind decides which checks apply.
  */
 export function describeKind(system: Pick<SystemDefinition, 'kind' | 'status'>): string {
-  const phrase = `tested as a ${kindOf(system) === 'service' ? 'service' : 'replicated system'}`;
+  const phrase =
+    kindOf(system) === 'service'
+      ? 'tested as a service, whose requests must not fail without a fault'
+      : 'tested as a replicated system, whose requests may fail without a fault';
   return system.kind === undefined ? `${phrase}; to change that, set \`kind\` in its definition` : phrase;
 }

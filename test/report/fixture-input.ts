@@ -55,7 +55,7 @@ export function reportInput(run: RunData, changes: Partial<ReportInput> = {}): R
       radiusNs: { important: null, routine: null },
       tracedUntilNs: null,
       hasUnreadTraces: false,
-      tracesRoles: true,
+      hasElectionTraces: true,
     },
     output: { lines: [], problems: [] },
     files: FILES,

@@ -12,7 +12,8 @@ export function splitDiskPath(path: string): Outcome<readonly string[]> {
   const names = path.replace(/^\//, '').split('/');
   const bad = names.some((name) => name === '' || name === '.' || name === '..' || name.includes('\0'));
   if (bad) {
-    return failure(new ChaosError('bad-path', `path is outside the disk's root: ${JSON.stringify(path)}`));
+    const rule = 'no component may be empty, be "." or "..", or contain a NUL character';
+    return failure(new ChaosError('bad-path', `invalid path ${JSON.stringify(path)}: ${rule}`));
   }
   return success(names);
 }

@@ -5,11 +5,12 @@ import { getOrCreate } from '../multimap.ts';
  * secret.
  */
 const headLength = 4;
+/** Shorter values are not searched for, because they would match unrelated text. */
 export const minSecretLength = 8;
 
 /**
- * A value that the user has declared secret is redacted from this length on, even if it looks like
- * an ordinary word or number.
+ * A value that looks like an ordinary word or number is normally not redacted. The exception is a
+ * value that the user has declared secret, and that has at least this length.
  */
 const minDeclaredLength = 10;
 

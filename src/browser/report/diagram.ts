@@ -98,10 +98,10 @@ class Diagram {
   }
 
   show(selection: Selection): void {
-    // If the traces report elections (`tracesRoles`), the important steps are enough to follow the
-    // run, so routine steps are hidden by default.
+    // If the traces report elections, the important steps are enough to follow the run, so routine
+    // steps are hidden by default.
     const routine = urlParameters().get('routine');
-    this.#routineCheckbox.checked = routine === null ? !this.#data.tracesRoles : routine === '1';
+    this.#routineCheckbox.checked = routine === null ? !this.#data.hasElectionTraces : routine === '1';
     const explanation = this.#explanationFor(selection);
     const steps = explanation?.steps ?? (this.#routineCheckbox.checked ? this.#allSteps : this.#importantSteps);
     const isNewView = steps !== this.#steps;

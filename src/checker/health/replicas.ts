@@ -33,7 +33,7 @@ function reportDivergence(
   hint: string,
 ): CheckerResult {
   const [first, second] = value.reports;
-  const other = first.node === second.node ? 'it had' : `${first.node} has`;
+  const other = first.node === second.node ? 'earlier it had' : `${first.node} has`;
   const reason = `at index ${value.index}, ${second.node} has the digest ${second.digest}, but ${other} ${first.digest}`;
   const ending =
     new Set(Object.values(finalIndexes)).size > 1 ? `; the run ended with ${formatIndexes(finalIndexes)}` : '';
@@ -62,17 +62,21 @@ function checkAtRest({ index, value }: HarnessEvent<'replicas'>): CheckerResult 
     };
   }
   if (outcome === 'timeout') {
-    return diverged(`without faults or load, they stayed apart for ${timeoutMs / 1000} s: ${positions}`, index, nodes);
+    return diverged(
+      `without faults or load, their applied indexes still differed after ${timeoutMs / 1000} s: ${positions}`,
+      index,
+      nodes,
+    );
   }
   if (uncompared.length > 0) {
-    const reason = `${formatList(uncompared)} kept applying, and never reported the same index as another node in the end`;
+    const reason = `${formatList(uncompared)} kept applying entries after the load had stopped, and could not be compared with another node at the same index`;
     return { valid: 'unknown', reason, anomalies: [] };
   }
 
   const reason =
     nodes.length === 1
       ? 'there is only one node, and it never reported two different state digests for the same log index'
-      : `${nodes.length} nodes had equal digests at equal indexes, also in the end`;
+      : `${nodes.length} nodes had equal digests at equal indexes, including after the load`;
   return { valid: true, reason, anomalies: [] };
 }
 

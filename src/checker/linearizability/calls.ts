@@ -42,7 +42,8 @@ export interface Partitions {
 const budgetCheckInterval = 4096;
 
 /**
- * Splits a history into one part per key. The parts can be checked independently because
+ * Partitions a history into *parts*. It groups the calls by key, and each group becomes one part,
+ * or several if the model can split it further. The parts can be checked independently because
  * linearizability is a local property (Herlihy and Wing 1990). Throws a `bad-history` UsageError if
  * the model rejects an operation. `semantics` gives the initial value, and the meaning of a nil
  * read or a failed cas. `checkBudget` runs every few thousand operations and may throw.

@@ -21,9 +21,10 @@ omit: nodes, workload, nemeses, rate, timeouts, latencies. Only runs that are no
  * on.
  */
 const crashPointsHelp = `
-When all nodes have acknowledged a write, they lose power just before the first node's next write, sync, rename or removal of
-a file. They restart, and next time it is the second call, then the third, and so on. No acknowledged write may be lost. The
-workloads set, append and broadcast detect that best, and --nodes 1 keeps replicas from masking a loss.`;
+A disk call is a write, sync, rename or removal of a file. Once all nodes have acknowledged a client's write, they lose
+power just before the next disk call of the first node in the fault's list, and restart. The second power cut comes
+before that node's second disk call, and so on. No acknowledged write may be lost. The workloads set, append and
+broadcast detect that best, and --nodes 1 keeps replicas from masking a loss.`;
 
 /**
  * The default time limit per crash point, in seconds. It can be generous, because the run ends as

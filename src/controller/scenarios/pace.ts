@@ -15,7 +15,7 @@ export const divergedLogCases = nemesisSpec('partition', {
 });
 
 /** Whether faults can be paced, which needs at least three replicas and a long enough run. */
-export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
+export function canPaceFaults(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
   return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
 }
 
@@ -23,7 +23,7 @@ export function setsPace(config: Pick<SystemConfig, 'system' | 'nodeCount'>, tim
  * Whether a run with these nemeses includes hard cases. A nemesis runs its hard cases if it is
  * given without options, or with a `case` option that selects some.
  */
-export function playsHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'>, specs: readonly NemesisSpec[]) {
+export function includesHardCases(config: Pick<SystemConfig, 'system' | 'nodeCount'>, specs: readonly NemesisSpec[]) {
   const hasCases = ({ name, options }: NemesisSpec): boolean =>
     name in faultVerbs && (Object.keys(options).length === 0 || 'case' in options);
   return hasSpareReplica(config) && specs.some(hasCases);
@@ -41,7 +41,7 @@ export function openEndOf(
   specs: readonly NemesisSpec[],
   timeLimitMs: number | undefined,
 ): { readonly finishesCases?: true; readonly timeLimitMs?: number } {
-  if (timeLimitMs !== undefined || !playsHardCases(config, specs)) {
+  if (timeLimitMs !== undefined || !includesHardCases(config, specs)) {
     return {};
   }
   const isSolo = specs.length === 1 && Object.keys(specs[0]!.options).length === 0;
@@ -49,7 +49,7 @@ export function openEndOf(
 }
 
 export function allowsHardCases(context: ScenarioContext): boolean {
-  return setsPace(context, context.given.timeLimitMs) && hardCaseNemeses(context).length > 0;
+  return canPaceFaults(context, context.given.timeLimitMs) && hardCaseNemeses(context).length > 0;
 }
 
 export function hardCases(run: ScenarioRun): Plan {

@@ -2,13 +2,13 @@
 // deposed leader is *repaired*: its successor replaces its outdated log, by sending entries or a
 // snapshot (nemesis/paced/repair-cases.ts). The second kind changes the size of the cluster.
 //
-// `given` holds the options that the user set, and `setsPace` tells whether faults can be paced.
+// `given` holds the options that the user set.
 
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { allows } from './allowed-faults.ts';
 import { caseNemeses } from './case-nemeses.ts';
-import { setsPace } from './pace.ts';
+import { canPaceFaults } from './pace.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
 export const requestCases = ['pending-request'];
@@ -29,7 +29,7 @@ export function repairs(names: readonly string[]): Pick<Scenario, 'applies' | 'p
   return {
     applies: (context) =>
       context.system.actions !== undefined &&
-      setsPace(context, context.given.timeLimitMs) &&
+      canPaceFaults(context, context.given.timeLimitMs) &&
       nemesesOf(context, names).length > 0,
     plan: (run) => ({ nemeses: nemesesOf(run, names), ...loadOf(run, names) }),
   };
@@ -66,7 +66,7 @@ export function mayResize(context: ScenarioContext): boolean {
     given.nodeCount === undefined &&
     existingNodesOf(system) === null &&
     otherNodeCount(context) >= (system.minNodes ?? 1) &&
-    setsPace(context, given.timeLimitMs) &&
+    canPaceFaults(context, given.timeLimitMs) &&
     allows(context, 'partition')
   );
 }

@@ -1,6 +1,7 @@
-// The plans of the scenarios for swarms of services: race conditions, and faults that test database
-// drivers and connection pools. One run with the right fault shows most such bugs. Each time that a
-// scenario recurs, its `repetition` selects another strength or target.
+// Plans the load and the faults with which a swarm (many randomized, simulated runs) tests a
+// service. These scenarios provoke race conditions, and test database drivers and connection pools.
+// One run with the right fault shows most such bugs. Each time that a scenario recurs, its
+// `repetition` selects another strength or target.
 //
 // A plan is made from a `ScenarioRun`. Its `repetition` counts how often the seeds have cycled
 // through all scenarios, and `given` holds the user's own settings. The nemesis options `at`,
@@ -42,7 +43,7 @@ export function hasCommits({ system }: SystemConfig): boolean {
 
 /**
  * Whether the system has a database, which is a dependency that is not a Node.js program, and the
- * user has not asked for other faults instead.
+ * user has either chosen no nemeses or allowed `late-writes`, the one that `races` uses.
  */
 export function mayRace(context: ScenarioContext): boolean {
   const hasDatabase = [...dependenciesOf(context.system).values()].some(({ program }) => !program);
@@ -120,14 +121,14 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
   const forS = wrappedAt(outagesS, Math.floor(repetition / Math.max(1, dependencies.length)));
   const atS = forS / 4;
   const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
-  // If the dependency may not be stopped, imitate the outage in the network. It then refuses
-  // connections as it would behind a proxy, by resetting each handshake.
+  // Unless `canStop` holds, imitate the outage in the network. To refuse connections, the network
+  // resets each handshake, as a proxy in front of a stopped server would.
   const onLinks =
     kind === 'refusing'
       ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
       : nemesisSpec('partition', options);
-  // If it may be stopped, kill it for every refusing outage, and pause it for every third silent
-  // one.
+  // If `canStop` holds, kill the dependency for every refusing outage, and pause it for every third
+  // silent one.
   const spec = canStop && (kind === 'refusing' || repetition % 3 === 2) ? nemesisSpec(stop, options) : onLinks;
   if (!allows(run, spec.name)) {
     return null;
@@ -139,7 +140,8 @@ export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | nu
     // Use low latencies, so that the outage finds connections idle. Other scenarios hit busy ones.
     latencyUs: { link: [50, 500], sync: [50, 200] },
     // `failoverMs` is the time within which a system under load must serve requests again. After so
-    // long an outage, a database driver may rightly back off for longer, so end the load first.
+    // long an outage, a database driver may rightly back off for longer. The load therefore ends at
+    // most `failoverMs` after the outage, before that limit can be exceeded.
     timeLimitMs: (atS + forS) * 1000 + Math.min(4000, system.failoverMs ?? 4000),
     // A driver that triples its delay after each attempt may sleep for twice as long as the outage
     // has lasted.
@@ -184,7 +186,8 @@ export function restartableDependencies({ system }: SystemConfig): readonly stri
 export function dependencyRestart(run: ScenarioRun): Plan {
   const names = restartableDependencies(run);
   const nodes = run.repetition % 2 === 0 ? names.join('+') : wrappedAt(names, (run.repetition - 1) / 2);
-  // A circuit breaker may open at the end of the outage, and stay open for 30 s.
+  // A circuit breaker may open at the end of the outage, and stay open for 30 s, which is the
+  // default recovery timeout. Allow 5 s more, so that the breaker has time to close.
   const recoveryTimeoutMs = (run.system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 5000;
   return {
     nemeses: [nemesisSpec('kill', { nodes, signal: 'term', at: 5, for: 1 })],
@@ -202,7 +205,8 @@ export function dependencyRestart(run: ScenarioRun): Plan {
 export function optionalOutage(run: ScenarioRun): Plan | null {
   const { system, repetition } = run;
   const nodes = wrappedAt(optionalDependenciesOf(system), repetition);
-  // A server that runs outside the simulation has no simulated disk to erase.
+  // A dependency with `chooseServer` is backed by a server outside the simulation, so it has no
+  // simulated disk to erase.
   const data = dependenciesOf(system).get(nodes)?.chooseServer === undefined ? 'erase' : 'keep';
   const forS = (system.failoverMs ?? optionalFailoverMs) / 1000 + 12;
   const nemeses = [

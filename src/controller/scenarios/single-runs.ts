@@ -1,5 +1,6 @@
-// The plans of the scenarios outside swarms: for a single run, or a series of runs in Docker. So
-// few runs cannot rely on lucky timing, so their faults have fixed schedules or are paced.
+// The plans of the scenarios outside swarms: for a single run, or a series of runs in Docker. A
+// handful of runs cannot rely on lucky timing. Their faults therefore have fixed schedules, or are
+// *paced*: each fault waits for the cluster to react to the previous one.
 //
 // A plan is null if its scenario does not fit the run. `run.given` holds the options that the user
 // set. A plan's `substitutes` replace its nemeses if this machine can inject none of them. The
@@ -19,15 +20,15 @@ import { listedFaults, maySurvive } from '../../system/scenarios.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import { allowedActions, allowedFaults, allows, fitsCluster, withNemesisOptions } from './allowed-faults.ts';
-import { divergedLogCases, playsHardCases, setsPace } from './pace.ts';
+import { canPaceFaults, divergedLogCases, includesHardCases } from './pace.ts';
 import { hasSpareReplica, type Plan, type ScenarioRun } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
 export const defaultFailoverMs = 15_000;
 
 /**
- * Plans a heavy load, because races between transactions need many of them. Some occur only among
- * rows that were just inserted, so keys are replaced quickly.
+ * Plans a heavy load, because it takes many transactions to hit a race condition. Some races occur
+ * only among rows that were just inserted, so keys are replaced quickly.
  */
 export function fullSpeed(run: ScenarioRun): Plan {
   const { timeLimitMs = 60_000 } = run.given;
@@ -54,10 +55,10 @@ export function pauses(run: ScenarioRun): Plan | null {
   const { status, failoverMs = defaultFailoverMs } = run.system;
   const pause = nemesisSpec('pause', { target: 'leader', ...repeatSchedule(run, 8, 6) });
 
-  // These clients also suit the partitions: their number gives a deposed leader many uncommitted
-  // entries, and their long timeouts show whether it acknowledges those entries. If the system has
-  // no `status` function to find the leader, each node is cut off in turn. Otherwise the four hard
-  // cases of `divergedLogCases` get 45 s, plus the time for one failover.
+  // The partitions use the same 24 clients as the pauses. That many clients leave a deposed leader
+  // with many uncommitted entries, and those with long timeouts see whether it acknowledges them.
+  // If the system has no `status` function to find the leader, each node is cut off in turn.
+  // Otherwise the four hard cases of `divergedLogCases` get 45 s, plus the time for one failover.
   const isolateEach = nemesisSpec('partition', { shape: 'isolate-one', every: 7.5, for: 6 });
   const consensus =
     status === undefined
@@ -145,8 +146,9 @@ function maintenance(run: ScenarioRun, node: string, from: number): readonly Nem
 
 /** Plans crashes of the smallest allowed cluster, where replicas are least able to mask a loss. */
 export function smallestCluster(run: ScenarioRun): Plan | null {
-  // Each crash comes once all nodes have acknowledged a new write. With `call: 1`, the first power
-  // cut precedes the next disk call, the second cut precedes the second disk call, and so on.
+  // Each crash comes once all nodes have acknowledged a new write. Disk calls are counted from that
+  // moment. With `call: 1`, the first power cut comes just before call 1, the second just before
+  // call 2, and so on.
   const crashes = [
     nemesisSpec('power', { target: 'all', call: 1, every: 'write', for: '10ms' }),
     nemesisSpec('kill', { target: 'all', every: 'write', for: '10ms' }),
@@ -185,8 +187,9 @@ export function interruptedActions(run: ScenarioRun): Plan {
 }
 
 /**
- * Returns actions that do not trigger a fault of their own, and so lack the options that would time
- * it. They run beside other nemeses, which gives, say, a compaction while a replica is behind.
+ * By default, the `action` nemesis interrupts its action with a fault, at a moment that the options
+ * `before`, `after` and `nth` select. This returns the actions without that fault. They run beside
+ * other nemeses, which gives, say, a compaction while a replica is behind.
  */
 export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
   return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
@@ -205,23 +208,23 @@ interface Phase {
  * follow if the system is replicated and survives partitions. Returns null if no fault is left.
  */
 function inPhases(run: ScenarioRun, first: Phase, consensus: Phase | null): Plan | null {
-  const own = first.nemeses.filter(({ name }) => allows(run, name));
+  const firstNemeses = first.nemeses.filter(({ name }) => allows(run, name));
   const second = hasSpareReplica(run) && allows(run, 'partition') ? consensus : null;
 
   // The second phase takes the whole run if the first has no faults.
-  const ownMs = own.length === 0 && second ? 0 : first.durationMs;
-  const fullMs = ownMs + (second?.durationMs ?? 0);
+  const firstMs = firstNemeses.length === 0 && second ? 0 : first.durationMs;
+  const fullMs = firstMs + (second?.durationMs ?? 0);
   const { timeLimitMs = fullMs } = run.given;
 
   // A run longer than `fullMs` stretches both phases. A shorter one has no time for the second.
-  const switchS = Math.floor((timeLimitMs * ownMs) / fullMs / 1000);
+  const switchS = Math.floor((timeLimitMs * firstMs) / fullMs / 1000);
   const nemeses =
     second && timeLimitMs >= fullMs
       ? [
-          ...own.map((spec) => withNemesisOptions(spec, { until: switchS })),
+          ...firstNemeses.map((spec) => withNemesisOptions(spec, { until: switchS })),
           ...second.nemeses.map((spec) => withNemesisOptions(spec, { from: switchS })),
         ]
-      : own;
+      : firstNemeses;
   return nemeses.length === 0
     ? null
     : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, run, timeLimitMs), ...plainActions(run, 4)] };
@@ -229,7 +232,7 @@ function inPhases(run: ScenarioRun, first: Phase, consensus: Phase | null): Plan
 
 /** Plans the default mix of the allowed faults: paced if possible, and otherwise on timers. */
 export function standard(run: ScenarioRun): Plan {
-  return setsPace(run, run.given.timeLimitMs) ? pacedStandard(run) : timedStandard(run);
+  return canPaceFaults(run, run.given.timeLimitMs) ? pacedStandard(run) : timedStandard(run);
 }
 
 /** The default and the minimum run time for each kind of fault. */
@@ -239,7 +242,7 @@ const minMsPerKind = 3000;
 /** Paced faults come one at a time, so a run with more kinds of them is longer. */
 function pacedStandard(run: ScenarioRun): Plan {
   const all = standardFaults(run);
-  if (run.given.timeLimitMs === undefined && playsHardCases(run, all)) {
+  if (run.given.timeLimitMs === undefined && includesHardCases(run, all)) {
     return { nemeses: withDependencyFaults(all, run, plainOptions.timeLimitMs.default) };
   }
   const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = run.given;
@@ -249,7 +252,10 @@ function pacedStandard(run: ScenarioRun): Plan {
   };
 }
 
-/** Returns the first `count` nemeses, but at least two, and all actions and scheduled faults. */
+/**
+ * Shortens the list to `count` nemeses, or to two if `count` is smaller. Actions, and faults with
+ * their own schedule, are kept even beyond that limit.
+ */
 function firstFaults(specs: readonly NemesisSpec[], count: number): readonly NemesisSpec[] {
   return specs.filter((spec, index) => index + 1 <= Math.max(2, count) || spec.name === 'action' || hasSchedule(spec));
 }
@@ -294,8 +300,9 @@ const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2
  * The order of the result matters, because the first nemesis injects one fault before the others
  * start. Dropped responses normally go first, since other faults could keep requests from reaching
  * the database. But if the system promises a failover time (`failoverMs`), `specs` go first,
- * because testing that promise takes a partition. Dependencies that survive a kill are killed right
- * after that first fault, unless `specs` is empty.
+ * because that time is measured during the first fault, which must then be their partition.
+ * Dependencies that survive a kill are killed right after that first fault, unless `specs` is
+ * empty.
  */
 function withDependencyFaults(
   specs: readonly NemesisSpec[],
@@ -306,29 +313,30 @@ function withDependencyFaults(
   if (dependencies.length === 0) {
     return specs;
   }
-  const ifSurvived = (name: string, faultOptions: NemesisSpec['options']) =>
+  const specIfTolerated = (name: string, faultOptions: NemesisSpec['options']) =>
     maySurvive(system, options, name) ? [nemesisSpec(name, faultOptions)] : [];
 
   // Lost responses force retries, which expose most bugs. Slow links make more requests overlap.
   const nodes = dependencies.map(([name]) => name).join('+');
-  const lostResponses = ifSurvived('network', { fault: 'drop-responses', nodes });
+  const lostResponses = specIfTolerated('network', { fault: 'drop-responses', nodes });
   const needsStubErrors = stubsOf(system).length > 0 && !specs.some(({ name }) => name === httpErrors.name);
 
   // Do not kill the service's background workers, so that they have to cope with the outage.
   const durable = dependencies
     .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'kill'))
     .map(([name]) => name);
-  // Times are percentages of the fault interval (`every`). The first fault ends at 75%, and the
-  // other nemeses start at 100%.
+  // Times are percentages of the default interval between faults (nemesis/schedule.ts). The kill
+  // fits into the gap between the end of the run's first fault, at 75%, and the start of the other
+  // nemeses, at 100%.
   const percentOfPeriod = (percent: number): string =>
     `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
   const kill = { nodes: durable.join('+'), at: percentOfPeriod(85), for: percentOfPeriod(10) };
 
   return [
     ...(system.failoverMs === undefined ? [...lostResponses, ...specs] : [...specs, ...lostResponses]),
-    ...ifSurvived('network', { fault: 'delay', nodes }),
-    ...(needsStubErrors ? ifSurvived(httpErrors.name, {}) : []),
-    ...(durable.length > 0 && specs.length > 0 ? ifSurvived('kill', kill) : []),
+    ...specIfTolerated('network', { fault: 'delay', nodes }),
+    ...(needsStubErrors ? specIfTolerated(httpErrors.name, {}) : []),
+    ...(durable.length > 0 && specs.length > 0 ? specIfTolerated('kill', kill) : []),
   ];
 }
 

@@ -8,7 +8,7 @@ import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
-import { withPlayableRepairs } from './case-nemeses.ts';
+import { withoutImpossibleRepairs } from './case-nemeses.ts';
 
 /** The scenario's faults that a run left out for lack of one feature. */
 export interface UnavailableFaults extends MissingFeature {
@@ -50,7 +50,7 @@ export function availableFaults(
     return canRunPlain ? nemesisSpec(spec.name, { ...spec.options, fault: 'none' }) : [];
   });
   // The hard cases called repairs combine several nemeses. Drop those that need a removed nemesis.
-  return withPlayableRepairs(available);
+  return withoutImpossibleRepairs(available);
 }
 
 /**

@@ -66,7 +66,7 @@ export interface PropertyStatus {
   readonly holds: boolean;
   /**
    * The index of the first state on the path that decides the property. An `always` property is
-   * decided when it fails, and any other property when it holds.
+   * decided when it fails, and a `sometimes` or `eventually` property when it holds.
    */
   readonly decidedAt: number | null;
 }
@@ -104,8 +104,8 @@ export interface PropertyDiscovery {
   readonly expectation: Expectation;
   readonly description: string;
   /**
-   * The state fingerprints along the shortest example (for `sometimes`) or counterexample (for
-   * other properties). Null if none has been found yet.
+   * The state fingerprints along the shortest example of a `sometimes` property, or the shortest
+   * counterexample to an `always` or `eventually` property. Null if none has been found yet.
    */
   readonly path: readonly string[] | null;
 }

@@ -251,7 +251,7 @@ export class NodeStepper {
         this.#sendSnapshot(effect);
         return;
       case 'read-log':
-        throw new Error('the model does not set readsLogFromDisk');
+        throw new Error('unexpected read-log effect: nodes in the model keep their whole log in memory');
       case 'store-snapshot':
         this.#receiveChunk(effect);
         return;

@@ -23,5 +23,8 @@ export function createRaftModel({ scope, bug }: RaftParameters, memory?: unknown
   return raftModel(scope, { step: planted, recover }, memory as ComponentMemory | undefined);
 }
 
-/** The URL from which search threads import `createRaftModel` (see `ModelSource`). */
+/**
+ * Each search thread imports `createRaftModel` from this URL to build its own copy of the model.
+ * See `ModelSource` in model/parallel/messages.ts.
+ */
 export const raftModule = import.meta.url;

@@ -183,7 +183,7 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
       { ...breakpoint, trigger, onReached },
       () => nowMs(clock) > endMs,
     );
-    pointsOf(cluster, target.action).recordStrike(target.role, reached !== null);
+    pointsOf(cluster, target.action).recordReached(target.role, reached !== null);
     const { evidence, effective, observed } = await onReached();
     const outcome = response?.evidence ?? [`${target.node}: ${target.action} was still running`];
     const place =

@@ -2,17 +2,22 @@
 // chooses which point to try next. A point lies before or after an *event*, which is a file
 // operation or a line that the node prints (`log ...`).
 //
-// A *rehearsal* runs the action without a fault, and records the events of its node and of a peer.
-// Events that differ only in numbers have one *pattern*. A pattern that also occurred just before
-// the action is *steady*, like the syncs of a write-ahead log. Say that a rehearsal records:
+// To find the points, a *rehearsal* runs the action without a fault, and records the events of its
+// node and of a peer. For example:
 //
 //   before:  sync /data/7.wal
 //   during:  sync /data/7.wal (40 times), write /data/db.tmp.91 (30 times), rename /data/db
 //
-// There are then six points instead of 71: before the first write, after the last, and after a
-// random one; before and after the rename; and after a random sync. Of the steady events, only
-// syncs get a point, because an action may make its result durable by syncing a file that is always
-// busy.
+// A point for each of these 71 events would be too many. So events that differ only in numbers are
+// grouped into one *pattern*, such as `write /data/db.tmp.*`. That leaves six points:
+//
+// - before the first write, after the last write, and after a random one;
+// - before and after the rename;
+// - after a random sync.
+//
+// The syncs are *steady*: their pattern also occurred before the action, so they are probably
+// routine work. Of the steady events, only syncs get a point, because an action may make its result
+// durable by syncing a file that is always busy.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
@@ -20,10 +25,13 @@ import { redact } from '../../base/secrets/secrets.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 
-/** The events of one node before an action, until its response, and shortly after that. */
+/**
+ * An action is a request to a node. A recording holds the events of one node before the request,
+ * between the request and its response, and shortly after the response.
+ */
 export type Recording = Readonly<Record<'before' | 'during' | 'after', readonly string[]>>;
 
-/** Every node is a follower if no leader is known. */
+/** The roles in which a node can run an action. If no leader is known, it counts as a follower. */
 export const roles = ['leader', 'follower'] as const;
 type Role = (typeof roles)[number];
 
@@ -47,14 +55,18 @@ const anyEvent: Point = { key: 'any', kind: 'steady', isOnPeer: false, when: 'af
 const kindTurns: readonly Point['kind'][] = ['file', 'log', 'file', 'steady'];
 /** The action is rehearsed again if the chosen point is not reached this many times in a row. */
 const maxMisses = 2;
-/** The number of steady syncs after the response that may still be part of the action's work. */
+/** The number of steady syncs after an action's response that may still be part of its work. */
 const lateSyncs = 2;
 const maxPatternChars = 160;
 
 /** The knowledge that a run has gained about one action. */
 export class ActionPoints {
-  /** The points by the role of the node that runs the action, because a leader does other work. */
+  /**
+   * The points by the role of the node that runs the action, because the same action may cause
+   * different events on a leader than on a follower.
+   */
   readonly #points = new Map<Role, readonly Point[]>();
+  /** How often each point has been *tried*, which means chosen for a crash. */
   readonly #tries = new Map<string, number>();
   readonly #followerOutcomes = new Set<boolean>();
   readonly #misses = { leader: 0, follower: 0 };
@@ -80,8 +92,8 @@ export class ActionPoints {
     this.#misses[role] = 0;
   }
 
-  /** Records whether an attempt to interrupt the action reached the chosen point. */
-  recordStrike(role: Role, isReached: boolean): void {
+  /** Records whether the action reached the point that `next` chose. */
+  recordReached(role: Role, isReached: boolean): void {
     this.#misses[role] = isReached ? 0 : this.#misses[role] + 1;
   }
 
@@ -159,7 +171,7 @@ function countPatterns(events: readonly string[]): ReadonlyMap<string, number> {
   return counts;
 }
 
-/** Replaces words with digits, such as times and IDs, and the end of a long line with `*`. */
+/** Puts `*` in place of each word that contains a digit, and of the end of a long line. */
 function patternOf(event: string): string {
   const start = event.length > maxPatternChars ? event.slice(0, maxPatternChars).replace(/\w*$/, '*') : event;
   return start.replace(/[a-z]*\d[\p{L}\d]*|[^ -~]+/giu, '*').replace(/\*([-+:., ]*\*)+/g, '*');

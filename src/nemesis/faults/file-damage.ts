@@ -28,14 +28,15 @@ const copyAgeMs = 2000;
 export function damageChooser(options: NemesisOptions, context: NemesisContext): ChooseTarget {
   const { random } = context;
   const files = options.get('files');
-  if (!files || /\*{2}/.test(files) || options.has('target') || options.has('delay')) {
-    throw new UsageError(
-      'bad-nemesis',
-      'nemesis disk: files= takes a pattern without double asterisks, and neither target= nor delay=',
-      {
-        remedy: 'Write it as in disk:files=*.wal. It hits one minority, which nodes= may name.',
-      },
-    );
+  if (!files || /\*{2}/.test(files)) {
+    throw new UsageError('bad-nemesis', 'nemesis disk: files= needs a file pattern without double asterisks', {
+      remedy: 'Give a pattern for the end of the path, as in disk:files=*.wal.',
+    });
+  }
+  if (options.has('target') || options.has('delay')) {
+    throw new UsageError('bad-nemesis', 'nemesis disk: files= cannot be combined with target= or delay=', {
+      remedy: 'Remove that option. A run always damages the same minority of the nodes; choose them with nodes=.',
+    });
   }
   const types = new ShuffledCycle(allowedChoices(options, 'fault', damageTypes, ['bitflip', 'truncate']), random);
   const named = parseNodesOption(options, 'disk', context);
@@ -90,7 +91,8 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
       const files = await readFiles(node);
       const changes = type === 'rollback' ? rollBack(files, copies) : damageOne(files, type, target);
       if (changes.length === 0) {
-        return [`${node}: no file in /data matches ${globs} and has ${type === 'rollback' ? 'changed' : 'data'}`];
+        const condition = type === 'rollback' ? 'has changed since the fault began' : 'contains any data';
+        return [`${node}: nothing was damaged, because no file in /data that matches ${globs} ${condition}`];
       }
       maintenance.mayExit.add(node);
       damages.set(node, changes);

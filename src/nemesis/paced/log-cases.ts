@@ -54,7 +54,8 @@ const bareMajority: HardCase = {
     await context.disable(...current);
     await lag.heal();
     const successor = await watch.forLeaderThatCommits(watch.except(...current));
-    const situation = `${formatList(lagging.toSorted())} had been ${faultVerbs[nemesis]}`;
+    const recovery = { partition: '', pause: ' and resumed', kill: ' and restarted' }[nemesis];
+    const situation = `${formatList(lagging.toSorted())} had been ${faultVerbs[nemesis]}${recovery}`;
     return successor === null
       ? noWrites
       : reached(`${situation}; ${watch.nameOf(successor)} was elected, and committed new writes`);

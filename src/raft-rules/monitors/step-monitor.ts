@@ -53,9 +53,9 @@ export class StepMonitor {
   #isFirstStep = true;
   #isDiskCheckDue = true;
   /**
-   * How many more snapshots trigger a comparison of the log on disk with the log in memory. It is
-   * set after a truncation, because the next snapshots may delete the log files that the truncation
-   * touched.
+   * While this count is positive, each snapshot decrements it and triggers a comparison of the log
+   * on disk with the log in memory. It is set after a truncation, because the next snapshots may
+   * delete the log files that the truncation touched.
    */
   #snapshotsToCheck = 0;
   /** The sender of the first chunk of the snapshot that the node receives. */
@@ -194,7 +194,7 @@ export class StepMonitor {
 
   /**
    * Compares the log with the disk. Reading the disk is slow, so this is done only after a start, a
-   * truncation or a snapshot from the leader.
+   * truncation, a snapshot from the leader, or one of the first snapshots after a truncation.
    */
   #checkDisk({ after }: ObservedStep): void {
     if (!this.#isDiskCheckDue || after.unsynced.length > 0) {

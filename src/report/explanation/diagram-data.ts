@@ -26,15 +26,15 @@ export interface RunSteps {
    */
   readonly tracedUntilNs: number | null;
   /**
-   * Whether the run has traces that are not shown, because only the module that defines the system
-   * can parse them.
+   * Whether the run has traces that are not shown. Only the module that defines the system can
+   * parse them, and a stored run may be rendered without loading that module.
    */
   readonly hasUnreadTraces: boolean;
   /**
    * Whether the traces report elections. If so, the important steps are enough to follow the run,
    * and routine steps are hidden at first.
    */
-  readonly tracesRoles: boolean;
+  readonly hasElectionTraces: boolean;
 }
 
 /** The data for the script that draws the diagram. */
@@ -44,7 +44,7 @@ export interface DiagramData extends RunSteps {
 }
 
 export interface ShownExplanation extends Omit<Explanation, 'cause'> {
-  /** The anomaly's id on the page, such as `A1`. */
+  /** The page item that is explained, which is an anomaly with an id such as `A1`. */
   readonly item: string;
   readonly kind: string;
   /** The index of the cause in `steps`, or -1. */

@@ -84,9 +84,13 @@ export function optionalOutageStep(
   const dependencies = [...new Set(missing.map(({ dependency }) => dependency))];
   const call = traces.describeCall(dependencies);
   const [verb, outcome] = failure.kind === 'timeout' ? ['waits for', 'time out'] : ['fails without', 'fail this way'];
+  const hasExcused = alike.some((request) => outages.some((outage) => outage.excuses(request)));
   const text = [
     `The request \`${invocation.f}\` on ${node} ${verb} the optional dependency \`${(call?.nodes ?? dependencies).join('` or `')}\``,
     `While ${formatList(missing.map(({ clause }) => clause))}, ${share} ${outcome}, and none does without a fault`,
+    ...(hasExcused
+      ? ['The verdict counts the failures on all nodes, but not those at the start or end of the outage']
+      : []),
     ...(call === null ? [] : [call.text]),
   ].join('. ');
   const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;

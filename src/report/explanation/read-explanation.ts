@@ -64,8 +64,8 @@ export async function readDiagram(
   const pairs = pairOperations(operations);
   // The history has the roles that the harness saw by polling the nodes. Use those only if the
   // traces, which are more precise, do not provide the roles.
-  const tracesRoles = traces !== undefined && observer?.summarize !== undefined;
-  const events = runEvents(run, pairs).concat(tracesRoles ? [] : roleEvents(run));
+  const hasElectionTraces = traces !== undefined && observer?.summarize !== undefined;
+  const events = runEvents(run, pairs).concat(hasElectionTraces ? [] : roleEvents(run));
 
   // In a simulation, all times come from one clock.
   const isExact = test.options.backend === 'sim';
@@ -117,7 +117,12 @@ export async function readDiagram(
   const sample = sampler.finish(explanationBytes);
   return {
     explanations,
-    runSteps: { ...sample, tracesRoles, tracedUntilNs, hasUnreadTraces: usesTraces && hasUnreadTraces(folder, run) },
+    runSteps: {
+      ...sample,
+      hasElectionTraces,
+      tracedUntilNs,
+      hasUnreadTraces: usesTraces && hasUnreadTraces(folder, run),
+    },
   };
 }
 

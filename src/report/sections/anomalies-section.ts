@@ -31,6 +31,7 @@ import { cycleDiagram } from './cycle-diagram.ts';
 import { faultsAt } from './finding-faults.ts';
 
 const proofSummary = 'Proof from the recorded history';
+const indexNote = html`<p class="note">A number after # is the index of an event in the history, where requests, results and faults each count as events.</p>`;
 
 /** The data needed to describe an anomaly, apart from the anomaly itself. */
 interface AnomalyContext {
@@ -104,7 +105,8 @@ function example(finding: Finding, index: number, cause: ExplanationStep | null,
 
   const moment = atNs === undefined ? null : html` data-moment="${momentLink(atNs, id)}"`;
   const causeLine = cause === null ? null : html`<dt>Cause</dt><dd class="cause">${describeCause(cause, id)}</dd>`;
-  const evidence = proof(anomaly, id, context);
+  const needsIndexNote = finding === context.results.findings[0] && anomaly.operations.length > 0;
+  const evidence = html`${proof(anomaly, id, context)}${needsIndexNote ? indexNote : null}`;
   const subject = { finding, anomaly, id, cause, mark, atNs };
   const sentence = anomalyLine(subject, context);
   const faults = faultsLine(subject, context);

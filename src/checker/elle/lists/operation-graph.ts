@@ -6,10 +6,11 @@
 //   R reads x first:   W -wr-> read x -via->  read y -rw-> W    observed-transaction-vanishes
 //   R reads y first:   W -wr-> read x -back-> read y -rw-> W    only a fractured-read
 //
-// `via` leads to the next operation of the same transaction, and `back` to the previous one. Some
-// nodes are *helper nodes*, which stand for neither a transaction nor an operation, and exist only
-// to reduce the number of edges. The edges that leave this file's helper nodes are also of the kind
-// `via`, which means that they continue a path without adding a dependency.
+// A `via` edge continues a path without adding a dependency, here to the next operation of the same
+// transaction. A `back` edge leads to the previous operation.
+//
+// *Helper nodes* stand for neither a transaction nor an operation, and exist only to reduce the
+// number of edges.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
@@ -29,7 +30,7 @@ interface KeyOperation {
   readonly position: number;
 }
 
-/** The position assigned to unobserved appends. It is greater than any real list position. */
+/** *Unread* appends, which no read observed, get positions from here up, after all real ones. */
 const unreadPosition = 0x1_0000_0000;
 
 interface KeyOperations {
@@ -45,7 +46,7 @@ interface KeyOperations {
  * - `wr`: from a transaction to each read that observed its append.
  * - `ww`: from a transaction to each later append to the same key.
  * - `rw`: from a read to each transaction whose append it missed.
- * - `via`: from an operation to the next one in its transaction.
+ * - `via`: from an operation to the next one in its transaction, and out of each new helper node.
  * - `back`: from an operation to the previous one in its transaction.
  * - `onward`: from an operation to its own transaction's node, so that a path can continue to other
  *   transactions.
@@ -54,8 +55,9 @@ interface KeyOperations {
  */
 export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread: UnreadOrder | null): Subgraph {
   const graph = new GraphBuilder(subgraph.nodes.length, 8 * subgraph.nodes.length);
-  // Maps each node to its number in the whole graph. The component's own nodes come first. An
-  // operation's node maps to its transaction, and a new helper node to `none`.
+  // For each node of the new graph, `nodes` holds its number in the dependency graph of the entire
+  // history, of which `subgraph` is one component. The nodes copied from `subgraph` come first. An
+  // operation gets its transaction's number, and a new helper node gets `none`.
   const nodes = [...subgraph.nodes];
   const addNode = (transaction: number): number => {
     nodes.push(transaction);
@@ -94,7 +96,8 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
 /**
  * Yields those reads and appends of a transaction that can be placed in their key's append order.
  * It skips keys to which the same value may have been appended twice, reads that contradict the
- * longest list read from their key, and elements that appear only in such reads.
+ * longest list read from their key, and elements that appear only in such reads
+ * (`hasUnknownPosition`). Unread appends are not skipped.
  */
 function* operationsOf(order: ListOrder, transaction: number, unread: UnreadOrder | null) {
   const { transactions, lists } = order;
@@ -150,7 +153,7 @@ function addKeyEdges(graph: GraphBuilder, { writes, reads }: KeyOperations, addN
     // through `missed` leads to this write or a later one.
     const links = { observed: addNode(), overwritten: addNode(), missed: addNode() };
     graph.add(links.missed, transaction, edgeKinds.via);
-    // An append without a position is not known to precede anything.
+    // An unread append that is not in the assumed order is not known to precede anything.
     if (position !== Number.POSITIVE_INFINITY) {
       graph.add(transaction, links.observed, edgeKinds.wr);
       graph.add(transaction, links.overwritten, edgeKinds.ww);

@@ -15,15 +15,17 @@ const maxListed = 3;
  * when that order was inferred rather than observed. `explainWr(a, b)` must describe how `b` read a
  * value written by `a`, or return null if it did not.
  *
- * The inference says that one key had the value `before` earlier than the value `after`. `proof` is
- * a path of dependent transactions that shows this, or null if the opposite order was ruled out
- * because it leads to a cycle. The path starts at the writer of `before`. It ends at `reader`,
- * which read `after`, or at the writer of `after` if `reader` is `none`.
+ * The inference orders two values of one key. Transaction `from` wrote the older value, or read it
+ * in the case of an rw edge. Transaction `to` wrote the newer value.
+ *
+ * `proof` is a path of dependent transactions from the writer of the older value to `reader`, which
+ * read the newer one. If `reader` is `none`, the path ends at the writer of the newer value.
+ * `proof` is null if the opposite order was ruled out because it leads to a cycle.
  */
 export function explainInference(
   transactions: Transactions,
   { from, to }: { readonly from: number; readonly to: number },
-  { kind, before, after, reader, proof }: Inference,
+  { kind, before: olderId, after: newerId, reader, proof }: Inference,
   explainWr: (from: number, to: number) => string | null,
 ): string {
   const { versions } = transactions;
@@ -31,22 +33,24 @@ export function explainInference(
   const first = name(from);
   const second = name(to);
 
-  // `before` and `after` are IDs of values. IDs below `versions.count` stand for written values,
-  // and the others for the keys' initial values.
-  const isWritten = before < versions.count;
-  const earlier = versions.format(before);
-  const later = versions.format(after);
-  const key = versions.formatKey(versions.keys.at(isWritten ? before : after));
+  // IDs below `versions.count` stand for written values, and the others for the keys' initial
+  // values.
+  const isWritten = olderId < versions.count;
+  const older = versions.format(olderId);
+  const newer = versions.format(newerId);
+  const key = versions.formatKey(versions.keys.at(isWritten ? olderId : newerId));
   const cause =
-    proof === null ? 'the other order contradicts other reads' : explainPath(transactions, proof, explainWr);
+    proof === null
+      ? `writing ${newer} before ${older} would create a dependency cycle`
+      : explainPath(transactions, proof, explainWr);
 
   if (kind === edgeKinds.rw) {
     return isWritten
-      ? `${first} read ${key} = ${earlier}, before ${second} wrote ${later} (${cause})`
-      : `${first} read the initial value of ${key} and so did not see ${second}'s write of ${later}`;
+      ? `${first} read ${key} = ${older}, before ${second} wrote ${newer} (${cause})`
+      : `${first} read the initial value of ${key} and so did not see ${second}'s write of ${newer}`;
   }
-  const evidence = reader === none ? '' : `: ${name(reader)} still read ${later}`;
-  return `${first} wrote ${key} = ${earlier} before ${second} wrote ${later}${evidence} (${cause})`;
+  const evidence = reader === none ? '' : `: ${name(reader)} read ${newer} after ${older} was written`;
+  return `${first} wrote ${key} = ${older} before ${second} wrote ${newer}${evidence} (${cause})`;
 }
 
 /**

@@ -5,8 +5,8 @@ import { IntList } from '../../int-list.ts';
  * must take effect, and *optional* if it need not.
  * - `usedRequired`: a required call took effect.
  * - `usedOptional`: an optional call took effect.
- * - `madeOptional`: a required write became optional, because an overwrite may have hidden its
- *   effect.
+ * - `madeOptional`: a required write became optional, because a concurrent write may have
+ *   overwritten its value before any read saw it.
  * - `skipped`: an optional call completed without being applied.
  */
 export const usedRequired = 0;

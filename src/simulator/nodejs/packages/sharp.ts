@@ -97,7 +97,8 @@ async function readInput(input: ModuleExports, files: typeof fs): Promise<void> 
 }
 
 function outputFormat({ formatOut }: ModuleExports, outputPath: string): unknown {
-  // `input` means that the program chose no format. The output's extension then decides, if known.
+  // `formatOut` is the string 'input' if the program chose no format. The output's extension then
+  // decides, if known.
   const extension = extname(outputPath);
   const inferred = Object.entries(extensions).find(([, pattern]) => pattern.test(extension))?.[0];
   const format = formatOut === 'input' && inferred !== undefined ? inferred : formatOut;
