@@ -128,7 +128,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'fields of the status': [among(statusFields), statusFields],
     errors: [
       (page) => table('| code |')(page).filter((code) => !raftErrors.includes(code)),
-      matchSources('node/program', /(?:rejection\(\d+,|code:) '([\w-]+)'/g),
+      matchSources('node/program', /(?:rejectionResponse\(\d+,|code:) '([\w-]+)'/g),
     ],
     'events of the trace': [
       table('| event |'),

@@ -143,7 +143,7 @@ it.each<[string, ProtocolRule, RegExp]>([
   ['every node answers reads by itself', 'fresh-read', /position \d+.*position \d+ was committed/],
   ['a leader does not tell what a read must see', 'fresh-read', /position \d+.*position \d+ was committed/],
   ['a session forgets what it has delivered', 'delivered-once', /position \d+.*position \d+$/],
-  ['an answer is called certain that is not', 'premature-ack', /definite failure/],
+  ['an answer is called certain that is not', 'premature-ack', /failed definitely/],
   ['a deposed leader forgets who waits', 'stuck-request', /dropped it$/],
   ['a node never votes for others', 'spurious-rejection', /its vote in term \d+/],
 ])('reports the violated rule if %s', (name, rule, sentence) => {
