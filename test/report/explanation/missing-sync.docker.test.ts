@@ -13,8 +13,8 @@ describe.skipIf(!(await needsDocker()))('a power cut in Docker', { timeout: 240_
     ['first-sync-only', earlyCut, /^A missing fsync: .* to \/data\/db /],
     ['unread-wal', cut, /^Possibly a missing fsync: .* synced has a copy/],
     ['ignored-error', 'power:at=1:for=1,disk:fault=eio:at=0:for=1.5', /^A response despite a failed fsync: /],
-    // The file has all ids, so one of them may match by chance.
-    ['unsynced-contents', cut, /^Possibly a missing fsync: .* to \/data\/db /],
+    // The file has all ids so far. Only for the first id is a match by chance ruled out.
+    ['unsynced-contents', cut, /^(A|Possibly a) missing fsync: .* to \/data\/db /],
     // The syncs must outlast the cut. Otherwise it may lose only a write whose sync has not begun.
     [
       'unawaited-sync',
