@@ -167,7 +167,7 @@ function countEach(indices: readonly number[]): Map<number, number> {
  * Matches `operations #3 and #7` or a transaction's name, such as `T12`. Such numbers change with
  * every removal.
  */
-const operationNumbers = /\boperations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g;
+const operationNumbers = /\b[Oo]perations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g;
 
 /**
  * Describes an anomaly in a form that can be compared across histories. Operations are identified
