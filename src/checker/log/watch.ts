@@ -125,16 +125,16 @@ class WatchedStore {
    */
   readonly #firstMoves: { readonly earlierEntries: number; readonly passed: Absence }[] = [];
   /**
-   * The history indices at which operator actions, such as snapshots, began. Any action may have
-   * compacted the log.
+   * The history index at which the first operator action, such as a snapshot, began. Any action may
+   * have compacted the log.
    */
-  readonly #actions: number[] = [];
+  #firstActionIndex = Number.POSITIVE_INFINITY;
   /** The acknowledged update with the highest revision. */
   #lastUpdate = { invoked: none, revision: none };
 
   noteAction(operation: Operation): void {
     if (faultEventOf(operation)?.phase === 'injecting' && recordOf(operation.value)['action'] !== undefined) {
-      this.#actions.push(operation.index);
+      this.#firstActionIndex = Math.min(this.#firstActionIndex, operation.index);
     }
   }
 
@@ -211,13 +211,12 @@ class WatchedStore {
 
   /** The highest revision that actions may have compacted before the operation at `index`. */
   #compactedByActions(index: number): number {
-    const began = this.#actions.findLast((action) => action < index);
-    if (began === undefined) {
+    if (index < this.#firstActionIndex) {
       return none;
     }
-    // An action may compact any revision that exists. If the update with the highest revision was
-    // invoked after the action began, take that revision as the bound. Otherwise no bound is known.
-    return this.#lastUpdate.invoked > began ? this.#lastUpdate.revision : Number.POSITIVE_INFINITY;
+    // An action may compact any revision that exists, even that of an update that timed out. Only
+    // an update that began after the operation at `index` proves which revisions did not exist yet.
+    return this.#lastUpdate.invoked > index ? this.#lastUpdate.revision : Number.POSITIVE_INFINITY;
   }
 
   #update(invocation: Operation): OnCompletion {
