@@ -19,11 +19,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
   }
 
   const wait = formatDuration(event.value.waitedMs * 1e6);
-  const timedOut = clientPairs(history).filter(({ completion }) => completion?.error?.code === 'timeout');
-  const traits = traitsOf(history);
-  const excused = timedOut.filter(
-    ({ invocation }) => traits.mayBlock(invocation) || isTimeoutExpected(invocation, expectedErrors),
-  );
+  const { excused, unexcused } = splitTimeouts(history, expectedErrors);
   const found = new AnomalyCollector();
   for (const { node, request, ageNs } of hangs.sort((a, b) => b.ageNs - a.ageNs)) {
     const startNs = Math.max(0, (event.time ?? 0) - ageNs);
@@ -31,7 +27,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
       continue;
     }
     // Cite the latest timed-out operation that may have sent the request.
-    const call = timedOut.findLast(({ invocation }) => invocation.node === node && (invocation.time ?? 0) <= startNs);
+    const call = unexcused.findLast((pair) => mayHaveSent(pair, node, startNs));
     const { index } = call?.invocation ?? event;
     const start = formatElapsed(startNs);
     const problem =
@@ -48,6 +44,15 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
   }
   const reason = `${plural(found.total, 'request or job', 'requests or jobs')} never ended; if the nodes are replicas that may drop requests, set kind: 'replicated'`;
   return found.total === 0 ? null : { valid: false, reason, ...found.result() };
+}
+
+/** Returns the operations that timed out, divided by whether the system's definition allows that. */
+function splitTimeouts(history: readonly Operation[], expectedErrors: readonly RegExp[]) {
+  const traits = traitsOf(history);
+  const isExcused = ({ invocation }: Pair) =>
+    traits.mayBlock(invocation) || isTimeoutExpected(invocation, expectedErrors);
+  const timedOut = clientPairs(history).filter(({ completion }) => completion?.error?.code === 'timeout');
+  return { excused: timedOut.filter(isExcused), unexcused: timedOut.filter((pair) => !isExcused(pair)) };
 }
 
 function isTimeoutExpected({ f }: Operation, expectedErrors: readonly RegExp[]): boolean {
@@ -68,9 +73,9 @@ const slowConvergenceWarning =
 
 /**
  * Warns if the final state took over two minutes to become correct, and about hangs that were
- * excused because of a half-open connection.
+ * excused although they may be bugs.
  */
-export function waitWarnings(history: readonly Operation[]): string[] {
+export function waitWarnings(history: readonly Operation[], expectedErrors: readonly RegExp[]): string[] {
   const tookLong = (name: 'convergence' | 'final-checks', { index, time = 0 }: Operation): boolean => {
     const start = history.findLast((operation) => operation.index < index && isEventStart(operation, name));
     return time - (start?.time ?? time) > slowConvergenceNs;
@@ -79,7 +84,11 @@ export function waitWarnings(history: readonly Operation[]): string[] {
   const checks = eventsOf(history, 'final-checks').filter(({ value }) => value.every((each) => each.violations === 0));
   const isSlow =
     reads.some((end) => tookLong('convergence', end)) || checks.some((end) => tookLong('final-checks', end));
-  return [...halfOpenWarnings(history), ...(isSlow ? [slowConvergenceWarning] : [])];
+  return [
+    ...halfOpenWarnings(history),
+    ...ambiguousHangWarnings(history, expectedErrors),
+    ...(isSlow ? [slowConvergenceWarning] : []),
+  ];
 }
 
 /**
@@ -94,4 +103,26 @@ function halfOpenWarnings(history: readonly Operation[]): string[] {
       return `${subject} hung for over a minute while ${halfOpen} was half-open: the peer had vanished, and no timeout or TCP keep-alive noticed`;
     });
   return [...new Set(warnings)];
+}
+
+/**
+ * Warns if a hang was excused by an expected timeout, although it began during another operation
+ * that must not hang. The history does not say which of the two sent the request.
+ */
+function ambiguousHangWarnings(history: readonly Operation[], expectedErrors: readonly RegExp[]): string[] {
+  const event = lastEvent(history, 'hangs');
+  if (event === undefined) {
+    return [];
+  }
+  const { excused, unexcused } = splitTimeouts(history, expectedErrors);
+  const suspects = event.value.hangs.flatMap(({ node, ageNs, halfOpen }) => {
+    const startNs = (event.time ?? 0) - ageNs;
+    const wasPending = (pair: Pair) => mayHaveSent(pair, node, startNs) && startNs <= (pair.completion?.time ?? 0);
+    const isExcused = halfOpen === undefined && excused.some((pair) => mayHaveSent(pair, node, startNs));
+    return isExcused ? unexcused.filter(wasPending).map(({ invocation }) => invocation.f) : [];
+  });
+  return [...new Set(suspects)].map(
+    (f) =>
+      `${f} may hang: a request never ended, but it may also belong to an operation whose timeouts are in expectedErrors. To check, run without that operation`,
+  );
 }

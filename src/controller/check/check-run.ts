@@ -171,7 +171,7 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
 function evidenceCheckers(spec: RunSpec, history: readonly Operation[]): Checkers {
   const logs = lastEvent(history, 'node-logs');
   const driverErrors = checkDriverErrors(history);
-  const expectedErrors = spec.system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+  const expectedErrors = expectedErrorsOf(spec);
   const hangs = checkHangs(history, expectedErrors);
 
   const checkers: Record<string, Checker> = {};
@@ -210,6 +210,10 @@ function ineffectiveFaultsNote({ valid, faults }: Results): string {
   return valid === true && ineffective.length > 0 ? ` However, no ${ineffective.join(' or ')} fault took effect.` : '';
 }
 
+function expectedErrorsOf({ system }: RunSpec): RegExp[] {
+  return system.expectedErrors.map(({ source, flags }) => new RegExp(source, flags));
+}
+
 function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomalies, faults }: Results): string[] {
   const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety');
   const twoLeaders = areTwoLeadersProven ? [] : twoLeaderWarnings(history);
@@ -220,7 +224,7 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
     ...damageWarnings(history),
     ...closingWarnings(history),
-    ...waitWarnings(history),
+    ...waitWarnings(history, expectedErrorsOf(spec)),
     ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
     ...singleRunWarnings(spec, history, faults),
     ...skippedFeatures(history),

@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest';
+import { checkHangs, waitWarnings } from '../../../src/checker/health/hangs.ts';
+import type { NewOperation } from '../../../src/history/operation.ts';
+
+const expectedErrors = [/export: timed out/];
+
+/** An operation on n1 that times out after a second. */
+const timeout = (f: string, startS: number): NewOperation[] => [
+  { process: startS, node: 'n1', f, type: 'invoke', time: startS * 1e9 },
+  { process: startS, node: 'n1', f, type: 'info', time: (startS + 1) * 1e9, error: { code: 'timeout', message: '' } },
+];
+
+/** Checks a run in which n1 never responds to a request that arrived at 5.5 s. */
+function check(...timeouts: NewOperation[][]) {
+  const value = { waitedMs: 60_000, hangs: [{ node: 'n1', request: 'GET /', ageNs: 94.5e9 }] };
+  const end: NewOperation = { process: 'nemesis', type: 'info', f: 'hangs', time: 100e9, value };
+  const history = [...timeouts.flat(), end].map((operation, index) => ({ ...operation, index }));
+  return { isReported: checkHangs(history, expectedErrors) !== null, warnings: waitWarnings(history, expectedErrors) };
+}
+
+it('reports a hang that began before any expected timeout', () => {
+  expect(check(timeout('read', 5), timeout('export', 8))).toEqual({ isReported: true, warnings: [] });
+});
+
+it('accepts a hang during an operation whose timeout is expected', () => {
+  expect(check(timeout('read', 1), timeout('export', 5))).toEqual({ isReported: false, warnings: [] });
+});
+
+it('warns if an earlier expected timeout excuses a hang during another operation', () => {
+  expect(check(timeout('export', 1), timeout('read', 5))).toEqual({
+    isReported: false,
+    warnings: [expect.stringContaining('read may hang')],
+  });
+});
