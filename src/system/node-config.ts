@@ -1,6 +1,6 @@
 import { UsageError } from '../base/errors.ts';
 import { noteCredentials, noteSettings } from '../base/secrets/secrets.ts';
-import { isText, isTexts } from '../base/value-checks.ts';
+import { isRecord, isText, isTexts } from '../base/value-checks.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { SystemDefinition } from './definition.ts';
 
@@ -62,9 +62,13 @@ const validators: {
   readonly [Field in keyof NodeConfig]: { readonly expected: string; isValid(result: NodeConfig[Field]): boolean };
 } = {
   command: { expected: 'an array of strings', isValid: isTexts },
-  environment: { expected: 'an object of strings', isValid: (record) => Object.values(record).every(isText) },
+  environment: {
+    expected: 'an object of strings',
+    isValid: (record) => isRecord(record) && Object.values(record).every(isText),
+  },
   files: {
     expected: 'an object of strings keyed by absolute path',
-    isValid: (record) => Object.entries(record).every(([path, content]) => path.startsWith('/') && isText(content)),
+    isValid: (record) =>
+      isRecord(record) && Object.entries(record).every(([path, content]) => path.startsWith('/') && isText(content)),
   },
 };

@@ -33,6 +33,15 @@ it.each([
   expect(plan).toThrowErrorMatchingSnapshot();
 });
 
+it.each([
+  ['environment', null],
+  ['environment', 'PORT=80'],
+  ['environment', ['PORT=80']],
+  ['files', null],
+])('refuses %s that returns %j instead of an object', (field, result) => {
+  expect(() => planned({ [field]: () => result })).toThrow('expected an object of strings');
+});
+
 it('gives a program its port and the names of the nodes, unless the system overrides them', () => {
   const program = { program: '/shop/server.ts' };
   expect(planned(program).environment).toEqual({ PORT: '80', NODE_NAME: 'n1', NODES: 'n1,n2' });
