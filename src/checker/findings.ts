@@ -76,6 +76,7 @@ const families: Readonly<Record<string, readonly string[]>> = {
     'monotonic-writes',
     'non-monotonic-writes',
     'writes-follow-reads',
+    'missing-read-write-dependency',
   ],
   crash: ['node-crash', 'crash', 'assertion', 'out-of-memory', 'memory-error'],
   liveness: ['no-recovery', 'no-progress', 'unexplained-timeout', ...livenessRules],

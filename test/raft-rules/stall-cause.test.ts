@@ -39,6 +39,16 @@ const heartbeat = message('n1', 'n3', 'append-entries', { index: 4 });
 const entries = message('n1', 'n3', 'append-entries', { index: 9, entries: 3 });
 const chunk = message('n1', 'n3', 'install-snapshot', { index: 8 });
 const ack = (index: number) => message('n3', 'n1', 'append-accepted', { index });
+const joint = [
+  {
+    node: 'n1',
+    event: 'members',
+    members: [
+      { id: 'n1', role: 'voter' },
+      { id: 'n2', role: 'incoming' },
+    ],
+  },
+];
 const campaign = (response: object) => [
   message('n1', 'n2', 'request-prevote'),
   message('n2', 'n1', 'prevote', response),
@@ -74,6 +84,7 @@ it.each([
   [/no leader lasts/, [[], [leads('n1'), leads('n2', 2)]]],
   [/no election is started/, [[], []]],
   [/n1 .* a majority, but never leads/, [[], campaign({ granted: true })]],
+  [/n1 .* not elected by its joint configuration/, [[joint], campaign({ granted: true })]],
   [/n2: refused, having a newer log/, [[log('n2', 3, 0)], campaign({ granted: false })]],
   [/n2: refused, being in term 7/, [[], campaign({ granted: false, term: 7 })]],
 ])('finds %s', (expected, phases) => {

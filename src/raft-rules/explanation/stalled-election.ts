@@ -28,9 +28,9 @@ export function describeElections(activity: StallActivity): StallCause {
   }
   const responses = [...votersByResponse].map(([response, voters]) => `${formatList(voters)}: ${response}`);
   const supporters = [candidate.name, ...(votersByResponse.get('granted') ?? [])];
-  // A joint configuration needs two majorities, so no majority is claimed in that case.
-  const hasMajority = !candidate.isJoint && view.isMajority(supporters, candidate);
-  const outcome = hasMajority ? 'gets a majority, but never leads' : 'gets no majority';
+  const tally = view.isMajority(supporters, candidate) ? 'gets a majority, but never leads' : 'gets no majority';
+  // A joint configuration needs two majorities, which the view does not count separately.
+  const outcome = candidate.isJoint ? 'is not elected by its joint configuration' : tally;
   const request = `${candidate.name} keeps asking for ${ballot === 'vote' ? 'votes' : 'pre-votes'}`;
   return { nodes: [candidate.name], text: `${request} and ${outcome} (${responses.join('; ')})` };
 }

@@ -92,7 +92,7 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   if (kind === '-') {
     return { text: `ERROR ${line}`, end };
   }
-  if (kind === '_' || line === '-1') {
+  if (kind === '_' || ('$*'.includes(kind) && line === '-1')) {
     return { text: 'nil', end };
   }
 

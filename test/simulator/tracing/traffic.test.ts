@@ -43,7 +43,7 @@ it('decodes several messages in one chunk, even after a large body', () => {
 
 it.each([1000, 9])('decodes Redis commands and replies in chunks of %i bytes', (size) => {
   const requests = '*3\r\n$3\r\nset\r\n$4\r\nk4-1\r\n$1\r\n7\r\n*1\r\n$4\r\nPING\r\n';
-  const responses = '+OK\r\n*2\r\n$1\r\n7\r\n$-1\r\n:3\r\n-ERR no such key\r\n';
+  const responses = '+OK\r\n*2\r\n$1\r\n7\r\n$-1\r\n:-1\r\n-ERR no such key\r\n';
   const summaries: string[] = [];
   for (const bytes of [requests, responses].map((text) => Buffer.from(text))) {
     const reader = new TrafficDecoder((text) => summaries.push(text));
@@ -53,7 +53,7 @@ it.each([1000, 9])('decodes Redis commands and replies in chunks of %i bytes', (
       reader.push(bytes.subarray(offset, offset + size));
     }
   }
-  expect(summaries).toEqual(['set k4-1 7', 'PING', 'OK', 'OK [7 nil]', 'OK 3', 'ERROR ERR no such key']);
+  expect(summaries).toEqual(['set k4-1 7', 'PING', 'OK', 'OK [7 nil]', 'OK -1', 'ERROR ERR no such key']);
 });
 
 it('counts the bytes of other protocols', () => {
