@@ -116,7 +116,8 @@ export interface SystemDefinition<Options extends string = string> {
    * injects the faults of the `http-errors` nemesis. They trust the proxy's certificate unless
    * they pin their own. The proxy speaks HTTP/1.1, without WebSockets. Containers have the
    * certificates in /etc/raft-chaos/stubs.pem, which `NODE_EXTRA_CA_CERTS` and `SSL_CERT_FILE`
-   * name.
+   * name. If you point such a variable to one of your `files`, they are appended to that file. A
+   * file of the image is left unchanged, so a program that reads only that one rejects the proxy.
    */
   readonly dependencies?: readonly string[] | Readonly<Record<string, Dependency>>;
 
