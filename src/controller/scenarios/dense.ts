@@ -7,6 +7,7 @@
 
 import type { Range } from '../../base/duration.ts';
 import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { damagesFiles } from '../spec/validate-data-faults.ts';
 import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
 import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
@@ -112,6 +113,18 @@ export function stalledLinks(run: ScenarioRun): Plan {
   const [crash] = random.shuffle(['kill', 'power'].filter((name) => allows(run, name)));
   const restarts = crash === undefined ? [] : [nemesisSpec(crash, { target: 'one', for: '10ms', times: 30 })];
   return { ...densePlan(run, [stall, ...restarts]), rate: Math.ceil(5000 / electionMs) };
+}
+
+export function allowsFileDamage(context: ScenarioContext): boolean {
+  return candidates(context, ['disk']).some(damagesFiles);
+}
+
+/**
+ * Plans damage to files. It needs a scenario of its own, because default runs never combine it with
+ * other faults, so the other scenarios rarely have it.
+ */
+export function fileDamage(run: ScenarioRun): Plan {
+  return densePlan(run, [run.random.pick(candidates(run, ['disk']).filter(damagesFiles))]);
 }
 
 export function tornWrites(run: ScenarioRun): Plan {

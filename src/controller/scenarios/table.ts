@@ -21,10 +21,12 @@ import { stubsOf } from '../../system/stubs.ts';
 import { allowedActions, allows, allowsThreadPauses } from './allowed-faults.ts';
 import {
   allowsDenseFaults,
+  allowsFileDamage,
   allowsPlannedChanges,
   combining,
   dense,
   diskErrors,
+  fileDamage,
   longOutage,
   plannedChanges,
   stalledLinks,
@@ -317,6 +319,15 @@ export const scenarios: readonly Scenario[] = [
     weight: 6,
     isDense: true,
     plan: tornWrites,
+  },
+  {
+    name: 'file-damage',
+    summary: 'the files of a minority are damaged again and again',
+    mode: 'swarm',
+    applies: allowsFileDamage,
+    weight: 6,
+    isDense: true,
+    plan: fileDamage,
   },
   {
     name: 'long-outage',
