@@ -6,8 +6,9 @@ import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { updateLatest } from '../base/real/latest-run.ts';
 import type { OutcomeCounts } from '../checker/verdict.ts';
+import { allowedFaults } from '../controller/scenarios/allowed-faults.ts';
 import { groupBySignature } from '../controller/signature.ts';
-import { type RunRequest, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
+import { type RunRequest, scenarioContext, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
 import { redactSpec } from '../controller/spec/secret-options.ts';
 import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
@@ -62,6 +63,8 @@ export interface SwarmResult extends SwarmCounts {
    * has specified that option.
    */
   readonly skippedScenarios: readonly string[];
+  /** The kinds of faults that the swarm could use, but that took effect in no run with a verdict. */
+  readonly untestedFaults: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
   readonly errors: readonly SwarmError[];
@@ -145,6 +148,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     excusedSeeds: tally.excusedSeeds(),
     warnings: tally.warnings(),
     skippedScenarios: scenariosNeedingOwnLoad(request),
+    untestedFaults: untestedFaultsOf(request, [...tally.situations.values()]),
     outcomes: tally.outcomes,
     errors: tally.errors,
     servers: [...tally.servers],
@@ -257,4 +261,10 @@ function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, config
     command,
     folder,
   };
+}
+
+function untestedFaultsOf(request: RunRequest, situations: readonly SituationCount[]): readonly string[] {
+  const tested = effectiveFaultsOf(situations);
+  const allowed = allowedFaults(scenarioContext(request, 'swarm')).map(({ name }) => name);
+  return [...new Set(allowed)].filter((name) => !tested.includes(name));
 }

@@ -185,8 +185,12 @@ function swarmErrorNotes({ status, errors, kind }: SwarmResult): Note[] {
 const maxPrintedStates = 3;
 
 /** Lists what no run has tested, because a bug that depends on it cannot have been found. */
-function describeGaps({ livenessChecked, skippedScenarios, rareStates, coverage }: SwarmResult): string[] {
+function describeGaps(swarm: SwarmResult): string[] {
+  const { untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
   const gaps: string[] = [];
+  if (untestedFaults.length > 0) {
+    gaps.push(`${formatList(untestedFaults)} faults; try more --seeds, or choose them with --nemesis`);
+  }
   if (livenessChecked === 0) {
     gaps.push('whether clients are served during a fault; that needs a long fault that leaves enough nodes healthy');
   }

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { pathPattern } from '../../../src/nemesis/faults/file-damage.ts';
+import { run, withDirectory } from '../../cli/command-line.ts';
 import { drawnSpecOf } from '../../support/spec.ts';
 import { moduleOf, runMirrors } from './mirrors.ts';
 
@@ -40,6 +41,21 @@ it('keeps damage apart from the other faults in default runs', async () => {
   const kinds = specs.map(({ nemeses }) => nemeses.map(({ name }) => name).join());
   expect(new Set(kinds)).toEqual(new Set(['disk', 'kill']));
 });
+
+it('damages files within any ten consecutive seeds of a default swarm', async () => {
+  const system = await loadSystem(moduleOf('damaged'));
+  const specs = Array.from({ length: 100 }, (_, seed) => drawnSpecOf({ backend: 'sim', system }, seed + 1));
+  const kinds = specs.map(({ nemeses }) => nemeses.map(({ name }) => name).join());
+  expect(kinds.join(' ')).not.toMatch(/(kill ){10}/);
+});
+
+it('reports that a swarm was too short to damage files', { tags: 'integration' }, () =>
+  withDirectory(async (directory) => {
+    const flags = '--option style=bad-no-checksum --backend sim --seed 1 --seeds 2'.split(' ');
+    const { stdout } = await run(['run', '--system', moduleOf('damaged'), ...flags, '--runs-dir', directory]);
+    expect(stdout).toContain('not tested: disk faults;');
+  }),
+);
 
 it.each([
   [`${flips}:nodes=n1+n2`, /minority/],
