@@ -14,6 +14,7 @@ import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
+import { nemesisKinds } from '../nemesis/spec.ts';
 import type { SimulationPool } from '../search/pool.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
@@ -63,7 +64,10 @@ export interface SwarmResult extends SwarmCounts {
    * has specified that option.
    */
   readonly skippedScenarios: readonly string[];
-  /** The kinds of faults that the swarm could use, but that took effect in no run with a verdict. */
+  /**
+   * The kinds of faults that a default swarm may draw, but that no run injected. Faults without an
+   * effect, and those that the user has named, are in `warnings` instead.
+   */
   readonly untestedFaults: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
@@ -264,7 +268,12 @@ function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, config
 }
 
 function untestedFaultsOf(request: RunRequest, situations: readonly SituationCount[]): readonly string[] {
-  const tested = effectiveFaultsOf(situations);
+  if (request.nemeses !== undefined) {
+    return [];
+  }
+  const injected = situations.filter(({ kind }) => kind === 'fault').map(({ name }) => name);
   const allowed = allowedFaults(scenarioContext(request, 'swarm')).map(({ name }) => name);
-  return [...new Set(allowed)].filter((name) => !tested.includes(name));
+  // A swarm draws only the kinds that have `randomOptions`.
+  const drawable = nemesisKinds.filter(({ name, randomOptions }) => randomOptions && allowed.includes(name));
+  return drawable.map(({ name }) => name).filter((name) => !injected.includes(name));
 }

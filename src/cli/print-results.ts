@@ -186,9 +186,9 @@ const maxPrintedStates = 3;
 
 /** Lists what no run has tested, because a bug that depends on it cannot have been found. */
 function describeGaps(swarm: SwarmResult): string[] {
-  const { untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
+  const { status, untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
   const gaps: string[] = [];
-  if (untestedFaults.length > 0) {
+  if (status === exitStatus.valid && untestedFaults.length > 0) {
     gaps.push(`${formatList(untestedFaults)} faults; try more --seeds, or choose them with --nemesis`);
   }
   if (livenessChecked === 0) {
