@@ -113,7 +113,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   const example = failed.find((run) => run.folder?.includes('shard-2/'));
   const original = join(folder, example?.folder ?? '');
   const sha256 = createHash('sha256')
-    .update(readFileSync(join(original, 'ledger.json')))
+    .update(readFileSync(join(original, 'history.jsonl')))
     .digest('hex');
   expect((await expectStatus(command(`replay ${original} --json`), 1)).stdout).toContain(sha256);
   const rerun = await expectStatus(command(`${example?.command.replace('raft-chaos ', '')} --json`), 1);
