@@ -46,7 +46,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: readon
   return found.total === 0 ? null : { valid: false, reason, ...found.result() };
 }
 
-/** Returns the operations that timed out, divided by whether the system's definition allows that. */
+/** Returns the operations that timed out, divided by whether that is allowed. */
 function splitTimeouts(history: readonly Operation[], expectedErrors: readonly RegExp[]) {
   const traits = traitsOf(history);
   const isExcused = ({ invocation }: Pair) =>

@@ -1,19 +1,21 @@
 import { expect, it } from 'vitest';
 import { checkHangs, waitWarnings } from '../../../src/checker/health/hangs.ts';
-import type { NewOperation } from '../../../src/history/operation.ts';
+import type { Operation } from '../../../src/history/operation.ts';
+
+type Step = Omit<Operation, 'index'>;
 
 const expectedErrors = [/export: timed out/];
 
 /** An operation on n1 that times out after a second. */
-const timeout = (f: string, startS: number): NewOperation[] => [
+const timeout = (f: string, startS: number): Step[] => [
   { process: startS, node: 'n1', f, type: 'invoke', time: startS * 1e9 },
   { process: startS, node: 'n1', f, type: 'info', time: (startS + 1) * 1e9, error: { code: 'timeout', message: '' } },
 ];
 
 /** Checks a run in which n1 never responds to a request that arrived at 5.5 s. */
-function check(...timeouts: NewOperation[][]) {
+function check(...timeouts: Step[][]) {
   const value = { waitedMs: 60_000, hangs: [{ node: 'n1', request: 'GET /', ageNs: 94.5e9 }] };
-  const end: NewOperation = { process: 'nemesis', type: 'info', f: 'hangs', time: 100e9, value };
+  const end: Step = { process: 'nemesis', type: 'info', f: 'hangs', time: 100e9, value };
   const history = [...timeouts.flat(), end].map((operation, index) => ({ ...operation, index }));
   return { isReported: checkHangs(history, expectedErrors) !== null, warnings: waitWarnings(history, expectedErrors) };
 }
