@@ -224,11 +224,7 @@ export class Clients {
   stop(): Promise<void> {
     this.#isRunning = false;
     this.#timer?.cancel();
-    for (const worker of this.#workers) {
-      if (!worker.isBusy) {
-        this.#invokeCleanup(worker);
-      }
-    }
+    this.#invokeIdleCleanups();
     return this.#ports.clock.promise((resolve) => {
       this.#onIdle = resolve;
       this.#notifyIfIdle();
@@ -352,6 +348,12 @@ export class Clients {
     }
 
     const mayOverlap = pace !== 'serial' && pace !== 'light';
+    // If operations run one at a time, locks are released at once. Otherwise, an acquire could wait
+    // for a release that is not sent until that acquire ends.
+    if (!mayOverlap) {
+      this.#invokeIdleCleanups();
+    }
+
     while (this.#isRunning && this.#dueCount > 0 && (mayOverlap || this.#areAllIdle)) {
       const idle = this.#workers.filter((worker) => !worker.isBusy && this.#pickNode(worker) !== null);
       if (idle.length === 0) {
@@ -381,7 +383,9 @@ export class Clients {
       return false;
     }
     worker.operationCount++;
-    return this.#startOperation(worker, node, worker.isReadOnly || this.areOnlyReading, this.#shared);
+    // A restriction to reads does not apply to a worker that has a lock to release.
+    const isReadOnly = worker.isReadOnly || (this.areOnlyReading && !this.#needsCleanup(worker));
+    return this.#startOperation(worker, node, isReadOnly, this.#shared);
   }
 
   /** Asks the workload for an operation, and invokes it. Returns false if there is none. */
@@ -519,6 +523,14 @@ export class Clients {
   /** Whether the worker holds something that it must give back, such as a lock. */
   #needsCleanup(worker: Worker): boolean {
     return this.#ports.workload.pendingCleanup?.(worker.index) !== undefined;
+  }
+
+  #invokeIdleCleanups(): void {
+    for (const worker of this.#workers) {
+      if (!worker.isBusy) {
+        this.#invokeCleanup(worker);
+      }
+    }
   }
 
   #invokeCleanup(worker: Worker): void {
