@@ -161,7 +161,7 @@ withServer(
 
       const paths = ['--system', join(folder, 'system.mjs'), '--runs-dir', join(folder, 'runs')];
       const { status, stdout, stderr } = await run(['replay', original, ...paths]);
-      expect(stdout + stderr).toMatch(/other\s+data\s+in\s+db/);
+      expect(stdout + stderr).toMatch(/different\s+initial\s+data\s+in\s+db/);
       expect(status).not.toBe(0);
     }),
 );
