@@ -111,7 +111,8 @@ export class Search {
       tally.suspected++;
     }
     const names = suspects.map(({ mutant }) => mutant.name).join(' ');
-    this.#options.print(`seed ${this.#spec.seed} fails only together (${run.anomaly}: ${run.sentence}): ${names}`);
+    const reason = run.outcome === 'failed' ? `${run.anomaly}: ${run.sentence}` : run.outcome;
+    this.#options.print(`seed ${this.#spec.seed} fails only together (${reason}): ${names}`);
     return suspects;
   }
 
