@@ -47,8 +47,22 @@ export function advanceCommitIndex(context: StepContext): void {
 
 /**
  * Advances the commit index and delivers the entries up to it. Returns the response for each entry.
+ *
+ * The entries are delivered in batches that end where a read is waiting. Suppose that a follower
+ * catches up from index 10 to 90, and a read waits for 12. It delivers 11 and 12, serves the read,
+ * and then delivers the rest. In one batch, the read would wait until all 80 had been applied.
  */
 export function commitTo(context: StepContext, index: number): RequestReply[] {
+  const { waitingReads, commitIndex } = context.state;
+  const readIndexes = waitingReads.map((read) => read.index).filter((each) => commitIndex < each && each < index);
+  if (readIndexes.length === 0) {
+    return commitBatch(context, index);
+  }
+  const batchEnds = [...new Set(readIndexes), index].sort((a, b) => a - b);
+  return batchEnds.flatMap((end) => commitBatch(context, end));
+}
+
+function commitBatch(context: StepContext, index: number): RequestReply[] {
   const { log, commitIndex } = context.state;
   assert(
     index > commitIndex && index <= log.last,

@@ -87,6 +87,26 @@ describe('reads (ReadIndex, section 6.4 of the dissertation)', () => {
     expect(cluster.replies.get(2)).toEqual({ ok: true, index: 2, position: 1 });
   });
 
+  it('do not wait for later messages that a follower commits in the same step', () => {
+    const cluster = led(three);
+    cluster.broadcast('a', 1);
+    cluster.settle(['c']);
+    cluster.read('c', 2);
+    deliverOne(cluster, 'forward-read', 'c', 'a');
+    deliverOne(cluster, 'append-entries', 'a', 'b');
+    cluster.sync('b');
+    deliverOne(cluster, 'append-accepted', 'b', 'a');
+    deliverOne(cluster, 'read-index', 'a', 'c');
+
+    cluster.broadcast('a', 3);
+    cluster.settle(['c']);
+    expect(cluster.delivered('c')).toEqual([]);
+
+    beat(cluster, 'a');
+    expect(cluster.delivered('c')).toEqual(['m1', 'm3']);
+    expect(cluster.replies.get(2)).toEqual({ ok: true, index: 2, position: 1 });
+  });
+
   it('at a new leader wait until it has committed an entry of its term', () => {
     const cluster = led(three);
     cluster.broadcast('a', 1);
