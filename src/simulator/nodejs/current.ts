@@ -145,13 +145,13 @@ const { setImmediate } = globalThis;
  * unchanged.
  */
 export function installPatches(): void {
+  patchProcessMethods();
   if (isPatched) {
     return;
   }
   isPatched = true;
   patchProcessEmit();
   patchTimers();
-  patchProcessMethods();
   for (const name of ['process', 'performance', 'crypto', 'MessageChannel', 'BroadcastChannel']) {
     forwardGlobal(name);
   }
@@ -258,14 +258,25 @@ const forwardedProcessMethods = [
   'abort',
 ];
 
-/** Redirects a simulated program's calls on the real `process` to its own `process`. */
+const processForwarders = new WeakSet<object>();
+
+/**
+ * Redirects a simulated program's calls on the real `process` to its own `process`. A method that
+ * has been replaced since the last call is patched again. For example, testcontainers loads
+ * graceful-fs, whose `process.cwd` returns a cached result.
+ */
 function patchProcessMethods(): void {
   for (const name of forwardedProcessMethods) {
     const realMethod = Reflect.get(process, name) as () => unknown;
-    Reflect.set(process, name, (...args: readonly unknown[]): unknown => {
+    if (processForwarders.has(realMethod)) {
+      continue;
+    }
+    const forwarder = (...args: readonly unknown[]): unknown => {
       const override = current?.globals?.['process'] as Record<string, () => unknown> | undefined;
       return Reflect.apply(override?.[name] ?? realMethod, process, args);
-    });
+    };
+    processForwarders.add(forwarder);
+    Reflect.set(process, name, forwarder);
   }
 }
 

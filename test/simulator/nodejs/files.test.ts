@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { DiskFault } from '../../../src/base/ports/conditions.ts';
 import { needsLinux } from '../../support/needs.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
@@ -187,6 +187,23 @@ it.each([
     expect((await runSimulated({ n1: join(folder, 'main.js') })).join('\n')).toContain(outcome);
   });
   expect(process.cwd()).toBe(folderBefore);
+});
+
+it("keeps a program's working directory if a package replaces process.cwd between two runs", async () => {
+  const main = "process.chdir('/data'); console.log(require('path').resolve('x'));";
+  await withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
+    await runSimulated({ n1: join(folder, 'main.js') });
+
+    // graceful-fs does this when it is loaded.
+    const { cwd } = process;
+    const cached = cwd();
+    process.cwd = () => cached;
+    onTestFinished(() => {
+      process.cwd = cwd;
+    });
+
+    expect(await runSimulated({ n1: join(folder, 'main.js') })).toEqual([expect.stringContaining('n1: /data/x')]);
+  });
 });
 
 it('pending file operations keep a program alive', async () => {
