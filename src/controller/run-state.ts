@@ -41,6 +41,8 @@ export class Run {
   readonly random: SeekableRandom;
   /** Which final phases the run has. Only a shrunk run omits any. */
   readonly ending: ScriptEnding;
+  /** The nodes that have served a client in the latest recovery. Only these are read. */
+  recoveredNodes: readonly string[] = [];
 
   readonly workloadDefinition: Workload;
   /** Describes each kind of operation, such as whether it only reads. */

@@ -6,13 +6,34 @@
 // `test/controller/stored-runs.test.ts` detects that.
 
 import { collectEvidence } from './phases/evidence.ts';
-import { actAndReadAgain, closeAndReadAgain, readFinalState, recover, restartAndReadAgain } from './phases/finish.ts';
-import { awaitPendingWork } from './phases/hangs.ts';
+import {
+  closingActions,
+  closingLoad,
+  type FinalPhase,
+  finalReads,
+  finalRestart,
+  readsBeforeClosing,
+  recovery,
+} from './phases/finish.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
-import { shutDownGracefully } from './phases/shutdown.ts';
+import { drainAndShutDown } from './phases/shutdown.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
+import type { ScriptEnding } from './script.ts';
+
+/**
+ * The phases that follow the faults. An ordinary run has the `whole` list, and a shrunk run only
+ * what its failure needs. The list stops at the first failure, since a later phase could hide it.
+ */
+const finalPhases: Record<ScriptEnding['kind'], readonly FinalPhase[]> = {
+  whole: [recovery, readsBeforeClosing, closingLoad, closingActions, drainAndShutDown, finalRestart],
+  'without-closing': [recovery, finalReads, drainAndShutDown, finalRestart],
+  reads: [recovery, finalReads, drainAndShutDown],
+  recovery: [recovery],
+  'cut-off': [],
+};
+
 /**
  * Executes a run, from cluster startup through the final reads. The caller is responsible for
  * stopping the cluster and checking the history. Rejects if the cluster cannot be started or a
@@ -33,30 +54,11 @@ export async function executeRun(context: RunContext): Promise<void> {
     }
 
     await applyLoadAndFaults(run);
-
-    // Shrinking removes the phases that a failure does not need. So a shrunk run may end right
-    // after the load (`cut-off`), or once the nodes have recovered (`recovery`).
-    if (run.ending.kind === 'recovery') {
-      await recover(run);
-    } else if (run.ending.kind !== 'cut-off') {
-      const recoveredNodes = await recover(run);
-      const state = await readFinalState(run, recoveredNodes);
-      const hasPassedClosing = await closeAndReadAgain(run, recoveredNodes, state);
-      const isComplete = hasPassedClosing && (await actAndReadAgain(run, recoveredNodes));
-      // Look for hanging requests before the restart, which would end them. Only a simulation has
-      // an `inspector` to list them. If an earlier phase has failed, `isComplete` is false, and the
-      // wait, the shutdown and the restart are all skipped.
-      const work = isComplete ? (run.cluster.inspector?.pendingWork() ?? []) : [];
-      const hasWorkEnded = work.length === 0 || (await awaitPendingWork(run, work));
-      const wasShutDown = isComplete && (await shutDownGracefully(run));
-      const hasRestarted = isComplete && hasWorkEnded && (await restartAndReadAgain(run, { wasShutDown }));
-      // The graceful shutdown may have flushed data that a kill would lose. So write again, and
-      // restart once more, this time without a shutdown.
-      if (wasShutDown && hasRestarted && (await closeAndReadAgain(run, recoveredNodes, 'complete'))) {
-        await restartAndReadAgain(run);
+    for (const phase of finalPhases[run.ending.kind]) {
+      if (!(await phase(run))) {
+        break;
       }
     }
-
     await collectEvidence(run);
   } finally {
     await run.close();

@@ -32,15 +32,18 @@ import { awaitSubscriptions } from './subscriptions.ts';
 /** `inconclusive`: the reads ran out of time, although none of them kept failing. */
 type FinalState = 'complete' | 'inconclusive' | 'failed';
 
-/** Ends the load, and waits for the cluster to recover. Resolves to the nodes that did. */
-export async function recover(run: Run): Promise<readonly string[]> {
+/** A phase after the faults. It resolves to whether the run goes on to the next one. */
+export type FinalPhase = (run: Run) => Promise<boolean>;
+
+/** Ends the load, and waits for the cluster to recover. */
+export async function recovery(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   run.context.onPhase('recovering');
 
   // Do not wait for pending operations yet. Recovery is tested with new operations, so pending ones
   // that succeed do not count.
   const clientsStopped = run.clients.stop();
-  const nodes = run.ending.kind === 'reads' ? servingNodes(cluster) : await awaitNodes(run);
+  run.recoveredNodes = run.ending.kind === 'reads' ? servingNodes(cluster) : await awaitNodes(run);
 
   // Record which machines the nodes are connected to, since faults cannot affect connections that
   // leave the cluster. Every node has just served a client, so all its connections are open.
@@ -50,14 +53,14 @@ export async function recover(run: Run): Promise<readonly string[]> {
   }
 
   await clientsStopped;
-  return nodes;
+  return true;
 }
 
 /**
  * Performs the final reads and checks on the nodes that recovered. On others they would only time
  * out.
  */
-export async function readFinalState(run: Run, nodes: readonly string[]): Promise<FinalState> {
+async function readFinalState(run: Run, nodes: readonly string[]): Promise<FinalState> {
   const { cluster, interrupt, context } = run;
   const { quietTimeMs = 0 } = run.options;
   if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested && !run.crashes.isClusterDead) {
@@ -72,33 +75,35 @@ export async function readFinalState(run: Run, nodes: readonly string[]): Promis
   return readAndCheck(run, nodes);
 }
 
-/**
- * Resumes the load without faults (the closing phase) and repeats the final reads, unless the run
- * has failed already. Resolves to whether all nodes have served the load and the reads.
- */
-export async function closeAndReadAgain(run: Run, nodes: readonly string[], state: FinalState): Promise<boolean> {
-  const { cluster, ending, interrupt } = run;
-  const areAllUp = nodes.length === servingNodes(cluster).length;
-  const undamaged = servingNodes(cluster).filter((node) => !isDamaged(run, node));
-  const hasRecovered = undamaged.length > 0 && undamaged.every((node) => nodes.includes(node));
-  if (state === 'failed' || !hasRecovered || ending.kind !== 'whole' || interrupt.requested) {
-    return state === 'complete' && areAllUp;
-  }
-
-  const isServed = await applyClosingLoad(run, undamaged);
-  // Read again even after a failure, or the checkers could report the new writes as lost.
-  return (await readFinalState(run, nodes)) === 'complete' && isServed && areAllUp;
+export async function finalReads(run: Run): Promise<boolean> {
+  const state = await readFinalState(run, run.recoveredNodes);
+  const areAllUp = run.recoveredNodes.length === servingNodes(run.cluster).length;
+  return state === 'complete' && areAllUp && !run.interrupt.requested;
 }
 
-/** Repeats the actions that worked earlier, and the final reads. Resolves to whether all worked. */
-export async function actAndReadAgain(run: Run, nodes: readonly string[]): Promise<boolean> {
-  const isWanted = run.ending.kind === 'whole' && !run.interrupt.requested && run.damagedNodes.size === 0;
-  const actions = isWanted ? dueActions(run) : [];
+export async function readsBeforeClosing(run: Run): Promise<boolean> {
+  const state = await readFinalState(run, run.recoveredNodes);
+  const undamaged = servingNodes(run.cluster).filter((node) => !isDamaged(run, node));
+  const hasRecovered = undamaged.length > 0 && undamaged.every((node) => run.recoveredNodes.includes(node));
+  return state !== 'failed' && hasRecovered && !run.interrupt.requested;
+}
+
+/** Resumes the load without faults, and repeats the final reads. */
+export async function closingLoad(run: Run): Promise<boolean> {
+  const undamaged = servingNodes(run.cluster).filter((node) => !isDamaged(run, node));
+  const isServed = await applyClosingLoad(run, undamaged);
+  // Read again even after a failure, or the checkers could report the new writes as lost.
+  return (await finalReads(run)) && isServed;
+}
+
+/** Repeats the actions that worked earlier, and the final reads. */
+export async function closingActions(run: Run): Promise<boolean> {
+  const actions = run.damagedNodes.size === 0 ? dueActions(run) : [];
   if (actions.length === 0) {
     return true;
   }
   const haveWorked = await repeatActions(run, actions);
-  return (await readAndCheck(run, nodes)) === 'complete' && haveWorked;
+  return (await readAndCheck(run, run.recoveredNodes)) === 'complete' && haveWorked;
 }
 
 /** Whether a node is allowed to fail, for example because a fault has corrupted its files. */
@@ -111,9 +116,9 @@ function isDamaged({ cluster }: Run, node: string): boolean {
  * hides what is wrong with its files. Dependencies keep running, because a service is not required
  * to start while its database is down. Resolves to whether all nodes were restarted and read.
  */
-export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
+export async function finalRestart(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
   const { cluster, record } = run;
-  const isWanted = run.options.finalRestart === 'all' && run.ending.kind !== 'reads' && !run.interrupt.requested;
+  const isWanted = run.options.finalRestart === 'all' && !run.interrupt.requested;
   // A node whose files a fault has damaged may rightly refuse to start.
   if (!isWanted || run.damagedNodes.size > 0) {
     return false;
@@ -131,7 +136,11 @@ export async function restartAndReadAgain(run: Run, { wasShutDown = false } = {}
 
   // Do not restore the membership this time, because the nodes must recover it from their disks.
   const recoveredNodes = await awaitNodes(run, { restoresMembers: false });
-  return (await readAndCheck(run, recoveredNodes)) === 'complete' && recoveredNodes.length === nodes.length;
+  return (
+    (await readAndCheck(run, recoveredNodes)) === 'complete' &&
+    recoveredNodes.length === nodes.length &&
+    !run.interrupt.requested
+  );
 }
 
 /** Waits until the nodes serve clients again. Resolves to those that do. */

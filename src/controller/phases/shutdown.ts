@@ -9,9 +9,26 @@ import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes, terminationGraceMs } from '../../cluster/cluster.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
+import { closingLoad, finalRestart } from './finish.ts';
+import { awaitPendingWork } from './hangs.ts';
+
+/** The final phase that waits for pending work, which a restart would end, and then sends SIGTERM. */
+export async function drainAndShutDown(run: Run): Promise<boolean> {
+  const work = run.cluster.inspector?.pendingWork() ?? [];
+  const hasWorkEnded = work.length === 0 || (await awaitPendingWork(run, work));
+  const wasShutDown = await shutDownGracefully(run);
+  if (!hasWorkEnded || !wasShutDown) {
+    return hasWorkEnded;
+  }
+
+  // The shutdown may have flushed data that a kill would lose. So start the nodes and write again,
+  // before the final restart kills them.
+  const hasRestarted = await finalRestart(run, { wasShutDown });
+  return hasRestarted && (run.ending.kind !== 'whole' || (await closingLoad(run)));
+}
 
 /** Stops the nodes of a service that handle SIGTERM. Resolves to whether there were any. */
-export async function shutDownGracefully(run: Run): Promise<boolean> {
+async function shutDownGracefully(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   const { inspector, clock } = cluster;
   // The ending `reads` marks a minimized run that stops right after its final reads.
