@@ -31,6 +31,7 @@ import type { Route } from '../system/tested-node.ts';
 import type { Breakpoints } from './breakpoints.ts';
 import type { Inspector } from './inspector.ts';
 import type { Maintenance } from './maintenance.ts';
+import type { ClusterView } from './view.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
 export interface Link {
@@ -466,6 +467,8 @@ export interface Cluster {
   readonly breakpoints: Breakpoints | null;
   /** Measures machine load. Null in simulations, where load does not affect timing. */
   readonly machine: MachineMeter | null;
+  /** Asks the nodes for their status, and finds the leader. */
+  readonly view: ClusterView;
   /** Looks inside the nodes. Null outside simulations. */
   readonly inspector: Inspector | null;
 

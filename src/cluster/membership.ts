@@ -6,8 +6,9 @@ import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
 import type { Actions } from '../system/actions.ts';
 import type { NodeDescriptor } from '../system/cluster-info.ts';
 import { isRefused, TestedNode } from '../system/tested-node.ts';
+import { awaitResponse } from './await-response.ts';
 import { type Cluster, servingNodes } from './cluster.ts';
-import { awaitLeader, awaitResponse, findLeader, nodeStatus, type ReportedStatus } from './status.ts';
+import type { ReportedStatus } from './view.ts';
 
 /** The voters and the learners, by name. Nodes in neither list are not members. */
 export interface MemberNames {
@@ -15,7 +16,6 @@ export interface MemberNames {
   readonly learners: readonly string[];
 }
 
-const statusTimeoutMs = 1000;
 const callTimeoutMs = 3000;
 const pollIntervalMs = 50;
 
@@ -40,10 +40,7 @@ export async function changeMembership(
       // If the system defines no `status` function, the leader is unknown. Try the voters in turn.
       const nextVoter = voters[attempts % voters.length];
       attempts++;
-      const viaNode =
-        cluster.system.status === undefined
-          ? nextVoter
-          : await findLeader(cluster, statusTimeoutMs * cluster.timeScale);
+      const viaNode = !cluster.view.hasStatus ? nextVoter : await cluster.view.leader('normal');
       if (viaNode == null) {
         lastOutcome = adminFailure('no leader');
         return null;
@@ -123,9 +120,7 @@ export async function membersReporting(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
-  const statuses = await Promise.all(
-    [...voters, ...learners].map((node) => nodeStatus(cluster, node, statusTimeoutMs * cluster.timeScale)),
-  );
+  const statuses = await Promise.all([...voters, ...learners].map((node) => cluster.view.status(node, 'normal')));
   const reportsMembership = (status: ReportedStatus): boolean =>
     status.members === undefined ? acceptUnknown : hasMembers(status, membership);
   return statuses.flatMap((status) => (status !== null && reportsMembership(status) ? [status.node] : []));
@@ -165,13 +160,13 @@ export async function awaitMembership(
  * false.
  */
 export async function areAllVoters(cluster: Cluster, timeoutMs: number): Promise<boolean | null> {
-  const leader = await awaitLeader(cluster, timeoutMs);
+  const leader = await cluster.view.awaitLeader(timeoutMs);
   if (leader === null) {
-    return cluster.system.status === undefined ? false : null;
+    return !cluster.view.hasStatus ? false : null;
   }
   const membership = { voters: servingNodes(cluster), learners: [] };
   const [status, reporters] = await Promise.all([
-    nodeStatus(cluster, leader, statusTimeoutMs * cluster.timeScale),
+    cluster.view.status(leader, 'normal'),
     membersReporting(cluster, membership, { acceptUnknown: true }),
   ]);
   return status !== null && hasMembers(status, membership) && isMajority(reporters, membership);
@@ -183,7 +178,7 @@ export async function restoreMembership(cluster: Cluster, timeoutMs: number): Pr
   const endNs = clock.nowNs() + timeoutMs * 1e6;
   const membership = { voters: servingNodes(cluster), learners: [] };
   const outcome = await changeMembership(cluster, membership, timeoutMs);
-  if (!outcome.ok || cluster.system.status === undefined) {
+  if (!outcome.ok || !cluster.view.hasStatus) {
     return outcome;
   }
 

@@ -17,8 +17,7 @@
 import { present } from '../base/assert.ts';
 import { nowMs } from '../base/ports/clock.ts';
 import { servingNodes } from '../cluster/cluster.ts';
-import { findLeader } from '../cluster/status.ts';
-import { injectAndHeal, leaderTimeoutMs, queryLeader } from './inject.ts';
+import { injectAndHeal, queryLeader } from './inject.ts';
 import type { Fault } from './nemesis.ts';
 import { fewWrites } from './paced/cluster-watch.ts';
 import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
@@ -31,12 +30,6 @@ const longFaultMs = 5000;
 const warmUpMs = 1000;
 /** A gap in the acknowledged writes of this length shows that the fault has hit the leader. */
 const clearGapMs = 1000;
-/**
- * The timeout for finding the leader is generous, because a leader can be slow under its first
- * load. If the fault misses the leader, no election is measured, and hard cases need that
- * measurement for their timing.
- */
-const coldStatusTimeoutMs = 2000;
 
 export interface FailoverPlan {
   readonly tester: ScheduledNemesis;
@@ -128,7 +121,7 @@ export class FailoverTest {
     const { cluster } = this.#ports;
     const { tester, measuresElection } = this.#plan;
     await this.#wait.until(tester.beginNs);
-    if (measuresElection && cluster.system.status === undefined) {
+    if (measuresElection && !cluster.view.hasStatus) {
       return this.#searchLeader();
     }
     return (await this.#runRound())?.failoverMs;
@@ -173,7 +166,9 @@ export class FailoverTest {
       return null;
     }
 
-    const found = measuresElection && start.node === undefined ? await findLeader(cluster, coldStatusTimeoutMs) : null;
+    // Be patient, because a leader can be slow under its first load. If the fault misses it,
+    // no election is measured, and hard cases need that measurement for their timing.
+    const found = measuresElection && start.node === undefined ? await cluster.view.leader() : null;
     const aim = start.node ?? found ?? suspect;
     const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.roundCount + 1, suspect);
     const latest = await queryLeader(this.#ports);
@@ -231,10 +226,10 @@ export class FailoverTest {
     const { schedule } = this.#plan.tester;
     const timeoutMs = this.#plan.service?.timeoutMs ?? ('forMs' in schedule ? schedule.forMs : longFaultMs);
     const timeToSuccessor = async (): Promise<number | null> => {
-      const leader = await findLeader(cluster, leaderTimeoutMs);
+      const leader = await cluster.view.leader('brief');
       return leader === null || hit.includes(leader) ? null : nowMs(cluster.clock) - sinceMs;
     };
-    const attempt = cluster.system.status === undefined ? this.#watchWriteGaps() : timeToSuccessor;
+    const attempt = !cluster.view.hasStatus ? this.#watchWriteGaps() : timeToSuccessor;
     return (await this.#wait.poll(timeoutMs, attempt)) ?? undefined;
   }
 

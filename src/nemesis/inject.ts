@@ -3,7 +3,6 @@
 
 import { servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
-import { findLeader } from '../cluster/status.ts';
 import type { ChosenFault, Evidence, FaultTarget } from './nemesis.ts';
 import type { FaultDeps } from './ports.ts';
 
@@ -15,12 +14,9 @@ interface LeaderInfo {
   readonly leader?: string | null | undefined;
 }
 
-/** The timeout for querying the nodes for the current leader. */
-export const leaderTimeoutMs = 300;
-
 export async function queryLeader({ cluster }: Pick<FaultDeps, 'cluster'>): Promise<LeaderInfo> {
-  const canQuery = isMonitored(cluster) || cluster.system.status !== undefined;
-  return canQuery ? { leader: await findLeader(cluster, leaderTimeoutMs) } : {};
+  const canQuery = isMonitored(cluster) || cluster.view.hasStatus;
+  return canQuery ? { leader: await cluster.view.leader('brief') } : {};
 }
 
 export interface NamedFault {

@@ -5,9 +5,10 @@ import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { isMonitored } from '../cluster/inspector.ts';
+import { statusTimeoutsMs } from '../cluster/view.ts';
 import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
-import { injectAndHeal, leaderTimeoutMs, type NamedFault, queryLeader } from './inject.ts';
+import { injectAndHeal, type NamedFault, queryLeader } from './inject.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
 import { getNemesisKind } from './spec.ts';
 
@@ -35,7 +36,7 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
     // known at once. Otherwise the nodes must be queried, so start early enough for the query to
     // finish before the fault is due.
     if (!isMonitored(ports.cluster)) {
-      await sleepUntil(planned.startNs - leaderTimeoutMs * 1e6);
+      await sleepUntil(planned.startNs - statusTimeoutsMs.brief * 1e6);
     } else {
       await sleepUntil(planned.startNs);
     }

@@ -8,11 +8,9 @@
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
-import { nodeStatus } from '../cluster/status.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
 
-const statusTimeoutMs = 300;
 const pollIntervalMs = 10;
 
 /**
@@ -70,7 +68,7 @@ async function pollForStep(
 ): Promise<void> {
   const lastStatus = new Map<string, NodeStatus>();
   const poll = async (node: string): Promise<void> => {
-    const current = await nodeStatus(cluster, node, statusTimeoutMs);
+    const current = await cluster.view.status(node, 'brief');
     const before = lastStatus.get(node);
     if (current === null) {
       return;

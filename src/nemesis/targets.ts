@@ -6,7 +6,6 @@ import { present } from '../base/assert.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
-import { awaitLeader, findLeader } from '../cluster/status.ts';
 import type { ChooseTarget, FaultTarget, NemesisContext, NemesisOptions } from './nemesis.ts';
 import { parseChoice, randomChoiceOption, ShuffledCycle } from './options.ts';
 
@@ -62,7 +61,6 @@ export interface ChosenNodes {
   readonly note?: string;
 }
 
-const leaderTimeoutMs = 1000;
 const electionWaitMs = 3000;
 const noLeaderNote = 'no leader found';
 
@@ -111,13 +109,13 @@ export class TargetSelector<Choice extends string> {
 
     const leader = this.#knownLeader
       ? this.#knownLeader()
-      : await awaitLeader(cluster, electionWaitMs * cluster.timeScale);
+      : await cluster.view.awaitLeader(electionWaitMs * cluster.timeScale);
     if (leader !== null) {
       return { node: leader };
     }
     // If the system under test defines no `status`, its leader is never known, so there is no point
     // in reporting a missing leader.
-    if (cluster.system.status === undefined) {
+    if (!cluster.view.hasStatus) {
       return { node: fallback };
     }
     this.#cycle.moveToFront(this.#leaderChoice);
@@ -142,7 +140,7 @@ export class TargetSelector<Choice extends string> {
     if (!this.#skipsLeader) {
       return nodes;
     }
-    const leader = this.#knownLeader ? this.#knownLeader() : await findLeader(cluster, leaderTimeoutMs);
+    const leader = this.#knownLeader ? this.#knownLeader() : await cluster.view.leader('normal');
     return leader === null ? nodes : [...nodes.filter((node) => node !== leader), leader];
   }
 

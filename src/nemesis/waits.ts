@@ -1,13 +1,12 @@
 import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { findLeader } from '../cluster/status.ts';
 import type { DenseStepKind } from '../system/observer.ts';
-import { leaderTimeoutMs } from './inject.ts';
 import type { ServiceMonitor, WriteMonitor } from './ports.ts';
 import { waitForStep } from './steps.ts';
 
 const electionPollMs = 2;
 const writePollMs = 2;
+const failoverPollMs = 300;
 const defaultPollMs = 20;
 
 /** The things that a nemesis waits for between and during its faults. `stop` ends every wait. */
@@ -78,13 +77,13 @@ export class Waits {
    * leader came back before being replaced, the failover would go untested.
    */
   async forFailover(oldLeader: string, minMs: number): Promise<void> {
-    const pollMs = leaderTimeoutMs * this.#cluster.timeScale;
+    const pollMs = failoverPollMs * this.#cluster.timeScale;
     const minEndNs = this.#clock.nowNs() + minMs * 1e6;
     const lastPollNs = Math.min(this.#endNs, minEndNs + minMs * 1e6) - pollMs * 1e6;
 
     await this.sleep(Math.max(0, minMs - pollMs));
     while (this.#hasTimeUntil(lastPollNs)) {
-      const leader = await findLeader(this.#cluster, pollMs);
+      const leader = await this.#cluster.view.leader('brief');
       if (leader !== null && leader !== oldLeader) {
         break;
       }
@@ -97,7 +96,7 @@ export class Waits {
   async forElection(oldLeader: string | null, timeoutMs: number): Promise<void> {
     const deadlineNs = this.#clock.nowNs() + timeoutMs * 1e6;
     while (this.#hasTimeUntil(deadlineNs)) {
-      const leader = await findLeader(this.#cluster, leaderTimeoutMs * this.#cluster.timeScale);
+      const leader = await this.#cluster.view.leader('brief');
       if (leader !== null && leader !== oldLeader) {
         return;
       }
@@ -112,7 +111,7 @@ export class Waits {
   async forService(service: ServiceMonitor, hit: readonly string[], sinceNs: number): Promise<void> {
     const deadlineNs = Math.min(this.#endNs, sinceNs + service.timeoutMs * 1e6);
     while (this.#hasTimeUntil(deadlineNs) && !service.isServed(sinceNs, hit)) {
-      await this.sleep(leaderTimeoutMs * this.#cluster.timeScale);
+      await this.sleep(failoverPollMs * this.#cluster.timeScale);
     }
   }
 

@@ -277,7 +277,7 @@ export interface Route {
 }
 
 /** The cluster functions that a `TestedNode` uses. */
-interface NodeAccess {
+export interface NodeAccess {
   readonly nodes?: readonly string[];
   readonly clock: Clock;
   /** The address at which clients can currently reach the node. */

@@ -1,7 +1,6 @@
 import { describe, expect, it, type TestContext } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
-import { nodeStatus } from '../../src/cluster/status.ts';
 import { isInjectable, parseNemesis } from '../../src/nemesis/spec.ts';
 import {
   callNode,
@@ -286,7 +285,7 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       const digits = cluster.backend === 'sim' ? 2 : 1;
       const sample = async () => {
         const realNs = clock.nowNs();
-        const status = await nodeStatus(cluster, node, 2000);
+        const status = await cluster.view.status(node);
         const roundTripNs = status === null ? Number.POSITIVE_INFINITY : clock.nowNs() - realNs;
         return { trueNs: realNs, roundTripNs, nowNs: status?.nowNs ?? 0, wallMs: status?.wallMs ?? 0 };
       };

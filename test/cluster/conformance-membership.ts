@@ -9,7 +9,6 @@ import {
   restoreMembership,
   runAdmin,
 } from '../../src/cluster/membership.ts';
-import { leaderStatus, nodeStatus } from '../../src/cluster/status.ts';
 import { named, until, untilBroadcast, untilDelivered } from './conformance-steps.ts';
 
 const timeoutMs = 20_000;
@@ -28,7 +27,7 @@ export function membershipConformance(subject: () => Cluster): void {
 
   scenario('reports the peer addresses of its nodes', async (cluster) => {
     const addresses = Object.fromEntries(cluster.plan.nodes.map(({ name, host }) => [name, `${host}:7000`]));
-    const status = await nodeStatus(cluster, cluster.nodes[0]!, 2000);
+    const status = await cluster.view.status(cluster.nodes[0]!);
     expect(Object.fromEntries(status?.members?.map(({ id, address }) => [id, address]) ?? [])).toEqual(addresses);
   });
 
@@ -73,7 +72,7 @@ export function membershipConformance(subject: () => Cluster): void {
 
   scenario('transfers leadership, whichever node receives the request', async (cluster) => {
     for (const member of cluster.nodes.slice(0, 3)) {
-      const leader = await leaderStatus(cluster, 2000);
+      const leader = await cluster.view.leaderStatus();
       const transferee = cluster.nodes.find((node) => node !== leader?.node)!;
       const observer = cluster.nodes.find((node) => node !== transferee)!;
       const [to] = plannedNodes(cluster, [transferee]);
@@ -83,7 +82,7 @@ export function membershipConformance(subject: () => Cluster): void {
           member,
           ({ transferLeadership }, node) => to && transferLeadership?.(node, to, cluster.plan),
         );
-        const status = await nodeStatus(cluster, observer, 2000);
+        const status = await cluster.view.status(observer);
         return status?.leader === transferee && status.term > (leader?.term ?? 0);
       });
       await untilBroadcast(cluster, member, `under ${transferee}, asked at ${member}`);
@@ -108,7 +107,7 @@ async function restores(cluster: Cluster): Promise<void> {
 async function untilLeader(cluster: Cluster, fits: (node: string) => boolean = () => true): Promise<string> {
   let leader = '';
   await until(cluster, 'a node leads', async () => {
-    leader = (await leaderStatus(cluster, 2000))?.node ?? '';
+    leader = (await cluster.view.leaderStatus())?.node ?? '';
     return leader !== '' && fits(leader);
   });
   return leader;

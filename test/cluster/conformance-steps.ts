@@ -2,7 +2,6 @@ import { ChaosError } from '../../src/base/errors.ts';
 import { sleep, toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiRequest, ApiResponse } from '../../src/base/ports/network.ts';
 import type { Cluster, Link, PauseMethod } from '../../src/cluster/cluster.ts';
-import { nodeStatus } from '../../src/cluster/status.ts';
 
 export const pauseMethods: readonly PauseMethod[] = ['freezer', 'signal'];
 export const status: ApiRequest = { method: 'GET', path: '/status' };
@@ -43,7 +42,7 @@ export async function sampleUntil<T>(
 export async function untilResponds(cluster: Cluster, node: string): Promise<unknown> {
   let response: unknown = null;
   await until(cluster, `${node} answers`, async () => {
-    response = await nodeStatus(cluster, node, 500);
+    response = await cluster.view.status(node, 'normal');
     return response !== null;
   });
   return response;

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, ClusterMetadata, NodeCrash, PauseMethod } from '../../src/cluster/cluster.ts';
-import { nodeStatus } from '../../src/cluster/status.ts';
 import { faultConformance } from './conformance-faults.ts';
 import { membershipConformance } from './conformance-membership.ts';
 import {
@@ -90,7 +89,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         expect(await cluster.unreachableNodes()).toEqual([]);
       }
       for (const node of nodes) {
-        expect(await nodeStatus(cluster, node, 2_000)).toMatchObject({ node, boot: 1 });
+        expect(await cluster.view.status(node)).toMatchObject({ node, boot: 1 });
       }
     });
 
@@ -398,7 +397,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       }
 
       async function injectFaults(): Promise<void> {
-        expect(await nodeStatus(cluster, running, 2_000)).not.toBeNull();
+        expect(await cluster.view.status(running)).not.toBeNull();
         await cluster.pause(frozen, 'freezer');
         await cluster.pause(stopped, 'signal');
         await cluster.kill(dead);

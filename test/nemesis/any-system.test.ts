@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { getNemesisKind } from '../../src/nemesis/spec.ts';
 import { raft } from '../../src/node/raft.ts';
@@ -50,7 +49,7 @@ it('a transfer is detected even if nodes only report whether they are leader', a
     ...raft,
     status: async (node, plan) => ({ isLeader: (await status?.(node, plan))?.isLeader === true }),
   });
-  const leader = await cluster.drive(findLeader(other, 1000));
+  const leader = await cluster.drive(other.view.leader());
   const transferee = leader === 'n2' ? 'n3' : 'n2';
   const { effective, evidence } = await cluster.drive(
     getNemesisKind('transfer')

@@ -1,6 +1,5 @@
 import { beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
-import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
@@ -100,7 +99,7 @@ it('a fault that targets the leader falls back to another node if the leader is 
 it('if two nodes claim leadership, the one elected last is the leader', async () => {
   const leading = new Set(['n4']);
   const system = withStatus(async ({ name }) => ({ isLeader: leading.has(name) }));
-  const leader = () => cluster.drive(findLeader(system, 1000));
+  const leader = () => cluster.drive(system.view.leader());
   expect(await leader()).toBe('n4');
   cluster.clock.setTimer(1, () => void leading.add('n2'));
   await cluster.clock.run(cluster.clock.nowNs() + 1e9);
@@ -108,7 +107,7 @@ it('if two nodes claim leadership, the one elected last is the leader', async ()
   leading.delete('n2');
   expect(await leader()).toBe('n4');
   const byTerm = withStatus(async ({ name }) => ({ isLeader: true, term: name === 'n3' ? 7 : 6 }));
-  expect(await cluster.drive(findLeader(byTerm, 1000))).toBe('n3');
+  expect(await cluster.drive(byTerm.view.leader())).toBe('n3');
 });
 
 it('an isolated leader is reconnected only after a failover, or after twice the duration', async () => {

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
+import { statusTimeoutsMs } from '../../src/cluster/view.ts';
 import { createServiceMonitor } from '../../src/controller/monitors/failover-monitor.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { importedTraits } from '../../src/history/operation-traits.ts';
-import { leaderTimeoutMs } from '../../src/nemesis/inject.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { raft } from '../../src/node/raft.ts';
 import { specOf } from '../support/spec.ts';
@@ -147,7 +147,7 @@ it('measures an election although the first quick queries of the leader time out
   const spy = vi.spyOn(SimCluster.prototype, 'call');
   onTestFinished(() => spy.mockRestore());
   spy.mockImplementation(function (this: SimCluster, node, request, timeoutMs, ...rest) {
-    const isLate = timeoutMs === leaderTimeoutMs && lateCount++ < 6;
+    const isLate = timeoutMs === statusTimeoutsMs.brief && lateCount++ < 6;
     call.call(this, node, request, isLate ? 0 : timeoutMs, ...rest);
   });
   const [first] = await denseFaults(600, true);

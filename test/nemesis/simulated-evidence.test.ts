@@ -1,7 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { awaitLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
 import { specOf } from '../support/spec.ts';
@@ -13,7 +12,7 @@ async function measure(text: string, durationMs: number) {
   const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 3, systemOptions }, 4), { traced: false });
   const { clock, nodes } = cluster;
   await cluster.drive(cluster.start());
-  await cluster.drive(awaitLeader(cluster, 1000));
+  await cluster.drive(cluster.view.awaitLeader(1000));
   const call = vi.spyOn(cluster, 'call');
   const nemesis = createNemesis(parseNemesis(text), { random: seededRandom(1), nodes });
 

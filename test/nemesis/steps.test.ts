@@ -3,7 +3,6 @@
 import { expect, it } from 'vitest';
 import { cancellableSleep, sleep } from '../../src/base/ports/clock.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
-import { findLeader } from '../../src/cluster/status.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { getNemesisKind } from '../../src/nemesis/spec.ts';
@@ -67,7 +66,7 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
 const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown>>> = {
   // An election that succeeds may be over between two polls, so no majority is left.
   candidacy: async (cluster) => {
-    const leader = (await findLeader(cluster, 1000)) ?? '';
+    const leader = (await cluster.view.leader()) ?? '';
     await cluster.kill(leader);
     await cluster.kill(leader === 'n1' ? 'n2' : 'n1');
   },

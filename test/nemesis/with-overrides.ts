@@ -1,14 +1,20 @@
-import type { Cluster } from '../../src/cluster/cluster.ts';
+import { type Cluster, servingNodes } from '../../src/cluster/cluster.ts';
+import { ClusterView } from '../../src/cluster/view.ts';
 
 /** Overrides members of a cluster, for example with faults that have no effect. */
 export function withOverrides(cluster: Cluster, overrides: Partial<Cluster>): Cluster {
-  return new Proxy(cluster, {
+  const overridden: Cluster = new Proxy(cluster, {
     get: (target, name) => {
       if (Object.hasOwn(overrides, name)) {
         return Reflect.get(overrides, name);
+      }
+      if (name === 'view') {
+        return view;
       }
       const value: unknown = Reflect.get(target, name, target);
       return typeof value === 'function' ? value.bind(target) : value;
     },
   });
+  const view = new ClusterView(overridden, servingNodes(overridden));
+  return overridden;
 }

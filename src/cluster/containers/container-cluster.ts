@@ -44,6 +44,7 @@ import {
   servingNodes,
 } from '../cluster.ts';
 import type { Feature } from '../features.ts';
+import { ClusterView } from '../view.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { AgentLinkFaults } from './link-faults.ts';
 import { AgentMeter } from './machine-meter.ts';
@@ -103,6 +104,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly databases = null;
   /** Measures how overloaded the machine that runs the pods is. */
   readonly machine: AgentMeter;
+  readonly view: ClusterView;
   readonly inspector = null;
   abstract readonly hosts: Cluster['hosts'];
   abstract readonly pauseMethods: Cluster['pauseMethods'];
@@ -153,6 +155,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
       traffic: async (link) => this.requireStarted().traffic(link),
       echo: async (link, count, messageBytes) => this.requireStarted().echo(link, count, messageBytes),
     };
+    this.view = new ClusterView(this, servingNodes(this));
   }
 
   /** Creates or finds the pods, adds them to `podSet`, and calls `updatePlan`. */

@@ -13,7 +13,7 @@ import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch } from '../last-lines.ts';
 import { endCall } from './kubectl.ts';
 import { describePending, isTerminating } from './pod-object.ts';
-import { type PodTracker, statusTimeoutMs } from './pod-tracker.ts';
+import { type PodTracker, podUpdateTimeoutMs } from './pod-tracker.ts';
 
 /** The kubelet delays the restart of a container (its back-off) by at most five minutes. */
 const restartTimeoutMs = 360_000;
@@ -212,7 +212,7 @@ export class ContainerProcess implements PodProcess {
     // process agent dies with the node, so it may never confirm the signal.
     lifecycle.kill = Promise.resolve(true);
     await this.#signal('SIGKILL');
-    await this.#waitOrThrow(hasExited, statusTimeoutMs, 'exit');
+    await this.#waitOrThrow(hasExited, podUpdateTimeoutMs, 'exit');
   }
 
   async #delete(): Promise<void> {
@@ -224,8 +224,8 @@ export class ContainerProcess implements PodProcess {
     }
 
     const { name, uid } = object.metadata;
-    const timeoutMs = 1000 * object.spec.terminationGracePeriodSeconds + 2 * statusTimeoutMs;
-    void pod.logs.follow(statusTimeoutMs);
+    const timeoutMs = 1000 * object.spec.terminationGracePeriodSeconds + 2 * podUpdateTimeoutMs;
+    void pod.logs.follow(podUpdateTimeoutMs);
     pod.deletedUid = uid;
     await pod.options.kubectl.run(['delete', `pod/${name}`, '--wait=false', '--ignore-not-found']);
     await this.#waitOrThrow(() => pod.object?.metadata.uid !== uid, timeoutMs, 'be deleted');

@@ -41,7 +41,7 @@ interface RunningContainer {
 }
 
 /** How long the kubelet may take to report an exit. */
-export const statusTimeoutMs = 30_000;
+export const podUpdateTimeoutMs = 30_000;
 /** How often output is fetched, so that it is not lost to the kubelet's log rotation. */
 const logIntervalMs = 20_000;
 /** A time before any output. */
@@ -166,7 +166,7 @@ export class PodTracker implements AgentLink {
       // If the agent may have died with its container or pod, wait for the kubelet to confirm that,
       // and then ignore the error. Load measurements cannot wait so long.
       const mayHaveDied = op !== 'load' && agentDeathCodes.has(errorCode(error));
-      if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, statusTimeoutMs))) {
+      if (mayHaveDied && (await this.options.watch.until(() => agent?.isClosed === true, podUpdateTimeoutMs))) {
         return undefined;
       }
       throw error;

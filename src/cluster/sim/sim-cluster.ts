@@ -36,8 +36,10 @@ import {
   type PauseMethod,
   type PowerFaults,
   type StubFaults,
+  servingNodes,
   terminationGraceMs,
 } from '../cluster.ts';
+import { ClusterView } from '../view.ts';
 import { AddressTable } from './addresses.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
 import { SimClients } from './clients.ts';
@@ -87,6 +89,7 @@ export class SimCluster implements Cluster {
   /** Simulated nodes cannot be left running after the run. */
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
+  readonly view: ClusterView;
   readonly inspector: SimInspector;
   readonly #options: SimOptions;
   readonly #random: Random;
@@ -157,6 +160,7 @@ export class SimCluster implements Cluster {
       all: () => [...this.#nodes.values()],
       get: (name) => this.#node(name),
     });
+    this.view = new ClusterView(this, servingNodes(this));
   }
 
   /** The nodes, grouped by the real machine that they run on. All simulated nodes share one. */

@@ -14,7 +14,7 @@ import { formatMember } from '../../base/format.ts';
 import type { Deadline } from '../../base/ports/clock.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { formatList } from '../../checker/verdict.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 
 /** By default, a node has this long to apply a configuration that it has committed. */
 const defaultTimeoutMs = 10_000;

@@ -2,7 +2,7 @@
 // from the history alone. No verdict depends on these events.
 
 import type { Clock } from '../../base/ports/clock.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { TriggerStep } from '../../system/observer.ts';

@@ -1,7 +1,8 @@
 import { stringify } from '../../base/stringify.ts';
 import { recordOf } from '../../base/value-checks.ts';
+import { awaitResponse } from '../../cluster/await-response.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { awaitResponse, type ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import type { AppliedState } from '../../system/node-status.ts';

@@ -3,9 +3,9 @@
 // example that a node has fallen behind.
 
 import { cancellableSleep } from '../../base/ports/clock.ts';
-import { rolePollMs, roleTimeoutMs } from '../../checker/health/fault-coverage.ts';
+import { rolePollMs } from '../../checker/health/fault-coverage.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
@@ -57,7 +57,7 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
       const sentNs = cluster.clock.nowNs();
-      const status = await nodeStatus(cluster, node, roleTimeoutMs);
+      const status = await cluster.view.status(node, 'normal');
       if (sleeper.isCancelled) {
         return;
       }

@@ -5,14 +5,12 @@
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
-import { leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
 import { compareMembers, fetchCommitIndexes, repeatWhileBehind, replicationTimeoutMsOf } from './convergence.ts';
 
 const pollMs = 100;
 const maxWaitUnderLoadMs = 500;
-const statusTimeoutMs = 2000;
 
 /**
  * Waits until lagging followers advance, the nodes agree on the members, and writes succeed.
@@ -61,7 +59,7 @@ async function awaitAvailability(run: Run, isCaughtUp: boolean, isExcused: () =>
   const nodesToAsk = isCaughtUp || cluster.system.status === undefined ? [] : servingNodes(cluster);
   const deadline = run.machine.deadline(Math.max(options.recoveryTimeoutMs, options.system.failoverMs ?? 0));
   const result = await pollUntil(cluster.clock, pollMs, deadline, async () => {
-    const statuses = await Promise.all(nodesToAsk.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
+    const statuses = await Promise.all(nodesToAsk.map((node) => cluster.view.status(node)));
     return isExcused() || (!writes.areStalled() && !statuses.includes(null)) || null;
   });
   return result !== null;
@@ -72,7 +70,7 @@ async function awaitAvailability(run: Run, isCaughtUp: boolean, isExcused: () =>
  * records a `commit-lag` event and resolves to false.
  */
 async function awaitFollowers(run: Run, onWait: () => void, isExcused: () => boolean): Promise<boolean> {
-  const goal = (await leaderStatus(run.cluster, statusTimeoutMs))?.commitIndex ?? 0;
+  const goal = (await run.cluster.view.leaderStatus())?.commitIndex ?? 0;
   const initial = await fetchCommitIndexes(run, servingNodes(run.cluster));
   let behind = [...initial].filter(([, index]) => index < goal);
   const names = () => behind.map(([node]) => node);

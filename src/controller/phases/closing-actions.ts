@@ -14,7 +14,6 @@
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership, wasDeclined } from '../../cluster/membership.ts';
-import { findLeader } from '../../cluster/status.ts';
 import { beginEvent, type EventValue, endEvent } from '../../history/events.ts';
 import { callAction } from '../../nemesis/actions/action-fault.ts';
 import { type ActionCall, actionLogOf } from '../../nemesis/actions/action-log.ts';
@@ -39,7 +38,6 @@ interface DueAction {
   attempt(leader: string | null, turn: number): Promise<Failure | null>;
 }
 
-const statusTimeoutMs = 2000;
 const minAttempts = 3;
 const minPauseMs = 250;
 const maxPauseMs = 4000;
@@ -102,7 +100,7 @@ async function retry(run: Run, { name, isRepeatable, attempt }: DueAction): Prom
   for (let attempts = 1; ; attempts++) {
     run.context.onWait?.(`the action ${name} to succeed again`);
     const isLast = attempts >= minAttempts && (!isRepeatable || deadline.isExpired());
-    const failure = await attempt(await findLeader(cluster, statusTimeoutMs), attempts - 1);
+    const failure = await attempt(await cluster.view.leader(), attempts - 1);
     const result = { name, attempts, error: failure?.error ?? null, durationNs: cluster.clock.nowNs() - beginNs };
     if (failure === null) {
       return { ...result, outcome: 'succeeded' };
@@ -194,7 +192,7 @@ function transfer(run: Run): DueAction {
     if (error !== null) {
       return { error, isExcused: isDeclined };
     }
-    const current = await findLeader(run.cluster, statusTimeoutMs);
+    const current = await run.cluster.view.leader();
     return current !== null && current !== leader
       ? null
       : { error: 'no other node became the leader', isExcused: true };

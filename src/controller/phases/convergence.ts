@@ -10,7 +10,6 @@ import { sleep } from '../../base/ports/clock.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
-import { nodeStatus } from '../../cluster/status.ts';
 import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -64,8 +63,6 @@ export function convergenceTimeoutMsOf(options: RunSpec): number {
 export function maxPauseMsAfter(waitedMs: number): number {
   return waitedMs > 2 * shortWaitMs ? Math.ceil(waitedMs / 10) : 5000;
 }
-
-const statusTimeoutMs = 2000;
 
 /**
  * Repeats the final reads until no value is missing, or there is no progress for the convergence
@@ -161,7 +158,7 @@ export async function compareReplicas(run: Run, nodes: readonly string[]): Promi
   const indexes = new Map<string, number>();
   const silent = new Set<string>();
   const poll = async (node: string): Promise<void> => {
-    const status = await nodeStatus(cluster, node, statusTimeoutMs);
+    const status = await cluster.view.status(node);
     const index = status && (await replicas.compare(status));
     if (index === null) {
       silent.add(node);
@@ -211,7 +208,7 @@ export async function compareMembers(
   const { cluster, members } = run;
   const reporters = nodes.filter((node) => members.nodes.has(node));
   if (reporters.length > 1) {
-    const poll = async (node: string) => members.observe(node, await nodeStatus(cluster, node, statusTimeoutMs));
+    const poll = async (node: string) => members.observe(node, await cluster.view.status(node));
     const describeWait = () => 'the nodes to agree on the members';
     // `isAtRest` tells the monitor `members` that the nodes must agree by now. That holds only if
     // all of them have recovered. Otherwise some may rightly be outdated.
@@ -247,7 +244,7 @@ export async function recordCommitLag(run: Run, nodes: readonly string[], outcom
 
 /** Returns each node's commit index, omitting nodes that do not respond or report none. */
 export async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {
-  const statuses = await Promise.all(nodes.map((node) => nodeStatus(cluster, node, statusTimeoutMs)));
+  const statuses = await Promise.all(nodes.map((node) => cluster.view.status(node)));
   return new Map(
     statuses.flatMap((status) => (status?.commitIndex == null ? [] : [[status.node, status.commitIndex]])),
   );

@@ -10,7 +10,6 @@ import { ChaosError, UsageError } from '../../base/errors.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { areAllVoters, restoreMembership } from '../../cluster/membership.ts';
-import { nodeStatus } from '../../cluster/status.ts';
 import type { RecoveryValue, UnresponsiveNode } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
@@ -19,7 +18,6 @@ import { clientBugCode, typeErrorCode } from '../../workload/client-bugs.ts';
 import type { Perform, WorkloadRun } from '../../workload/workload.ts';
 import { type CrashMonitor, type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts';
 
-const statusTimeoutMs = 2000;
 const probeIntervalMs = 100;
 
 export interface RecoveryOptions {
@@ -136,7 +134,7 @@ class RecoveryProbes {
       // A redirect to the leader shows only that this node is alive. Whether it catches up is
       // checked later by its commit index, so record the node if it reports none.
       const isRedirected = completion.node !== undefined;
-      if (isRedirected && (await nodeStatus(cluster, node, statusTimeoutMs))?.commitIndex === undefined) {
+      if (isRedirected && (await cluster.view.status(node))?.commitIndex === undefined) {
         this.redirecting.push(node);
       }
       return this.#elapsedMs();
@@ -203,7 +201,7 @@ class RecoveryProbes {
 async function fetchNodeStates(cluster: Cluster): Promise<NonNullable<RecoveryValue['states']>> {
   const states = await Promise.all(
     servingNodes(cluster).map(async (node) => {
-      const status = await nodeStatus(cluster, node, statusTimeoutMs);
+      const status = await cluster.view.status(node);
       if (status === null) {
         return [node, null] as const;
       }

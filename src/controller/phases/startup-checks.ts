@@ -4,19 +4,15 @@ import { asChaosError, ChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { findLeader, nodeStatus, requestStatus } from '../../cluster/status.ts';
 import { fetchSetup, requireProbeable } from '../../system/raft-library.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { LoadMonitor } from '../monitors/load-monitor.ts';
 import type { ClockOffsets } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
 
-/**
- * The timeout for a status request, in milliseconds. It is generous enough for a busy machine, and
- * matters only if a node does not respond.
- */
-const statusTimeoutMs = 5000;
-const leaderPollMs = 50;
+/** Generous enough for a busy machine. It matters only if a probe does not respond. */
+const probeTimeoutMs = 5000;
+const probePollMs = 50;
 
 /**
  * Waits for each node's probe, the code that reports the status of a program on the Raft library.
@@ -32,8 +28,8 @@ export async function requireProbes(run: Run): Promise<void> {
 
   const nodes = servingNodes(cluster);
   for (const node of nodes) {
-    const tested = new TestedNode(node, cluster, statusTimeoutMs);
-    const setup = await pollUntil(cluster.clock, leaderPollMs, deadline, () => fetchSetup(tested).catch(() => null));
+    const tested = new TestedNode(node, cluster, probeTimeoutMs);
+    const setup = await pollUntil(cluster.clock, probePollMs, deadline, () => fetchSetup(tested).catch(() => null));
     if (setup !== null || !isExcused()) {
       requireProbeable(cluster.system, node, nodes, setup);
     }
@@ -51,16 +47,14 @@ export async function electionTimesOut(
   timeoutMs: number,
   interrupt: Interrupt,
 ): Promise<boolean> {
-  const deadline = machine.deadline(timeoutMs);
-  const leader = await pollUntil(cluster.clock, leaderPollMs * cluster.timeScale, deadline, async () =>
-    interrupt.requested ? 'interrupted' : findLeader(cluster, statusTimeoutMs),
-  );
-  return leader === null && !machine.wasOverloaded;
+  const timeout = machine.deadline(timeoutMs);
+  const leader = await cluster.view.awaitFirstLeader({ isExpired: () => interrupt.requested || timeout.isExpired() });
+  return leader === null && !interrupt.requested && !machine.wasOverloaded;
 }
 
 export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
   const responses = servingNodes(cluster).map((node) =>
-    requestStatus(cluster, node, statusTimeoutMs).then(
+    cluster.view.request(node).then(
       () => `${node} is not the leader`,
       (thrown: unknown) => asChaosError(thrown, node).message,
     ),
@@ -89,7 +83,7 @@ export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffset
       let best = { roundTripNs: Number.POSITIVE_INFINITY, node, offsetNs: 0 };
       for (let attempt = 0; attempt < 3; attempt++) {
         const startNs = clock.nowNs();
-        const status = await nodeStatus(cluster, node, statusTimeoutMs);
+        const status = await cluster.view.status(node);
         const roundTripNs = clock.nowNs() - startNs;
         if (status?.nowNs !== undefined && roundTripNs < best.roundTripNs) {
           best = { roundTripNs, node, offsetNs: Math.round(startNs + roundTripNs / 2 - status.nowNs) };

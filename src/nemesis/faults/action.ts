@@ -8,7 +8,6 @@ import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { findLeader, nodeStatus } from '../../cluster/status.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
@@ -159,7 +158,6 @@ function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readon
 
 const returnTimeoutMs = 15_000;
 const returnPollMs = 100;
-const statusTimeoutMs = 1000;
 
 /**
  * Waits until the node of the last strike responds again and, if the system reports a status, until
@@ -176,6 +174,6 @@ async function awaitRecovery(cluster: Cluster, node: string): Promise<void> {
     if (system.status === undefined) {
       return connection === 'accepted' || null;
     }
-    return (await nodeStatus(cluster, node, statusTimeoutMs)) && findLeader(cluster, statusTimeoutMs);
+    return (await cluster.view.status(node, 'normal')) && cluster.view.leader('normal');
   });
 }

@@ -10,7 +10,6 @@ import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
-import { nodeStatus } from '../../cluster/status.ts';
 import { isComposeProject } from '../../system/image.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
@@ -19,7 +18,6 @@ import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOpt
 const faultTypes = ['drift', 'jump'] as const;
 
 const measureMs = 400;
-const statusTimeoutMs = 1000;
 /**
  * The allowed error in a measured clock rate (relative) and in a measured jump. Measurements are
  * inexact because a status request takes time. The smallest permitted `rate` and `jump` options
@@ -251,8 +249,8 @@ async function readClocks(
     return state === 'dead' ? null : clocks.read(node);
   }
 
-  const status = await nodeStatus(cluster, node, statusTimeoutMs);
-  if (status === null && cluster.system.status !== undefined) {
+  const status = await cluster.view.status(node, 'normal');
+  if (status === null && cluster.view.hasStatus) {
     return null;
   }
   const { nowNs, wallMs, boot } = status ?? {};

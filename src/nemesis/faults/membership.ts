@@ -21,7 +21,6 @@ import {
   restoreMembership,
   wasDeclined,
 } from '../../cluster/membership.ts';
-import { findLeader } from '../../cluster/status.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import type { Fault, FaultTarget, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, lentCaseOption, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
@@ -232,7 +231,7 @@ function createSingleRemoval(removed: readonly string[], via: string, cluster: C
     ...fault,
     inject: () => sendSingleRequest(cluster, () => requestOnce(cluster, via, stage)),
     heal: async (name) => {
-      const leader = await findLeader(cluster, confirmTimeoutMs * cluster.timeScale);
+      const leader = await cluster.view.leader();
       const witnesses = (await membersReporting(cluster, all)).filter((node) => node !== via);
       if (leader === null || !witnesses.includes(leader) || !isMajority(witnesses, all)) {
         return fault.heal(name);

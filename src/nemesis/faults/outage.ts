@@ -1,5 +1,4 @@
 import { type Cluster, type NodeObservation, servingNodes } from '../../cluster/cluster.ts';
-import { nodeStatus } from '../../cluster/status.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 
@@ -107,10 +106,10 @@ async function describeResponse(cluster: Cluster, node: string, { connection }: 
   if (!isProbed(cluster, node)) {
     return 'running';
   }
-  if (cluster.system.status === undefined) {
+  if (!cluster.view.hasStatus) {
     return describeConnection(connection);
   }
-  const status = await nodeStatus(cluster, node, 1000);
+  const status = await cluster.view.status(node, 'normal');
   if (status === null) {
     return 'not responding yet';
   }

@@ -1,6 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
 import type { Cluster, NodeObservation, PauseMethod } from '../../cluster/cluster.ts';
-import { nodeStatus } from '../../cluster/status.ts';
 import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, caseOption, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
@@ -8,7 +7,6 @@ import { isProbed } from './outage.ts';
 import { createThreadPause, maxLine } from './thread-pause.ts';
 
 const methods = ['freezer', 'signal'] as const satisfies readonly PauseMethod[];
-const statusTimeoutMs = 300;
 
 /**
  * The nemesis that suspends processes and resumes them later. They keep their memory and
@@ -114,10 +112,10 @@ async function observeAll(cluster: Cluster, nodes: readonly string[]): Promise<R
     nodes.map(async (node): Promise<[string, PauseObservation]> => {
       // `isProbed` is false in a simulation, which knows each process's state without a request,
       // and for a dependency, which has no status to request.
-      const hasStatus = cluster.system.status !== undefined && isProbed(cluster, node);
+      const hasStatus = cluster.view.hasStatus && isProbed(cluster, node);
       const [{ state, detail }, status] = await Promise.all([
         cluster.observe(node),
-        hasStatus ? nodeStatus(cluster, node, statusTimeoutMs) : null,
+        hasStatus ? cluster.view.status(node, 'brief') : null,
       ]);
       return [node, { state, detail, responds: hasStatus ? status !== null : null }];
     }),

@@ -15,14 +15,12 @@ import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { Maintenance } from '../../cluster/maintenance.ts';
 import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
-import { findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import type { RecoveryValue } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 import { hasExitedByItself } from './outage.ts';
 import { isServing } from './rolling.ts';
 
-const statusTimeoutMs = 1000;
 const retryIntervalMs = 250;
 const removeTimeoutMs = 5000;
 /** This timeout is longer than other faults usually keep a majority down. */
@@ -199,7 +197,7 @@ class Replacement {
 
     const others = servingNodes(cluster).filter((node) => node !== this.node);
     const nextInTurn = others[this.#requestCount++ % others.length]!;
-    const viaNode = status === undefined ? nextInTurn : await findLeader(cluster, statusTimeoutMs);
+    const viaNode = status === undefined ? nextInTurn : await cluster.view.leader('normal');
     if (viaNode === null) {
       return this.#fail(`no leader for ${action}`);
     }
@@ -224,12 +222,12 @@ class Replacement {
     if (!(await isServing(cluster, node))) {
       return false;
     }
-    if (cluster.system.status === undefined) {
+    if (!cluster.view.hasStatus) {
       return true;
     }
 
-    const leader = await leaderStatus(cluster, statusTimeoutMs);
-    const own = await nodeStatus(cluster, node, statusTimeoutMs);
+    const leader = await cluster.view.leaderStatus('normal');
+    const own = await cluster.view.status(node, 'normal');
     if (leader === null || own === null) {
       return false;
     }

@@ -7,11 +7,10 @@
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { findLeader, nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 
-const statusTimeoutMs = 1000;
 /**
  * How long the node stays down, so that the acknowledgements that it sent before the rollback reach
  * the leader before it restarts.
@@ -19,7 +18,7 @@ const statusTimeoutMs = 1000;
 const downtimeMs = 200;
 
 export async function followersOf(cluster: Cluster): Promise<readonly string[]> {
-  const leader = await findLeader(cluster, statusTimeoutMs);
+  const leader = await cluster.view.leader('normal');
   return servingNodes(cluster).filter((node) => node !== leader);
 }
 
@@ -40,13 +39,13 @@ export function createRollback(node: string, cluster: Cluster): Fault {
     hit: [node],
 
     inject: async () => {
-      const status = await nodeStatus(cluster, node, statusTimeoutMs);
+      const status = await cluster.view.status(node, 'normal');
       copy = { status, startCount: cluster.startCount(node), restore: copyDisk(node) };
       return { evidence: [`${node}: disk copied`], effective: false, observed: {} };
     },
 
     heal: async () => {
-      const status = await nodeStatus(cluster, node, statusTimeoutMs);
+      const status = await cluster.view.status(node, 'normal');
       const isSameFollower = status?.isLeader === false && status.term > 0 && status.term === copy?.status?.term;
       if (!isSameFollower || copy?.startCount !== cluster.startCount(node)) {
         return {

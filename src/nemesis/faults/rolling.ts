@@ -1,7 +1,7 @@
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
+import { awaitResponse } from '../../cluster/await-response.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { awaitResponse, findLeader, leaderStatus, nodeStatus } from '../../cluster/status.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { Fault } from '../nemesis.ts';
 import { describeConnection } from './outage.ts';
@@ -20,7 +20,7 @@ const readyTimeoutMs = 15_000;
  */
 export async function orderLeaderLast(cluster: Cluster, random: Random): Promise<readonly string[]> {
   const shuffled = random.shuffle(servingNodes(cluster));
-  const leader = await findLeader(cluster, requestTimeoutMs);
+  const leader = await cluster.view.leader('normal');
   return [...shuffled.filter((node) => node !== leader), ...shuffled.filter((node) => node === leader)];
 }
 
@@ -108,13 +108,13 @@ export async function isServing(cluster: Cluster, node: string): Promise<boolean
  * the leader does not list as a member also passes, because it cannot be expected to follow.
  */
 async function hasLeader(cluster: Cluster, node: string): Promise<boolean> {
-  const leader = await leaderStatus(cluster, requestTimeoutMs);
+  const leader = await cluster.view.leaderStatus('normal');
   if (leader === null) {
     return false;
   }
   if (leader.node === node || leader.members?.some(({ id }) => id === node) === false) {
     return true;
   }
-  const status = await nodeStatus(cluster, node, requestTimeoutMs);
+  const status = await cluster.view.status(node, 'normal');
   return status !== null && status.leader !== null;
 }

@@ -1,7 +1,7 @@
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts';
-import { leaderStatus, nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import type { Fault, NemesisContext, NemesisKind } from '../nemesis.ts';
 import { lentCaseOption, parseNumberOption } from '../options.ts';
@@ -10,7 +10,6 @@ import { sendSingleRequest } from './single-request.ts';
 
 /** The value of `term` in a node's status if the system does not report terms. */
 const noTerm = 0;
-const statusTimeoutMs = 500;
 const transferTimeoutMs = 2000;
 const pollIntervalMs = 20;
 
@@ -55,7 +54,7 @@ async function chooseTransferees(
   cluster: Cluster,
   { random, knownLeader }: NemesisContext,
 ): Promise<readonly string[]> {
-  const leader = knownLeader ? null : await leaderStatus(cluster, statusTimeoutMs * cluster.timeScale);
+  const leader = knownLeader ? null : await cluster.view.leaderStatus('normal');
   const voters = leader?.members?.filter(({ role }) => role === 'voter').map(({ id }) => id) ?? [];
   const candidates = voters.length > 1 ? voters : servingNodes(cluster);
 
@@ -88,7 +87,7 @@ function createFault(transferees: readonly string[], cluster: Cluster): Fault {
     },
     // `heal` only records the current leader. It does not transfer leadership back.
     heal: async () => {
-      const leader = await leaderStatus(cluster, statusTimeoutMs * cluster.timeScale);
+      const leader = await cluster.view.leaderStatus('normal');
       const sentence =
         leader === null ? 'afterwards, no leader' : `afterwards, ${describeLeader(leader.node, leader.term)}`;
       return { evidence: [sentence], effective: false, observed: { leader: leader?.node ?? null } };
@@ -112,7 +111,7 @@ interface TransferResult {
 export async function transferTo(cluster: Cluster, transferee: string): Promise<TransferResult> {
   const deadline = deadlineAfter(cluster.clock, transferTimeoutMs * cluster.timeScale);
   const leader = await pollUntil(cluster.clock, pollIntervalMs * cluster.timeScale, deadline, () =>
-    leaderStatus(cluster, statusTimeoutMs * cluster.timeScale),
+    cluster.view.leaderStatus('normal'),
   );
   if (leader === null) {
     return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null, error: 'no leader' };
@@ -168,9 +167,7 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
     pollIntervalMs * cluster.timeScale,
     deadlineAfter(cluster.clock, timeoutMs),
     async () => {
-      const statuses = await Promise.all(
-        others.map((node) => nodeStatus(cluster, node, statusTimeoutMs * cluster.timeScale)),
-      );
+      const statuses = await Promise.all(others.map((node) => cluster.view.status(node, 'normal')));
       const responses = statuses.filter((status) => status !== null);
       const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
       if (witness !== undefined) {
@@ -182,10 +179,7 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
       const oldLeader = responses.find(
         ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
       );
-      if (
-        oldLeader !== undefined &&
-        (await nodeStatus(cluster, transferee, statusTimeoutMs * cluster.timeScale))?.isLeader
-      ) {
+      if (oldLeader !== undefined && (await cluster.view.status(transferee, 'normal'))?.isLeader) {
         return oldLeader;
       }
       return null;

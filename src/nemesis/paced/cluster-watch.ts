@@ -10,7 +10,7 @@ import { present } from '../../base/assert.ts';
 import type { Random } from '../../base/random.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
-import { nodeStatus, type ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { DenseStepKind } from '../../system/observer.ts';
 import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
@@ -18,7 +18,6 @@ import type { Waits } from '../waits.ts';
 /** After this many writes in a row, the followers also know that the first one is committed. */
 export const fewWrites = 3;
 
-const statusTimeoutMs = 1000;
 /** The election timeout that is assumed until a failover has been measured. */
 const assumedElectionMs = 1000;
 /** A lower bound on an election timeout that is estimated from measured failovers. */
@@ -67,7 +66,7 @@ export class ClusterWatch {
 
   constructor({ cluster, writes }: FaultDeps, wait: Waits, times: ElectionTimes) {
     this.nodes = servingNodes(cluster);
-    this.hasStatus = cluster.system.status !== undefined;
+    this.hasStatus = cluster.view.hasStatus;
     this.#cluster = cluster;
     this.#writes = present(writes, 'paced faults require a write monitor');
     this.#wait = wait;
@@ -164,7 +163,7 @@ export class ClusterWatch {
   async status(node: string): Promise<ReportedStatus | null> {
     const inspectStatus = this.#cluster.inspector?.status;
     if (!inspectStatus) {
-      return nodeStatus(this.#cluster, node, statusTimeoutMs);
+      return this.#cluster.view.status(node, 'normal');
     }
     const status = inspectStatus(node);
     return status && { term: 0, ...status, node };

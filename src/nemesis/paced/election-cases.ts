@@ -16,7 +16,7 @@
 import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
 import { formatList } from '../../checker/verdict.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites } from './cluster-watch.ts';
 import {
   type CaseContext,

@@ -3,7 +3,7 @@
 // injects ordinary faults, so replay and shrinking need no special support.
 
 import type { Random } from '../../base/random.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { FaultTarget, LoadControl } from '../nemesis.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 

@@ -14,7 +14,7 @@
 // - `watch.knowsLeader` is false if the harness can only guess which node leads.
 
 import { formatList } from '../../checker/verdict.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import {
   type CaseContext,

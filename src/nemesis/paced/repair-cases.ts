@@ -14,7 +14,7 @@
 // The cases combine partitions with other faults, and have one variant for each combination.
 // Running them all takes minutes, so they run only if the nemesis option `case=` names them.
 
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import {
   type CaseContext,

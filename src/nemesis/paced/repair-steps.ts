@@ -8,7 +8,7 @@
 // `context.followers` are all the other nodes. `context.watch` polls the nodes' statuses, and its
 // methods such as `forLeader` wait for a condition. `context.load` limits what the clients send.
 
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { LoadLimit } from '../nemesis.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import { type CaseContext, type CaseResult, missed, reached } from './hard-case.ts';

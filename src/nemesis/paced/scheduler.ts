@@ -13,7 +13,7 @@
 import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
-import type { ReportedStatus } from '../../cluster/status.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import { outOfTime } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { nodeActionsOf } from '../../system/actions.ts';

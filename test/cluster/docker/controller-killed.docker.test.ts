@@ -11,7 +11,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { cleanDocker } from '../../../src/cluster/docker/cleanup/clean.ts';
 import { DockerCluster } from '../../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
-import { nodeStatus } from '../../../src/cluster/status.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { lockClean } from '../../support/clean-lock.ts';
 import { needsDocker } from '../../support/needs.ts';
@@ -66,7 +65,7 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     log(`${what}: nothing left after ${Date.now() - killedMs} ms`);
     expect(await leftovers(docker, bystanderId)).toHaveLength(3);
     expect(await bystander.observe('b1')).toMatchObject({ state: 'running', startCount: 1, connection: 'accepted' });
-    expect(await nodeStatus(bystander, 'b1', 2_000)).toMatchObject({ node: 'b1', boot: 1 });
+    expect(await bystander.view.status('b1')).toMatchObject({ node: 'b1', boot: 1 });
   };
 
   it('exits after its cluster was stopped', async () => {

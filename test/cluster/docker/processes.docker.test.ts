@@ -6,7 +6,6 @@ import type { ApiResponse } from '../../../src/base/ports/network.ts';
 import type { Cluster, NodeCrash } from '../../../src/cluster/cluster.ts';
 import { DockerCluster } from '../../../src/cluster/docker/docker-cluster.ts';
 import { connectEngine } from '../../../src/cluster/docker/engine.ts';
-import { nodeStatus } from '../../../src/cluster/status.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { needsDocker } from '../../support/needs.ts';
 import { containerOf, killContainer, leftovers, log, newRunId, processesOf, until } from './support.ts';
@@ -18,7 +17,7 @@ let cluster: Cluster;
 
 const crashOf = (node: string) =>
   until(`a crash of ${node}`, 10_000, async () => crashes.find((crash) => crash.node === node) ?? null);
-const untilResponsive = (node: string) => until(`${node} answers`, 20_000, () => nodeStatus(cluster, node, 500));
+const untilResponsive = (node: string) => until(`${node} answers`, 20_000, () => cluster.view.status(node, 'normal'));
 
 /** Pauses, kills and crashes that are specific to Docker. The conformance suite has the others. */
 describe.skipIf(!(await needsDocker()))('processes in Docker', () => {

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import type { DelayDistribution } from '../../../src/base/ports/conditions.ts';
 import { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
-import { nodeStatus } from '../../../src/cluster/status.ts';
 import { raft } from '../../../src/node/raft.ts';
 
 const millisecond: DelayDistribution = { kind: 'constant', ns: 1e6 };
@@ -23,7 +22,7 @@ async function meanMs(linkLatency: DelayDistribution): Promise<number> {
   await cluster.drive(cluster.start());
   const startNs = cluster.clock.nowNs();
   for (let count = 0; count < 100; count++) {
-    await cluster.drive(nodeStatus(cluster, 'n1', 5000));
+    await cluster.drive(cluster.view.status('n1'));
   }
   return (cluster.clock.nowNs() - startNs) / 100 / 1e6;
 }

@@ -3,7 +3,6 @@ import { UsageError } from '../../../src/base/errors.ts';
 import { sleep } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { ClockFaults, Cluster } from '../../../src/cluster/cluster.ts';
-import { nodeStatus } from '../../../src/cluster/status.ts';
 import { createSimulation } from '../../../src/controller/simulation.ts';
 import type { Fault } from '../../../src/nemesis/nemesis.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../../src/nemesis/spec.ts';
@@ -76,7 +75,7 @@ describe('a clock fault that is measured by requests, as in Docker', () => {
   it('reverts a jump exactly', () =>
     withFault([{ jumpMs: 123 }], async (fault, cluster) => {
       const aheadMs = async (): Promise<number> => {
-        const status = await nodeStatus(cluster, 'n1', 1000);
+        const status = await cluster.view.status('n1');
         return (status?.wallMs ?? 0) - Math.floor((status?.nowNs ?? 0) / 1e6);
       };
       const before = await aheadMs();

@@ -3,7 +3,6 @@ import { UsageError } from '../../../src/base/errors.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MemberNames } from '../../../src/cluster/membership.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
-import { nodeStatus } from '../../../src/cluster/status.ts';
 import { createSimulation } from '../../../src/controller/simulation.ts';
 import type { Fault } from '../../../src/nemesis/nemesis.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../../src/nemesis/spec.ts';
@@ -32,7 +31,7 @@ async function withCluster(
 const allNodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
 
 async function membersOf(cluster: SimCluster, node: string): Promise<readonly string[]> {
-  const status = await nodeStatus(cluster, node, 1000);
+  const status = await cluster.view.status(node);
   return status?.members?.map(({ id, role }) => `${id} ${role}`) ?? [];
 }
 

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
-import { findLeader, nodeStatus } from '../../../src/cluster/status.ts';
 import { createSimulation, simulateRun } from '../../../src/controller/simulation.ts';
 import { createNemesis, getNemesisKind, isInjectable, parseNemesis } from '../../../src/nemesis/spec.ts';
 import { untilBroadcast, untilDelivered } from '../../cluster/conformance-steps.ts';
@@ -28,7 +27,7 @@ it('restarts the leader last, every second time at new addresses', () =>
     const targets = [(await nemesis.choose(cluster)).target, (await nemesis.choose(cluster)).target];
     expect(targets.map(({ addresses }) => addresses).sort()).toEqual(['new', 'same']);
     for (const { nodes } of targets) {
-      expect((nodes as string[]).at(-1)).toBe(await findLeader(cluster, 1000));
+      expect((nodes as string[]).at(-1)).toBe(await cluster.view.leader());
     }
   }));
 
@@ -95,7 +94,7 @@ it(
       for (const node of nodes) {
         await untilBroadcast(cluster, node, `after, through ${node}`);
         await untilDelivered(cluster, node, ['before', 'after, through n1']);
-        expect(await nodeStatus(cluster, node, 1000)).toMatchObject({ boot: 3 });
+        expect(await cluster.view.status(node)).toMatchObject({ boot: 3 });
       }
     }),
 );

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
-import { findLeader } from '../../../src/cluster/status.ts';
 import { createSimulation } from '../../../src/controller/simulation.ts';
 import { createNemesis, getNemesisKind, parseNemesis } from '../../../src/nemesis/spec.ts';
 import { untilBroadcast } from '../../cluster/conformance-steps.ts';
@@ -15,7 +14,7 @@ async function withCluster(
   const run = async (): Promise<void> => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'before');
-    const leader = (await findLeader(cluster, 1000)) ?? '';
+    const leader = (await cluster.view.leader()) ?? '';
     await scenario(
       leader,
       cluster.nodes.filter((node) => node !== leader),
@@ -37,7 +36,7 @@ it('transfers the leadership from node to node, as other nodes confirm', () =>
     expect(evidence[0]).toMatch(
       new RegExp(`^${leader} is leader in term 1; then n\\d reports that ${transferee} is leader in term 2$`),
     );
-    expect(await findLeader(cluster, 1000)).toBe(leader);
+    expect(await cluster.view.leader()).toBe(leader);
     expect(await heal('fault')).toMatchObject({ effective: false });
   }));
 

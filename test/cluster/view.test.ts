@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
-import { findLeader } from '../../src/cluster/status.ts';
+import { ClusterView } from '../../src/cluster/view.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 /**
@@ -19,8 +19,9 @@ async function leadersFound(delaysMs: readonly number[]) {
     inspector: null,
     system: { status },
   } as unknown as Cluster;
+  const view = new ClusterView(cluster, cluster.nodes);
   for (const _ of delaysMs) {
-    found.push(await clock.drive(findLeader(cluster, 300)));
+    found.push(await clock.drive(view.leader('brief')));
     await clock.drive(sleep(clock, 700));
   }
   return found;

@@ -1,0 +1,193 @@
+// What the harness knows about the state of the nodes. Only this file calls the system's `status`
+// function, decides how long to wait for it, and infers a leader from the responses.
+
+import { type Deadline, deadlineAfter, pollUntil } from '../base/ports/clock.ts';
+import { roleTimeoutMs } from '../checker/health/fault-coverage.ts';
+import type { ClusterInfo } from '../system/cluster-info.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import type { NodeStatus } from '../system/node-status.ts';
+import { type NodeAccess, TestedNode } from '../system/tested-node.ts';
+import { awaitResponse } from './await-response.ts';
+import type { Inspector } from './inspector.ts';
+
+export interface ReportedStatus extends NodeStatus {
+  readonly node: string;
+  /** The Raft term, or the system's equivalent. 0 if the system has no terms. */
+  readonly term: number;
+}
+
+/** How long a caller waits for a status. A paused or unreachable node costs all of that time. */
+export const statusTimeoutsMs = {
+  /** For the timing of a fault, which must not be late by more than about one election. */
+  brief: 300,
+  /** While faults are active, and nodes may well be silent. The checkers allow for this delay. */
+  normal: roleTimeoutMs,
+  /** Where silence counts against a node, so that a slow one must not be taken for a dead one. */
+  patient: 2000,
+} as const;
+type Patience = keyof typeof statusTimeoutsMs;
+
+/** A status is out of date this long after it was requested, so no request lasts longer. */
+const maxStatusAgeMs = 4000;
+const leaderPollMs = 20;
+const firstLeaderPollMs = 50;
+
+/** The parts of a `Cluster` that its view needs. */
+interface ViewedCluster extends NodeAccess {
+  readonly backend: 'docker' | 'sim';
+  readonly system: SystemDefinition;
+  readonly plan: ClusterInfo;
+  readonly timeScale: number;
+  readonly inspector: Inspector | null;
+  observe(node: string): Promise<{ readonly state: string }>;
+}
+
+interface CachedStatus {
+  readonly status: ReportedStatus;
+  readonly requestedNs: number;
+  readonly latencyMs: number;
+}
+
+/** If the system defines no `status`, no node ever responds. Only `request` can reject. */
+export class ClusterView {
+  readonly #cluster: ViewedCluster;
+  readonly #nodes: readonly string[];
+  /** Each real node's latest response. There is no entry if the latest request failed. */
+  readonly #cache = new Map<string, CachedStatus>();
+  /**
+   * When each node was first seen claiming leadership. An unresponsive node keeps its entry, so
+   * that its old claim does not look new when it responds again.
+   */
+  readonly #leadsSinceNs = new Map<string, number>();
+
+  constructor(cluster: ViewedCluster, servingNodes: readonly string[]) {
+    this.#cluster = cluster;
+    this.#nodes = servingNodes;
+  }
+
+  /** Whether the system defines `status`. */
+  get hasStatus(): boolean {
+    return this.#cluster.system.status !== undefined;
+  }
+
+  /** Asks a node for its status. Null if it does not respond in time. */
+  status(node: string, patience: Patience = 'patient'): Promise<ReportedStatus | null> {
+    return this.#status(node, statusTimeoutsMs[patience]);
+  }
+
+  /** Asks the nodes at once, by default all that serve clients. Omits those that do not respond. */
+  async statuses(nodes = this.#nodes, patience: Patience = 'patient'): Promise<ReportedStatus[]> {
+    const statuses = await Promise.all(nodes.map((node) => this.status(node, patience)));
+    return statuses.filter((status) => status !== null);
+  }
+
+  /** Like `status`, but waits as long as the request lasts, and rejects with its failure. */
+  request(node: string): Promise<ReportedStatus | null> {
+    return this.#request(node, maxStatusAgeMs);
+  }
+
+  /** Returns the current leader, or null. Sends no request if the simulation is monitored. */
+  leader(patience: Patience = 'patient'): Promise<string | null> {
+    return this.#leader(statusTimeoutsMs[patience]);
+  }
+
+  /**
+   * Asks all nodes, and returns the leader's status, or null. A deposed leader may still claim to
+   * lead, so the highest term wins or, in a system without terms, the most recent claim.
+   */
+  leaderStatus(patience: Patience = 'patient'): Promise<ReportedStatus | null> {
+    return this.#leaderStatus(statusTimeoutsMs[patience]);
+  }
+
+  /** Waits for a leader. Resolves to null on timeout, or at once without `status`. */
+  async awaitLeader(timeoutMs: number): Promise<string | null> {
+    const { clock, timeScale } = this.#cluster;
+    const deadline = deadlineAfter(clock, timeoutMs);
+    return this.hasStatus ? pollUntil(clock, leaderPollMs * timeScale, deadline, () => this.leader('normal')) : null;
+  }
+
+  /** Like `awaitLeader`, but gives up on no request, because nodes are slow while they start. */
+  awaitFirstLeader(deadline: Deadline): Promise<string | null> {
+    const { clock, timeScale } = this.#cluster;
+    return pollUntil(clock, firstLeaderPollMs * timeScale, deadline, () => this.#leader(maxStatusAgeMs));
+  }
+
+  async #leader(timeoutMs: number): Promise<string | null> {
+    const inspectLeader = this.#cluster.inspector?.leader;
+    return inspectLeader ? inspectLeader() : ((await this.#leaderStatus(timeoutMs))?.node ?? null);
+  }
+
+  async #leaderStatus(timeoutMs: number): Promise<ReportedStatus | null> {
+    const timely = await Promise.all(this.#nodes.map((node) => this.#status(node, timeoutMs)));
+    const statuses = this.#nodes.flatMap((node, index) => timely[index] ?? this.#slowStatus(node, timeoutMs) ?? []);
+    for (const { node, isLeader } of statuses) {
+      if (!isLeader) {
+        this.#leadsSinceNs.delete(node);
+      } else if (!this.#leadsSinceNs.has(node)) {
+        this.#leadsSinceNs.set(node, this.#cluster.clock.nowNs());
+      }
+    }
+
+    const claimedNs = ({ node, term }: ReportedStatus) => (term === 0 ? (this.#leadsSinceNs.get(node) ?? 0) : 0);
+    const claims = statuses.filter(({ isLeader }) => isLeader === true);
+    return claims.sort((a, b) => b.term - a.term || claimedNs(b) - claimedNs(a))[0] ?? null;
+  }
+
+  async #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+    // The simulator knows that no response will come, so there is no need to wait for the timeout.
+    if (this.#cluster.backend === 'sim' && (await this.#cluster.observe(node)).state !== 'running') {
+      return null;
+    }
+    return this.#request(node, timeoutMs).catch(() => null);
+  }
+
+  async #request(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+    const cluster = this.#cluster;
+    const { status } = cluster.system;
+    if (status === undefined) {
+      return null;
+    }
+
+    // Cache a real node's response even if it arrives after this caller's timeout.
+    const isReal = cluster.backend !== 'sim';
+    // A simulation sends an observer's request from a separate host, so that it does not change the
+    // clients' latencies.
+    const isObserver = true;
+    const tested = new TestedNode(node, cluster, isReal ? maxStatusAgeMs : timeoutMs, undefined, isObserver);
+    const response = status(tested, cluster.plan);
+    if (isReal) {
+      this.#cacheResponse(node, response);
+    }
+    return toReportedStatus(node, await awaitResponse(cluster, timeoutMs, response));
+  }
+
+  #cacheResponse(node: string, response: Promise<NodeStatus>): void {
+    const { clock } = this.#cluster;
+    const requestedNs = clock.nowNs();
+    const store = (status: NodeStatus): void => {
+      const latencyMs = (clock.nowNs() - requestedNs) / 1e6;
+      this.#cache.set(node, { status: toReportedStatus(node, status), requestedNs, latencyMs });
+    };
+    Promise.resolve(response).then(store, () => this.#cache.delete(node));
+  }
+
+  /**
+   * Returns a node's recent cached status, if that response took longer than `timeoutMs` to arrive.
+   * Some client libraries reconnect for each request, and are always that slow. Without the cache,
+   * faults aimed at the leader would then never find it.
+   *
+   * Returns null if the cached response was fast, because a timeout then suggests that the node has
+   * failed since.
+   */
+  #slowStatus(node: string, timeoutMs: number): ReportedStatus | null {
+    const cached = this.#cache.get(node);
+    if (cached === undefined || cached.latencyMs < timeoutMs) {
+      return null;
+    }
+    return this.#cluster.clock.nowNs() - cached.requestedNs < maxStatusAgeMs * 1e6 ? cached.status : null;
+  }
+}
+
+function toReportedStatus(node: string, status: NodeStatus): ReportedStatus {
+  return { term: 0, ...status, node };
+}
