@@ -39,7 +39,7 @@ export type {
   SystemDefinition,
   SystemOption,
 } from './system/definition.ts';
-export type { AnomalyFocus, ExplanationStep } from './system/explanation.ts';
+export type { AnomalyFocus, DiagramRow } from './system/explanation.ts';
 export type { ImageSetup, ImageSource } from './system/image.ts';
 export type { AppliedState, NodeStatus, SystemMember } from './system/node-status.ts';
 export { raftTraces, type TraceObserver } from './system/observer.ts';

@@ -3,7 +3,7 @@ import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { ShutdownValue } from '../history/event-values.ts';
 import type { NodeStatus } from '../system/node-status.ts';
-import type { TriggerStep } from '../system/observer.ts';
+import type { Trigger } from '../system/observer.ts';
 
 /**
  * Gives direct access to the state of the nodes, which is possible only in a simulation. No call
@@ -31,7 +31,7 @@ export interface Inspector {
    * Without a monitor, only process starts and disk syncs are reported. Callers can then still
    * infer some of the other events from the statuses that the nodes report.
    */
-  onStep(listener: (step: TriggerStep) => void): () => void;
+  onTrigger(listener: (trigger: Trigger) => void): () => void;
   /** Calls the listener once for each protocol rule that the monitor finds violated. */
   onRuleViolation(listener: (violation: RuleViolation) => void): void;
   /** Calls the listener when a program with an HTTP server has exited after SIGTERM. */
@@ -65,7 +65,9 @@ export interface PendingWork {
   isPending(): boolean;
 }
 
-/** Whether a monitor sees the nodes' state, so that leaders and steps are known without polling. */
+/**
+ * Whether a monitor sees the nodes' state, so that leaders and triggers are known without polling.
+ */
 export function isMonitored({ inspector }: { readonly inspector: Inspector | null }): boolean {
   return inspector !== null && inspector.leader !== null;
 }

@@ -83,7 +83,7 @@ export class TraitTable {
     const { access } = this.of(operation);
     const { value } = operation;
     if (access === 'transaction') {
-      return Array.isArray(value) && value.every((step) => Array.isArray(step) && step[0] === 'r');
+      return Array.isArray(value) && value.every((microOp) => Array.isArray(microOp) && microOp[0] === 'r');
     }
     return access === 'read';
   }
@@ -94,8 +94,10 @@ export class TraitTable {
     if (key !== undefined) {
       return [String(key)];
     }
-    const steps = this.of(operation).access === 'transaction' && Array.isArray(value) ? value : [];
-    return steps.filter((step) => Array.isArray(step) && step.length > 1).map((step) => String(step[1]));
+    const microOps = this.of(operation).access === 'transaction' && Array.isArray(value) ? value : [];
+    return microOps
+      .filter((microOp) => Array.isArray(microOp) && microOp.length > 1)
+      .map((microOp) => String(microOp[1]));
   }
 
   /** Whether a success shows that the cluster accepts writes. */

@@ -70,7 +70,7 @@ export function isAnnotation(name: string, fields: Fields, history: { readonly h
   return isTopLevel && completesInvocation && (type !== 'ok' || (hasResult && namesKey(fields)));
 }
 
-/** Whether the key is in `key`, in a pair `[k v]`, or in each step of a transaction. */
+/** Whether the key is in `key`, in a pair `[k v]`, or in each micro-operation of a transaction. */
 function namesKey({ key, value }: Fields): boolean {
   return !isMissing(key) || (Array.isArray(value) && (value.length === 2 || Array.isArray(value[0])));
 }

@@ -1,8 +1,8 @@
 // Runs all nemeses with `every=dense` in a simulation: many short faults that overlap. They start
-// on a random timer, or just after a node takes a *step* such as a candidacy or a snapshot. Bugs
-// hide in state transitions, and a long fault causes no more transitions than a short one.
+// on a random timer, or just after a trigger such as a candidacy or a snapshot. Bugs hide in state
+// transitions, and a long fault causes no more transitions than a short one.
 //
-// Each run draws its own fault frequency, and the kinds of step that trigger faults. With the same
+// Each run draws its own fault frequency, and the kinds of trigger that start faults. With the same
 // settings in every run, some states would never be reached, because a fault would always come
 // first.
 //
@@ -14,12 +14,12 @@
 
 import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
-import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
+import { type DenseTriggerKind, denseTriggerKinds, type Trigger } from '../system/observer.ts';
 import { injectAndHeal } from './inject.ts';
 import type { ChosenFault, Fault } from './nemesis.ts';
 import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
-import type { StepFeed } from './steps.ts';
 import { leavesQuorum } from './targets.ts';
+import type { TriggerFeed } from './triggers.ts';
 
 /** Faults range from too short for any timeout to longer than an election. */
 const faultDurations = [0.1, 0.7, 2.5, 2.5, 5];
@@ -28,22 +28,27 @@ const changeDurations = [0.1, 0.7, 2.5];
 const meanFaultGaps = [0.7, 1.5, 3, 6];
 const meanLinkGap = 1;
 const meanChangeGaps = [0.5, 1.5];
-/** The longest delay between a step and its fault: the time of a few messages and syncs. */
-const maxStepDelay = 0.15;
-/** If steps of one kind are on average closer than this, each is less likely to trigger a fault. */
-const minMeanStepGap = 3;
+/** The longest delay between a trigger and its fault: the time of a few messages and syncs. */
+const maxTriggerDelay = 0.15;
+/**
+ * If triggers of one kind are on average closer than this, each is less likely to start a fault.
+ */
+const minMeanTriggerGap = 3;
 /**
  * Faults end this long before the time limit. A fault that lasted past the limit would prolong the
  * run, which would then differ from a replay of its recorded faults.
  */
 const endMarginMs = 2;
 
-/** The chances that a step triggers a fault. A run draws one for each kind of step. */
+/** The chances that a trigger starts a fault. A run draws one for each kind of trigger. */
 const triggerChances = [0, 0, 0.2, 0.6, 0.6];
-/** These steps repair a log after an earlier fault. They are rare, so they get higher chances. */
-const repairSteps: readonly DenseStepKind[] = ['truncation', 'catch-up', 'install'];
+/**
+ * These triggers mark the repair of a log after an earlier fault. They are rare, so they get higher
+ * chances.
+ */
+const repairTriggers: readonly DenseTriggerKind[] = ['truncation', 'catch-up', 'install'];
 const repairTriggerChances = [0, 0.3, 0.6, 1];
-/** The chance of targeting the node that took the step, and failing that, the leader. */
+/** The chance of targeting the node that reported the trigger, and failing that, the leader. */
 const aimChance = 0.6;
 /** The chance that a fault goes ahead although no majority would be left. */
 const outageChance = 0.2;
@@ -59,12 +64,12 @@ type DenseNemesis = ScheduledNemesis<'dense'>;
 
 interface DenseSettings {
   readonly random: Random;
-  readonly steps: StepFeed;
+  readonly triggers: TriggerFeed;
   readonly minElectionTimeoutMs: number | undefined;
   readonly measuredFailoverMs: number | undefined;
 }
 
-/** A nemesis with its active faults. Its `roundCount` is the number of faults that it has begun. */
+/** A nemesis with its active faults. Its `turnCount` is the number of faults that it has begun. */
 interface Source extends DenseNemesis {
   readonly activeFaults: Set<Fault>;
 }
@@ -81,7 +86,7 @@ export class DenseScheduler implements RunningNemesis {
   readonly #sleeper: CancellableSleep;
   readonly #beginNs: number;
   readonly #unitMs: number;
-  readonly #triggers = new Map<DenseStepKind, { readonly chance: number; stepCount: number }>();
+  readonly #odds = new Map<DenseTriggerKind, { readonly chance: number; count: number }>();
   readonly #attempts: Promise<void>[] = [];
 
   constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, settings: DenseSettings) {
@@ -95,14 +100,14 @@ export class DenseScheduler implements RunningNemesis {
     this.#sleeper = cancellableSleep(ports.cluster.clock);
     this.#beginNs = ports.cluster.clock.nowNs();
     this.#unitMs = unitMsOf(settings, Math.max(...sources.map((source) => this.#untilEndMs(source))));
-    for (const kind of denseStepKinds) {
-      const chance = this.#random.pick(repairSteps.includes(kind) ? repairTriggerChances : triggerChances);
-      this.#triggers.set(kind, { chance, stepCount: 0 });
+    for (const kind of denseTriggerKinds) {
+      const chance = this.#random.pick(repairTriggers.includes(kind) ? repairTriggerChances : triggerChances);
+      this.#odds.set(kind, { chance, count: 0 });
     }
   }
 
   async run(): Promise<void> {
-    const unsubscribe = this.#settings.steps.subscribe((step) => this.#onStep(step));
+    const unsubscribe = this.#settings.triggers.subscribe((trigger) => this.#onTrigger(trigger));
     await Promise.all([
       this.#runTimer(this.#faultSources, this.#random.pick(meanFaultGaps)),
       this.#runTimer(this.#changeSources, this.#random.pick(meanChangeGaps)),
@@ -133,37 +138,37 @@ export class DenseScheduler implements RunningNemesis {
     if (remainingMs <= 0) {
       return Number.POSITIVE_INFINITY;
     }
-    return Math.max(endMarginMs / 2, source.roundCount === 0 ? remainingMs / 2 : remainingMs);
+    return Math.max(endMarginMs / 2, source.turnCount === 0 ? remainingMs / 2 : remainingMs);
   }
 
-  #onStep(step: TriggerStep): void {
-    const trigger = this.#triggers.get(step.kind)!;
-    trigger.stepCount++;
-    // Lower the chance for frequent kinds of step, such as disk syncs. Otherwise their faults would
-    // be active all the time, and would block the faults that rare steps trigger.
-    const rarity = Math.min(1, (1 + this.#elapsedMs() / this.#toMs(minMeanStepGap)) / trigger.stepCount);
+  #onTrigger(trigger: Trigger): void {
+    const odds = this.#odds.get(trigger.kind)!;
+    odds.count++;
+    // Lower the chance for frequent kinds of trigger, such as disk syncs. Otherwise their faults
+    // would be active all the time, and would block the faults of rare triggers.
+    const rarity = Math.min(1, (1 + this.#elapsedMs() / this.#toMs(minMeanTriggerGap)) / odds.count);
 
     for (const sources of [this.#faultSources, this.#changeSources, this.#linkSources]) {
-      if (sources.length > 0 && this.#random.fraction() < trigger.chance * rarity) {
-        this.#startAttempt(sources, step);
+      if (sources.length > 0 && this.#random.fraction() < odds.chance * rarity) {
+        this.#startAttempt(sources, trigger);
       }
     }
   }
 
-  #startAttempt(sources: readonly Source[], step: TriggerStep | null): void {
-    const attempt = this.#attempt(sources, step);
+  #startAttempt(sources: readonly Source[], trigger: Trigger | null): void {
+    const attempt = this.#attempt(sources, trigger);
     this.#attempts.push(attempt);
     // This ends the timers, so that `run` gets to report the error.
     attempt.catch(() => this.stop());
   }
 
-  /** Injects and heals a fault, if one may start now. `step` is null if a timer triggered it. */
-  async #attempt(sources: readonly Source[], step: TriggerStep | null): Promise<void> {
+  /** Injects and heals a fault, if one may start now. `trigger` is null if a timer started it. */
+  async #attempt(sources: readonly Source[], trigger: Trigger | null): Promise<void> {
     const random = this.#random;
     // The product favors short delays. The delay is never zero: if the fault had the same time as
-    // the step that triggered it, a replay could run the two in the wrong order.
-    const delay = maxStepDelay * random.fraction() * random.fraction() * random.fraction();
-    const delayMs = 0.001 + (step === null ? 0 : this.#toMs(delay));
+    // its trigger, a replay could run the two in the wrong order.
+    const delay = maxTriggerDelay * random.fraction() * random.fraction() * random.fraction();
+    const delayMs = 0.001 + (trigger === null ? 0 : this.#toMs(delay));
     if (sources.every((source) => this.#remainingMs(source) < delayMs)) {
       return;
     }
@@ -173,18 +178,18 @@ export class DenseScheduler implements RunningNemesis {
     if (ready.length === 0) {
       return;
     }
-    const unused = ready.filter(({ roundCount }) => roundCount === 0);
+    const unused = ready.filter(({ turnCount }) => turnCount === 0);
     const source = random.pick(unused.length > 0 ? unused : ready);
-    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(step), source.roundCount + 1);
+    const chosen = await source.nemesis.choose(this.#ports.cluster, this.#aim(trigger), source.turnCount + 1);
 
     // Check again, because another fault may have started during the `await`.
-    if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, step))) {
+    if (this.#isReady(source) && (sources !== this.#faultSources || this.#admits(source, chosen.fault, trigger))) {
       await this.#runFault(source, chosen);
     }
   }
 
-  #aim(step: TriggerStep | null): string {
-    for (const node of [step?.node ?? null, this.#settings.steps.leader()]) {
+  #aim(trigger: Trigger | null): string {
+    for (const node of [trigger?.node ?? null, this.#settings.triggers.leader()]) {
       if (node !== null && this.#random.fraction() < aimChance) {
         return node;
       }
@@ -193,11 +198,11 @@ export class DenseScheduler implements RunningNemesis {
   }
 
   /** Decides whether a fault may join those that are active. */
-  #admits(source: Source, fault: Fault, step: TriggerStep | null): boolean {
+  #admits(source: Source, fault: Fault, trigger: Trigger | null): boolean {
     const allHit = this.#faultSources.flatMap(nodesHitBy);
     // Do not waste a fault on a node that another fault has hit. The exception is the node that
-    // just took the step, which is evidently running.
-    const taken = [...nodesHitBy(source), ...allHit.filter((node) => node !== step?.node)];
+    // just reported the trigger, which is evidently running.
+    const taken = [...nodesHitBy(source), ...allHit.filter((node) => node !== trigger?.node)];
     if (fault.hit.some((node) => taken.includes(node))) {
       return false;
     }
@@ -206,8 +211,8 @@ export class DenseScheduler implements RunningNemesis {
     // Always admit a nemesis's first fault while all nodes are healthy. Otherwise a nemesis that
     // never leaves a majority, such as one with `target=all`, might inject nothing in the whole
     // run.
-    const isFirstFaultAlone = source.roundCount === 0 && allHit.length === 0;
-    const interruptsRepair = step !== null && repairSteps.includes(step.kind);
+    const isFirstFaultAlone = source.turnCount === 0 && allHit.length === 0;
+    const interruptsRepair = trigger !== null && repairTriggers.includes(trigger.kind);
     return keepsMajority || isFirstFaultAlone || interruptsRepair || this.#random.fraction() < outageChance;
   }
 
@@ -217,9 +222,9 @@ export class DenseScheduler implements RunningNemesis {
     const durationMs = Math.min(schedule.maxForMs, this.#toMs(typical * (0.5 + this.#random.fraction())));
     const leader = this.#ports.cluster.inspector?.leader?.();
 
-    source.roundCount++;
+    source.turnCount++;
     activeFaults.add(chosen.fault);
-    const named = { name: `${name}-${source.roundCount}`, nemesis: nemesis.name, leader, ...chosen };
+    const named = { name: `${name}-${source.turnCount}`, nemesis: nemesis.name, leader, ...chosen };
     await injectAndHeal(this.#ports, named, () =>
       this.#sleeper.sleep(Math.max(0, Math.min(durationMs, this.#untilEndMs(source)))),
     );
@@ -236,7 +241,7 @@ export class DenseScheduler implements RunningNemesis {
 
   /** For how much longer a nemesis may start faults. Not positive once it has finished. */
   #remainingMs(source: Source): number {
-    return this.#sleeper.isCancelled || source.roundCount === source.schedule.times ? 0 : this.#untilEndMs(source);
+    return this.#sleeper.isCancelled || source.turnCount === source.schedule.times ? 0 : this.#untilEndMs(source);
   }
 
   #untilEndMs({ endNs }: Source): number {

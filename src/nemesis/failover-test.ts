@@ -8,9 +8,8 @@
 //   faults (the many short faults of `every=dense`) are timed in multiples of that duration.
 // - It ensures that one fault leaves a quorum, even if later faults overlap and leave none.
 //
-// A *round* injects and heals one fault. A recurring nemesis has one of four kinds of schedule:
-// timed (at intervals), triggered (by an event), paced or dense. Only the first two give their
-// faults a fixed duration, `forMs`.
+// A recurring nemesis has one of four kinds of schedule: timed (at intervals), triggered (by an
+// event), paced or dense. Only the first two give their faults a fixed duration, `forMs`.
 //
 // The test's faults are recorded like all others, so they can be replayed and shrunk.
 
@@ -21,7 +20,7 @@ import { injectAndHeal, queryLeader } from './inject.ts';
 import type { Fault } from './nemesis.ts';
 import { fewWrites } from './paced/cluster-watch.ts';
 import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
-import { chooseQuorumPreserving, minGapMs, Rounds } from './rounds.ts';
+import { chooseQuorumPreserving, minGapMs, Turns } from './turns.ts';
 import { Waits } from './waits.ts';
 
 /** A paced tester holds its fault this long, so that connections and leases time out. */
@@ -73,7 +72,7 @@ export function planFailoverTest(
   const deadlineNs =
     (mayExtend ? maxExtensionMs * 1e6 : 0) +
     Math.min(tester.endNs, ...waiting.map((other) => latestStartNs(other, service !== undefined)));
-  const hasTime = waiting.length === 0 || beginNs + minRoundMs(tester) * 1e6 <= deadlineNs;
+  const hasTime = waiting.length === 0 || beginNs + minTurnMs(tester) * 1e6 <= deadlineNs;
   return hasTime ? { tester, deadlineNs, measuresElection, service } : null;
 }
 
@@ -83,7 +82,7 @@ function canForceElection({ nemesis, schedule }: ScheduledNemesis): boolean {
   return nemesis.stopsNodes && !isCapped;
 }
 
-function minRoundMs({ schedule }: ScheduledNemesis): number {
+function minTurnMs({ schedule }: ScheduledNemesis): number {
   return (schedule.kind === 'timed' ? minGapMs(schedule) : 0) + ('forMs' in schedule ? schedule.forMs : 0);
 }
 
@@ -106,14 +105,14 @@ export class FailoverTest {
   readonly #ports: FaultDeps;
   readonly #wait: Waits;
   /** Times the fault if the tester has a timed or triggered schedule. Null otherwise. */
-  readonly #rounds: Rounds | null;
+  readonly #turns: Turns | null;
 
   constructor(plan: FailoverPlan, ports: FaultDeps) {
     const { schedule } = plan.tester;
     this.#plan = plan;
     this.#ports = ports;
     this.#wait = new Waits(ports.cluster, plan.deadlineNs);
-    this.#rounds = 'forMs' in schedule ? new Rounds({ ...plan.tester, schedule }, ports) : null;
+    this.#turns = 'forMs' in schedule ? new Turns({ ...plan.tester, schedule }, ports) : null;
   }
 
   /** Resolves to the duration of the failover in milliseconds, if it was measured. */
@@ -124,12 +123,12 @@ export class FailoverTest {
     if (measuresElection && !cluster.view.hasStatus) {
       return this.#searchLeader();
     }
-    return (await this.#runRound())?.failoverMs;
+    return (await this.#runTurn())?.failoverMs;
   }
 
   stop(): void {
     this.#wait.stop();
-    this.#rounds?.stop();
+    this.#turns?.stop();
   }
 
   /**
@@ -141,27 +140,27 @@ export class FailoverTest {
     const mayRepeat = schedule.kind === 'paced' || (schedule.kind === 'dense' && schedule.times === undefined);
     let longestMs = 0;
     for (const node of servingNodes(this.#ports.cluster)) {
-      const round = await this.#runRound(node);
-      if (round?.failoverMs === undefined || round.failoverMs >= clearGapMs) {
-        return round?.failoverMs;
+      const turn = await this.#runTurn(node);
+      if (turn?.failoverMs === undefined || turn.failoverMs >= clearGapMs) {
+        return turn?.failoverMs;
       }
       // Try no further node if the fault killed this one. Killing several nodes in a row could
       // erase all copies of in-memory data.
-      const { effects, hit } = round.fault;
+      const { effects, hit } = turn.fault;
       if (!mayRepeat || !hit.includes(node) || effects.some(({ kind }) => kind === 'down')) {
         return undefined;
       }
-      longestMs = Math.max(longestMs, round.failoverMs);
+      longestMs = Math.max(longestMs, turn.failoverMs);
     }
     return longestMs;
   }
 
   /** Injects and heals a fault, which aims at `suspect` if no leader is known. */
-  async #runRound(suspect?: string) {
+  async #runTurn(suspect?: string) {
     const { cluster } = this.#ports;
     const { tester, measuresElection } = this.#plan;
     const { name, nemesis } = tester;
-    const start = await (this.#rounds?.awaitStart(true) ?? this.#awaitWrites());
+    const start = await (this.#turns?.awaitStart(true) ?? this.#awaitWrites());
     if (start === null) {
       return null;
     }
@@ -170,7 +169,7 @@ export class FailoverTest {
     // no election is measured, and hard cases need that measurement for their timing.
     const found = measuresElection && start.node === undefined ? await cluster.view.leader() : null;
     const aim = start.node ?? found ?? suspect;
-    const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.roundCount + 1, suspect);
+    const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.turnCount + 1, suspect);
     const latest = await queryLeader(this.#ports);
     const leader = latest.leader === null ? found : latest.leader;
     const isMeasured = measuresElection && mayForceElection(fault, leader);
@@ -178,8 +177,8 @@ export class FailoverTest {
       return null;
     }
 
-    tester.roundCount++;
-    const named = { name: `${name}-${tester.roundCount}`, nemesis: nemesis.name, target, fault, leader };
+    tester.turnCount++;
+    const named = { name: `${name}-${tester.turnCount}`, nemesis: nemesis.name, target, fault, leader };
     const beforeMs = nowMs(cluster.clock);
     let failoverMs: number | undefined;
     await injectAndHeal(this.#ports, named, async () => {
@@ -193,7 +192,7 @@ export class FailoverTest {
   }
 
   /** Waits for the first few writes. Resolves to null if no time is left for a fault. */
-  async #awaitWrites(): ReturnType<Rounds['awaitStart']> {
+  async #awaitWrites(): ReturnType<Turns['awaitStart']> {
     const wait = this.#wait;
     const writes = present(this.#ports.writes, 'the failover test requires a write monitor');
     // Count only new writes, because `verifyClients` may have written to every node before the
@@ -211,8 +210,8 @@ export class FailoverTest {
   async #hold(fault: Fault, leader: string | null): Promise<void> {
     const { tester, service, deadlineNs } = this.#plan;
     const sinceNs = this.#ports.cluster.clock.nowNs();
-    await this.#rounds?.awaitEnd(fault, leader);
-    if (tester.schedule.kind === 'paced' && tester.roundCount === 1) {
+    await this.#turns?.awaitEnd(fault, leader);
+    if (tester.schedule.kind === 'paced' && tester.turnCount === 1) {
       await this.#wait.until(Math.min(deadlineNs, sinceNs + longFaultMs * 1e6));
     }
     if (service !== undefined && fault.leavesQuorum) {

@@ -18,7 +18,7 @@ import type { Feature } from '../cluster/features.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
-import type { StepKind } from '../system/observer.ts';
+import type { TriggerKind } from '../system/observer.ts';
 
 /** A nemesis (the part of a test that injects faults), configured with its options and schedule. */
 export interface Nemesis {
@@ -29,9 +29,9 @@ export interface Nemesis {
   readonly stopsNodes: boolean;
   /**
    * Chooses the next fault. `first` is the preferred node to hit, and defaults to one of the nodes
-   * hit least often. `round` is the fault's one-based number.
+   * hit least often. `turn` is the fault's one-based number.
    */
-  choose(cluster: Cluster, first?: string, round?: number): Promise<ChosenFault>;
+  choose(cluster: Cluster, first?: string, turn?: number): Promise<ChosenFault>;
   readonly createFault: NemesisKind['createFault'];
 }
 
@@ -103,10 +103,10 @@ interface TriggeredSchedule extends Repetition {
    *   becomes leader, or at most `forMs`.
    * - `write`: a fault starts as soon as every node has acknowledged a write since the previous
    *   fault.
-   * - An event inside a node (`StepKind`), such as `snapshot`: a fault starts when that event
+   * - An event inside a node (`TriggerKind`), such as `snapshot`: a fault starts when that event
    *   occurs, and that node is its preferred target.
    */
-  readonly on: 'election' | 'write' | StepKind;
+  readonly on: 'election' | 'write' | TriggerKind;
   readonly forMs: number;
 }
 
@@ -138,10 +138,10 @@ interface DenseSchedule extends Repetition {
 export type FaultTarget = Readonly<Record<string, unknown>>;
 
 /**
- * Chooses the next fault's target. `first` is the preferred node to hit, if there is one. `round`
+ * Chooses the next fault's target. `first` is the preferred node to hit, if there is one. `turn`
  * is the fault's one-based number. The function may be called more than once for the same fault.
  */
-export type ChooseTarget = (cluster: Cluster, first?: string, round?: number) => Promise<FaultTarget>;
+export type ChooseTarget = (cluster: Cluster, first?: string, turn?: number) => Promise<FaultTarget>;
 
 /** A fault with concrete targets. It is injected once and healed once. */
 export interface Fault {

@@ -86,7 +86,7 @@ export interface ScheduledNemesis<Kind extends Schedule['kind'] = Schedule['kind
   readonly beginNs: number;
   readonly endNs: number;
   /** How many faults or hard cases the nemesis has begun, including in the failover test. */
-  roundCount: number;
+  turnCount: number;
 }
 
 /** An active nemesis. It runs until all its faults have ended or it is stopped. */

@@ -8,7 +8,7 @@
 
 import { parseDurationMs, type Range } from '../base/duration.ts';
 import { UsageError } from '../base/errors.ts';
-import { stepKinds } from '../system/observer.ts';
+import { triggerKinds } from '../system/observer.ts';
 import type { NemesisKind, NemesisOptions, Schedule } from './nemesis.ts';
 import { parseChoice } from './options.ts';
 import { hardCases } from './paced/agenda.ts';
@@ -31,7 +31,7 @@ export const scheduleOptions: Readonly<Record<string, string>> = {
 };
 
 /** The values of `every` that name an event instead of an interval. */
-const triggers = ['election', 'write', ...stepKinds] as const;
+const triggers = ['election', 'write', ...triggerKinds] as const;
 
 const defaultEveryMs = 10_000;
 

@@ -2,7 +2,7 @@
 // quorum, and measures how long the cluster takes to serve clients again. Then each nemesis runs
 // under the scheduler for its kind of schedule:
 //
-// - `Rounds` runs one nemesis whose faults come at intervals (`timed`), after events such as an
+// - `Turns` runs one nemesis whose faults come at intervals (`timed`), after events such as an
 //   election (`triggered`), or at one fixed time (`once`). A `once` fault does not wait for the
 //   failover test.
 //
@@ -17,15 +17,15 @@ import { FailoverTest, planFailoverTest } from './failover-test.ts';
 import type { Nemesis, Schedule } from './nemesis.ts';
 import { PacedScheduler } from './paced/scheduler.ts';
 import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
-import { Rounds } from './rounds.ts';
 import { periodOf, type RunFacts } from './schedule.ts';
-import type { StepFeed } from './steps.ts';
+import type { TriggerFeed } from './triggers.ts';
+import { Turns } from './turns.ts';
 import { Waits } from './waits.ts';
 
 interface SchedulerSettings extends RunFacts {
   readonly random: Random;
-  /** Reports the nodes' protocol steps, which trigger dense faults. */
-  readonly steps: StepFeed;
+  /** Reports the nodes' triggers, which start dense faults. */
+  readonly triggers: TriggerFeed;
   /** The run may exceed its time limit by this much, to finish its hard cases. */
   readonly maxExtensionMs: number;
   /** Whether a hard case may kill all nodes at once. */
@@ -55,7 +55,7 @@ export class Schedulers implements RunningNemesis {
         random: settings.random.fork(`nemesis ${index}`).fork('gaps'),
         beginNs: originNs + beginMs * 1e6,
         endNs: originNs + endMs * 1e6,
-        roundCount: 0,
+        turnCount: 0,
       };
     });
     this.#ports = { ...ports, staysStuck: (isCaughtUp) => this.#staysStuck(ports, isCaughtUp) };
@@ -64,7 +64,7 @@ export class Schedulers implements RunningNemesis {
   }
 
   async run(): Promise<void> {
-    await Promise.all([...this.#runRounds('once'), this.#runRecurring()]);
+    await Promise.all([...this.#runTurns('once'), this.#runRecurring()]);
   }
 
   stop(): void {
@@ -101,15 +101,15 @@ export class Schedulers implements RunningNemesis {
     const failoverMs = plan === null ? undefined : await this.#start(new FailoverTest(plan, this.#ports));
 
     await Promise.all([
-      ...this.#runRounds('timed', 'triggered'),
+      ...this.#runTurns('timed', 'triggered'),
       this.#runPaced(failoverMs),
       this.#runDense(failoverMs),
     ]);
   }
 
-  #runRounds(...kinds: readonly ('once' | 'timed' | 'triggered')[]): readonly Promise<unknown>[] {
+  #runTurns(...kinds: readonly ('once' | 'timed' | 'triggered')[]): readonly Promise<unknown>[] {
     return this.#ofKind(...kinds).map((scheduled) =>
-      this.#start(new Rounds(scheduled, this.#ports, () => this.#stuckCheck)),
+      this.#start(new Turns(scheduled, this.#ports, () => this.#stuckCheck)),
     );
   }
 
@@ -141,9 +141,9 @@ export class Schedulers implements RunningNemesis {
   async #runDense(measuredFailoverMs: number | undefined): Promise<void> {
     const dense = this.#ofKind('dense');
     if (dense.length > 0) {
-      const { random, steps, electionTimeoutMs } = this.#settings;
+      const { random, triggers, electionTimeoutMs } = this.#settings;
       const timing = { minElectionTimeoutMs: electionTimeoutMs?.[0], measuredFailoverMs };
-      await this.#start(new DenseScheduler(dense, this.#ports, { random: random.fork('dense'), steps, ...timing }));
+      await this.#start(new DenseScheduler(dense, this.#ports, { random: random.fork('dense'), triggers, ...timing }));
     }
   }
 

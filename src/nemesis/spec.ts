@@ -129,9 +129,9 @@ export function createNemesis(
   const chooseTarget = kind.create(options, { ...context, knownLeader });
   checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);
 
-  // `first` is the node to target first, if any, and `round` is the fault's number, starting at 1.
-  const choose = async (cluster: Cluster, first?: string, round?: number): Promise<ChosenFault> => {
-    const target = await chooseTarget(cluster, first, round);
+  // `first` is the node to target first, if any, and `turn` is the fault's number, starting at 1.
+  const choose = async (cluster: Cluster, first?: string, turn?: number): Promise<ChosenFault> => {
+    const target = await chooseTarget(cluster, first, turn);
     return { target, fault: kind.createFault(target, cluster) };
   };
   return {

@@ -1,8 +1,8 @@
 import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { DenseStepKind } from '../system/observer.ts';
+import type { DenseTriggerKind } from '../system/observer.ts';
 import type { ServiceMonitor, WriteMonitor } from './ports.ts';
-import { waitForStep } from './steps.ts';
+import { waitForTrigger } from './triggers.ts';
 
 const electionPollMs = 2;
 const writePollMs = 2;
@@ -16,14 +16,14 @@ export class Waits {
   #endNs: number;
   readonly #sleeper: CancellableSleep;
   /**
-   * The timeout of the latest `forStep` call. It is cancelled when the awaited step occurs, so it
-   * cannot share `#sleeper`, whose cancellation ends all waits.
+   * The timeout of the latest `forTrigger` call. It is cancelled when the awaited trigger occurs,
+   * so it cannot share `#sleeper`, whose cancellation ends all waits.
    */
-  #stepSleeper: CancellableSleep | null = null;
+  #triggerSleeper: CancellableSleep | null = null;
 
   /**
-   * `endNs` is the end of the *window*, the period in which the nemesis may act. Like all times
-   * here, it is on the cluster's clock.
+   * `endNs` is the deadline until which the nemesis may act. Like all times here, it is on the
+   * cluster's clock.
    */
   constructor(cluster: Cluster, endNs: number) {
     this.#cluster = cluster;
@@ -38,15 +38,15 @@ export class Waits {
 
   stop(): void {
     this.#sleeper.cancel();
-    this.#stepSleeper?.cancel();
+    this.#triggerSleeper?.cancel();
   }
 
-  /** Moves the end of the window, for the waits that begin from now on. */
+  /** Moves the deadline, for the waits that begin from now on. */
   endAt(endNs: number): void {
     this.#endNs = endNs;
   }
 
-  /** The time until the window ends. Negative afterwards. */
+  /** The time until the deadline. Negative afterwards. */
   remainingMs(): number {
     return (this.#endNs - this.#clock.nowNs()) / 1e6;
   }
@@ -128,20 +128,21 @@ export class Waits {
   }
 
   /**
-   * Waits until a node takes a step of this kind, such as taking a snapshot or becoming the leader.
-   * Ignores the first `skipCount` such steps. Resolves to that node, or to null on timeout.
+   * Waits until a node reports a trigger of this kind, such as taking a snapshot or becoming the
+   * leader. Ignores the first `skipCount` such triggers. Resolves to that node, or to null on
+   * timeout.
    */
-  forStep(
-    kind: DenseStepKind,
+  forTrigger(
+    kind: DenseTriggerKind,
     timeoutMs: number,
     skipCount: number,
     nodes?: readonly string[],
   ): Promise<string | null> {
-    this.#stepSleeper = cancellableSleep(this.#clock);
-    return waitForStep(
+    this.#triggerSleeper = cancellableSleep(this.#clock);
+    return waitForTrigger(
       this.#cluster,
       kind,
-      this.#stepSleeper,
+      this.#triggerSleeper,
       this.isStopped ? 0 : Math.max(0, timeoutMs),
       skipCount,
       nodes,

@@ -8,14 +8,14 @@ import { ProtocolMonitor } from './monitors/protocol-monitor.ts';
 import { allRareStates } from './monitors/rare-states.ts';
 import { raftSettings } from './options.ts';
 import { hasFullSegment, logCorruption, storedLog } from './simulated-log.ts';
-import { withStepListener } from './steps.ts';
+import { withTriggerListener } from './triggers.ts';
 
 /**
  * Creates the monitors of one simulated cluster, and connects each starting node to them. They call
- * `onViolation` when a node breaks a rule, and `onStep` when a node does something that a fault can
- * be timed to, such as starting an election.
+ * `onViolation` when a node breaks a rule, and `onTrigger` when a node does something that a fault
+ * can be timed to, such as starting an election.
  */
-const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation, onStep, cluster) => {
+const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation, onTrigger, cluster) => {
   const monitor = new ProtocolMonitor(onViolation);
   const settings = raftSettings(cluster.options);
   const availability = new AvailabilityMonitor(settings, cluster, (violation) => monitor.check(violation));
@@ -28,7 +28,7 @@ const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation
         () => storedLog(disk),
       );
       const context = { node, settings, disk, onViolation: monitor.check.bind(monitor) };
-      return withStepListener(node, withOperationChecks(context, availability.observer(node, protocol)), onStep);
+      return withTriggerListener(node, withOperationChecks(context, availability.observer(node, protocol)), onTrigger);
     },
     onFaultsChanged: (faults) => availability.onFaultsChanged(faults),
     onRollback: (node) => monitor.onRollback(node),

@@ -21,17 +21,17 @@ const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(
 
 /**
  * Explains an anomaly, which `focus` describes, from traces that may be partial. It uses the
- * explainer for complete traces, and removes the unproven clauses from each sentence (`step`) that
+ * explainer for complete traces, and removes the unproven clauses from each sentence (`row`) that
  * the explainer emits. It never assumes that the nodes' timestamps come from one clock (`isExact`).
  */
 const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
   const view = new ClusterView(nodes, { isExact: false });
   const unknownElectionTimeoutMs = 0;
-  const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, (step) => {
-    const text = step.text.replace(unprovenClause, '');
+  const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, (row) => {
+    const text = row.text.replace(unprovenClause, '');
     // An "although" clause says which rule was broken. So a shortened sentence shows a violation
     // only if it still has such a clause.
-    emit(text === step.text ? step : { ...step, text, isViolation: text.includes(', although') });
+    emit(text === row.text ? row : { ...row, text, isViolation: text.includes(', although') });
   });
 
   // Report lost messages only if the system traces `receive` lines. Otherwise every message would

@@ -4,7 +4,7 @@ import type { Operation } from '../history/operation.ts';
 import type { Explanation } from '../system/explanation.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
 import type { SystemObserver } from '../system/observer.ts';
-import type { RunSteps } from './explanation/diagram-data.ts';
+import type { RunRows } from './explanation/diagram-data.ts';
 
 /** A history and its checker results. */
 export interface AnalyzedHistory {
@@ -87,7 +87,7 @@ export interface ReportInput extends RunData {
   readonly explanations: readonly Explanation[];
   readonly output: NodeOutput;
   /** The rows that the sequence diagram shows when no anomaly's explanation is selected. */
-  readonly runSteps: RunSteps;
+  readonly runRows: RunRows;
   /** The files to link to. Null if the page will not be stored in the run's folder. */
   readonly files: readonly RunFile[] | null;
 }

@@ -38,7 +38,7 @@ export interface Stall {
 }
 
 /** The reason for a stall: a sentence without a full stop, and the nodes that it is about. */
-export interface StallCause extends Pick<ExplanationStep, 'nodes' | 'text'> {
+export interface StallCause extends Pick<DiagramRow, 'nodes' | 'text'> {
   /**
    * Whether this is the whole explanation, so that the report need not add crashes or client
    * errors.
@@ -47,47 +47,47 @@ export interface StallCause extends Pick<ExplanationStep, 'nodes' | 'text'> {
 }
 
 /**
- * One step of an explanation: an event on a node, or a message between two nodes. Times are in
- * nanoseconds since the run began.
+ * One row of a report's sequence diagram: an event on a node, or a message between two nodes. Times
+ * are in nanoseconds since the run began.
  */
-export interface ExplanationStep {
+export interface DiagramRow {
   readonly timeNs: number;
   /**
    * A `late` message was sent before the anomaly and arrived after it. For `late` and `lost`
    * messages, `timeNs` is the time of sending.
    */
   readonly kind: 'event' | 'message' | 'late' | 'lost' | 'crash' | 'start';
-  /** The nodes affected by the step. For a message, this is the receiver. */
+  /** The nodes affected by the row. For a message, this is the receiver. */
   readonly nodes: readonly string[];
-  /** The sender, if the step is a message. */
+  /** The sender, if the row is a message. */
   readonly from?: string;
   /** The time at which the message was sent. */
   readonly sentNs?: number;
   readonly text: string;
-  /** The step's importance, from 1 (essential) to 6 (routine). */
+  /** The row's importance, from 1 (essential) to 6 (routine). */
   readonly priority: 1 | 2 | 3 | 4 | 5 | 6;
-  /** Whether this step is something that a correct system would not do. */
+  /** Whether this row shows something that a correct system would not do. */
   readonly isViolation?: boolean;
-  /** Whether, in this step, a node finds that a power cut has lost a file's unsynced data. */
+  /** Whether, in this row, a node finds that a power cut has lost a file's unsynced data. */
   readonly isDataLoss?: boolean;
-  /** Whether the anomaly is about this step. */
+  /** Whether the anomaly is about this row. */
   readonly isCited?: boolean;
-  /** The stage of an election that this step belongs to, if any. */
+  /** The stage of an election that this row belongs to, if any. */
   readonly election?: 'pre-vote' | 'started' | 'won';
-  /** The history index of the client's invocation or completion that this step shows. */
+  /** The history index of the client's invocation or completion that this row shows. */
   readonly operation?: number;
-  /** Set if the step is a client's request to a node, or a node's successful response. */
+  /** Set if the row is a client's request to a node, or a node's successful response. */
   readonly client?: 'request' | 'response';
-  /** If the step is about a fault, that fault's index in the report's list of faults. */
+  /** If the row is about a fault, that fault's index in the report's list of faults. */
   readonly fault?: number;
   /**
-   * A key for grouping repetitive steps, such as successive election attempts. The diagram shows
-   * only the first and last in a series of steps with the same key.
+   * A key for grouping repetitive rows, such as successive election attempts. The diagram shows
+   * only the first and last in a series of rows with the same key.
    */
   readonly groupKey?: string;
   /**
-   * The line of the user's code that took this step, as `file:line` relative to the project. Absent
-   * if it is not known.
+   * The line of the user's code that caused this event, as `file:line` relative to the project.
+   * Absent if it is not known.
    */
   readonly source?: string | undefined;
   /**
@@ -97,16 +97,16 @@ export interface ExplanationStep {
   readonly headers?: readonly (readonly [name: string, value: string])[] | undefined;
 }
 
-/** The events that explain an anomaly. The page shows `steps`, which are in chronological order. */
+/** The events that explain an anomaly. The page shows `rows`, which are in chronological order. */
 export interface Explanation {
-  readonly steps: readonly ExplanationStep[];
-  /** The one of `steps` that caused the anomaly. Null if the traces show none. */
-  readonly cause: ExplanationStep | null;
+  readonly rows: readonly DiagramRow[];
+  /** The one of `rows` that caused the anomaly. Null if the traces show none. */
+  readonly cause: DiagramRow | null;
   /**
    * The index of the fault that exposed the cause, such as the power cut after a missing fsync. In
-   * contrast, `cause.fault` is set only if that step itself describes a fault.
+   * contrast, `cause.fault` is set only if that row itself describes a fault.
    */
   readonly fault?: number | undefined;
-  /** The number of steps in the same period that the page does not show. */
+  /** The number of rows in the same period that the page does not show. */
   readonly omitted: { readonly messages: number; readonly others: number };
 }

@@ -2,7 +2,7 @@ import { UsageError } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { ProtocolRule, RuleViolation } from '../checker/protocol.ts';
 import type { Pair } from '../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep, StallCause } from './explanation.ts';
+import type { AnomalyFocus, DiagramRow, StallCause } from './explanation.ts';
 import type { NodeStatus } from './node-status.ts';
 import type { NodeTrace } from './node-trace.ts';
 import type { SystemOptions } from './tuning.ts';
@@ -32,12 +32,12 @@ export interface SystemObserver {
 export interface HookedObserver extends SystemObserver {
   /**
    * Watches the nodes of one simulated cluster. Calls `onViolation` once for each protocol rule
-   * that the nodes violate. Calls `onStep` when a node does something that a fault can be timed to,
-   * such as starting an election or storing a snapshot.
+   * that the nodes violate. Calls `onTrigger` when a node does something that a fault can be timed
+   * to, such as starting an election or storing a snapshot.
    */
   readonly createMonitor?: (
     onViolation: (violation: RuleViolation) => void,
-    onStep: (step: TriggerStep) => void,
+    onTrigger: (trigger: Trigger) => void,
     cluster: MonitorContext,
   ) => ClusterMonitor;
   /**
@@ -86,7 +86,7 @@ export function raftTraces({
 }
 
 /**
- * Steps that can trigger a fault:
+ * The triggers that `every=` accepts:
  * - `candidacy`: the node starts an election.
  * - `snapshot`: the node has stored a snapshot of its own state.
  * - `catch-up`: the node sends a snapshot to a node that lags far behind, receives part of a
@@ -94,11 +94,11 @@ export function raftTraces({
  * - `start`: the node's process starts.
  * - `config-change`: the node learns of a membership change in progress.
  */
-export const stepKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'config-change'] as const;
-export type StepKind = (typeof stepKinds)[number];
+export const triggerKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'config-change'] as const;
+export type TriggerKind = (typeof triggerKinds)[number];
 
 /**
- * The schedule `every=dense` injects many short faults. The steps above trigger them, as do these:
+ * The schedule `every=dense` injects many short faults. The triggers above start them, as do these:
  * - `elected`: the node has become the leader.
  * - `append`: the node adds entries to its log.
  * - `truncation`: the node drops or replaces entries at the end of its log.
@@ -107,13 +107,14 @@ export type StepKind = (typeof stepKinds)[number];
  *
  * The simulator itself reports `start` and `sync`.
  */
-export const denseStepKinds = [...stepKinds, 'elected', 'append', 'truncation', 'install', 'sync'] as const;
-export type DenseStepKind = (typeof denseStepKinds)[number];
+export const denseTriggerKinds = [...triggerKinds, 'elected', 'append', 'truncation', 'install', 'sync'] as const;
+export type DenseTriggerKind = (typeof denseTriggerKinds)[number];
 
-export interface TriggerStep {
-  readonly kind: DenseStepKind;
+/** An event in a node that a fault can be timed to. */
+export interface Trigger {
+  readonly kind: DenseTriggerKind;
   readonly node: string;
-  /** The node's commit index after the step, if it is known. */
+  /** The node's commit index after the trigger, if it is known. */
   readonly commitIndex?: number;
 }
 
@@ -214,7 +215,7 @@ export interface TraceObserver {
     focus: AnomalyFocus,
     nodes: readonly string[],
     isExact: boolean,
-    emit: (step: ExplanationStep) => void,
+    emit: (row: DiagramRow) => void,
     options: SystemOptions,
   ): TraceExplainer;
 }
@@ -288,7 +289,7 @@ export interface TraceExplainer {
    * dependencies. The result's `nodes` names that dependency. Returns null if the traces show no
    * such call.
    */
-  describeCall?(dependencies: readonly string[]): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null;
+  describeCall?(dependencies: readonly string[]): Pick<DiagramRow, 'nodes' | 'text' | 'source'> | null;
   /** Records that a node has had a power loss. It is called when the power returns. */
   addPowerLoss?(node: string): void;
   /**

@@ -1,8 +1,8 @@
-// Turns the bridges' traces (bridge/trace.mjs) into the steps of the sequence diagram. A program
+// Turns the bridges' traces (bridge/trace.mjs) into the rows of the sequence diagram. A program
 // may speak any protocol, so its messages are quoted and never interpreted, and none is blamed.
 // Only their times, their links and the equality of their types decide which ones stand out.
 
-import type { AnomalyFocus, ExplanationStep, TraceObserver } from 'raft-chaos';
+import type { AnomalyFocus, DiagramRow, TraceObserver } from 'raft-chaos';
 
 interface Sent {
   readonly event: 'send';
@@ -31,7 +31,7 @@ const slowNs = 200e6;
 const seriesGapNs = 1e9;
 /** The traces' clock is aligned with the history's only to about a millisecond. */
 const clockErrorNs = 2e6;
-/** These limits leave room for faults and operations among the 60 steps of an explanation. */
+/** These limits leave room for faults and operations among the 60 rows of an explanation. */
 const maxShown = { duringWrites: 10, beforeCrash: 3, seriesStarts: 20 };
 
 export const messageTraces: TraceObserver = {
@@ -69,7 +69,7 @@ export const messageTraces: TraceObserver = {
         const messages = sent.filter(hasKnownOutcome);
         const priorities = prioritize(messages, focus);
         for (const message of messages) {
-          emit(stepOf(message, priorities.get(message) ?? 6));
+          emit(rowOf(message, priorities.get(message) ?? 6));
         }
       },
     };
@@ -80,7 +80,7 @@ export const messageTraces: TraceObserver = {
 function prioritize(messages: readonly Message[], focus: AnomalyFocus) {
   const starts = seriesStarts(messages);
   const cited = [...duringWrites(messages, focus), ...beforeCrash(messages, focus)];
-  return new Map<Message, ExplanationStep['priority']>([
+  return new Map<Message, DiagramRow['priority']>([
     ...starts.map((message, index) => [message, starts.length - index <= maxShown.seriesStarts ? 2 : 3] as const),
     ...cited.map((message) => [message, 1] as const),
   ]);
@@ -125,7 +125,7 @@ function beforeCrash(messages: readonly Message[], { anomaly, untilNs }: Anomaly
   return received.slice(-maxShown.beforeCrash);
 }
 
-function stepOf(message: Message, priority: ExplanationStep['priority']): ExplanationStep {
+function rowOf(message: Message, priority: DiagramRow['priority']): DiagramRow {
   const { from, to, type, fields, sentNs, arrivedNs } = message;
   const text = `${from} sends ${to} ${type}${fields === '' ? '' : ` {${fields}}`}`;
   if (arrivedNs === undefined) {

@@ -5,9 +5,9 @@ import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { prepareSystem } from '../../src/controller/spec/user-module.ts';
 import { extractFaultPlan } from '../../src/nemesis/plan.ts';
-import { StepFeed } from '../../src/nemesis/steps.ts';
+import { TriggerFeed } from '../../src/nemesis/triggers.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
-import { denseStepKinds, type TriggerStep } from '../../src/system/observer.ts';
+import { denseTriggerKinds, type Trigger } from '../../src/system/observer.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 import { withOverrides } from './with-overrides.ts';
 
@@ -31,16 +31,16 @@ it('injects many short faults that mostly leave a majority, some of them right a
     concurrency: 30,
   };
   const kinds = new Set<string>();
-  const lastStepNs = new Map<string, number>();
+  const lastTriggerNs = new Map<string, number>();
   const killDelaysMs: number[] = [];
   const prepare = (cluster: SimCluster): void => {
-    cluster.inspector.onStep(({ kind, node }) => {
+    cluster.inspector.onTrigger(({ kind, node }) => {
       kinds.add(kind);
-      lastStepNs.set(node, cluster.clock.nowNs());
+      lastTriggerNs.set(node, cluster.clock.nowNs());
     });
     const kill = cluster.kill.bind(cluster);
     cluster.kill = (node) => {
-      killDelaysMs.push((cluster.clock.nowNs() - lastStepNs.get(node)!) / 1e6);
+      killDelaysMs.push((cluster.clock.nowNs() - lastTriggerNs.get(node)!) / 1e6);
       return kill(node);
     };
   };
@@ -55,7 +55,7 @@ it('injects many short faults that mostly leave a majority, some of them right a
   const outages = faults.filter(({ startTime }) => hitAt(startTime).size > 1);
   expect(results.valid).toBe(true);
   // Truncations are too rare to count on here.
-  expect(denseStepKinds.filter((kind) => kind !== 'truncation' && !kinds.has(kind))).toEqual([]);
+  expect(denseTriggerKinds.filter((kind) => kind !== 'truncation' && !kinds.has(kind))).toEqual([]);
   expect(faults.length).toBeGreaterThan(25);
   expect(Math.min(...faults.map(durationMs))).toBeLessThan(10);
   expect(Math.max(...faults.map(durationMs))).toBeLessThan(8 * 60);
@@ -67,13 +67,13 @@ it('injects many short faults that mostly leave a majority, some of them right a
 it('sees the truncation of the log of a deposed leader', async () => {
   const nemeses = ['partition:shape=isolate-leader:at=0.1:for=1.5'];
   const spec = specOf({ backend: 'sim', nodeCount: 3, rate: 40, timeLimitMs: 2000, nemeses }, 1);
-  const steps: TriggerStep[] = [];
+  const triggers: Trigger[] = [];
 
   const { results } = await simulateRun(spec, {
-    prepare: (cluster) => cluster.inspector.onStep((step) => steps.push(step)),
+    prepare: (cluster) => cluster.inspector.onTrigger((trigger) => triggers.push(trigger)),
   });
 
-  expect(steps.find(({ kind }) => kind === 'truncation')).toMatchObject({ node: results.faults[0]!.leader });
+  expect(triggers.find(({ kind }) => kind === 'truncation')).toMatchObject({ node: results.faults[0]!.leader });
 });
 
 it('gives the same history when its faults are replayed as a plan', async () => {
@@ -129,7 +129,7 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
     timeLimitMs: 30_000,
   });
   const kinds = new Set<string>();
-  const prepare = (cluster: SimCluster) => void cluster.inspector.onStep(({ kind }) => void kinds.add(kind));
+  const prepare = (cluster: SimCluster) => void cluster.inspector.onTrigger(({ kind }) => void kinds.add(kind));
 
   const { results } = await simulateRun(spec, { system: system.definition, prepare });
 
@@ -140,9 +140,9 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
 
 it('infers steps and the leader from statuses, if no observer reports them', () => {
   const cluster = createSimulation(denseSpec(['kill']), { traced: false });
-  const feed = new StepFeed(withOverrides(cluster, { inspector: null }));
-  const steps: TriggerStep[] = [];
-  feed.subscribe((step) => void steps.push(step));
+  const feed = new TriggerFeed(withOverrides(cluster, { inspector: null }));
+  const triggers: Trigger[] = [];
+  feed.subscribe((trigger) => void triggers.push(trigger));
 
   feed.observe('n1', { isLeader: true, lastIndex: 7 });
   feed.observe('n2', { isLeader: false, lastIndex: 5 });
@@ -153,5 +153,5 @@ it('infers steps and the leader from statuses, if no observer reports them', () 
   feed.observe('n1', { isLeader: false, lastIndex: 6 });
   feed.observe('n2', null);
   expect(feed.leader()).toBeNull();
-  expect(steps.map(({ kind, node }) => `${node} ${kind}`)).toEqual(['n2 elected', 'n2 append', 'n1 truncation']);
+  expect(triggers.map(({ kind, node }) => `${node} ${kind}`)).toEqual(['n2 elected', 'n2 append', 'n1 truncation']);
 });

@@ -1,10 +1,10 @@
-import { packSteps } from '../../src/report/explanation/run-steps.ts';
+import { packRows } from '../../src/report/explanation/run-rows.ts';
 import type { ReportInput, RunData } from '../../src/report/input.ts';
 import type { Explanation } from '../../src/system/explanation.ts';
 import { nodeTraces } from './fixture-traces.ts';
 
 /**
- * Creates an explanation with every kind of step, including malicious strings. Empty for a run
+ * Creates an explanation with every kind of row, including malicious strings. Empty for a run
  * without an anomaly.
  */
 function explain({ results, test }: RunData): Explanation[] {
@@ -24,7 +24,7 @@ function explain({ results, test }: RunData): Explanation[] {
   return [
     {
       cause,
-      steps: [
+      rows: [
         { ...at(8), kind: 'crash', text: `Fault F2 begins: kill ${node}`, fault: 1 },
         { ...at(8.5), kind: 'start', text: `${node} starts again in term 3` },
         { ...at(8.6), kind: 'message', from: other, sentNs: 8.1e9, text: `${other} votes for ${node} in term 4` },
@@ -49,8 +49,8 @@ export function reportInput(run: RunData, changes: Partial<ReportInput> = {}): R
     ...run,
     traces: nodeTraces(),
     explanations: explain(run),
-    runSteps: {
-      packed: packSteps(explain(run)[0]?.steps ?? []),
+    runRows: {
+      packed: packRows(explain(run)[0]?.rows ?? []),
       momentsNs: [0],
       radiusNs: { important: null, routine: null },
       tracedUntilNs: null,

@@ -130,7 +130,7 @@ describe('the report of other runs', () => {
   it('without a verdict starts with its cause, if there is one', () => {
     const run = validRun();
     const cause = { timeNs: 5e9, kind: 'event', nodes: ['n1'], text: 'n1 rejects entry 190', priority: 1 } as const;
-    const explanations = [{ steps: [cause], cause, omitted: { messages: 0, others: 0 } }];
+    const explanations = [{ rows: [cause], cause, omitted: { messages: 0, others: 0 } }];
     const page = renderReport(reportInput({ ...run, results: { ...run.results, valid: 'unknown' } }, { explanations }));
     expect(page.slice(page.indexOf('<header'), page.indexOf('id="lanes"'))).toContain(cause.text);
   });

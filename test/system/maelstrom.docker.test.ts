@@ -25,7 +25,7 @@ it.runIf(canRun)("runs a Maelstrom node from a user's folder, and shows its mess
 
     const page = readFileSync(join(project, 'runs/latest/report.html'), 'utf8');
     const [, packed = ''] = /id="diagram-data">.*?"packed":"([^"]+)"/.exec(page) ?? [];
-    const steps = gunzipSync(Buffer.from(packed, 'base64')).toString();
-    expect(steps).toMatch(/n1 sends n2 gossip \{[^}]+\}: message lost.*n1 sends n2 gossip \{[^}]+\}"/);
+    const rows = gunzipSync(Buffer.from(packed, 'base64')).toString();
+    expect(rows).toMatch(/n1 sends n2 gossip \{[^}]+\}: message lost.*n1 sends n2 gossip \{[^}]+\}"/);
   });
 });

@@ -7,7 +7,7 @@ import { text } from 'node:stream/consumers';
 import {
   type AnomalyFocus,
   type ClusterInfo,
-  type ExplanationStep,
+  type DiagramRow,
   NotLeader,
   ResponseError,
   type TestedNode,
@@ -189,8 +189,8 @@ describe('the messages in the diagram', () => {
   ];
   const pings = (...timesMs: number[]) => timesMs.flatMap((ms) => delivered(ms, 'ping'));
 
-  /** Returns the steps that are not routine, each with the time at which it was sent. */
-  function importantSteps(lines: readonly Line[], about: object = {}): string[] {
+  /** Returns the rows that are not routine, each with the time at which it was sent. */
+  function importantRows(lines: readonly Line[], about: object = {}): string[] {
     const focus = {
       anomaly: {},
       untilNs: 9e9,
@@ -198,15 +198,13 @@ describe('the messages in the diagram', () => {
       isRead: () => false,
       ...about,
     } as unknown as AnomalyFocus;
-    const steps: ExplanationStep[] = [];
-    const explainer = messageTraces.explain(focus, ['n1', 'n2'], false, (step) => steps.push(step), {});
+    const rows: DiagramRow[] = [];
+    const explainer = messageTraces.explain(focus, ['n1', 'n2'], false, (row) => rows.push(row), {});
     for (const [ms, node, fields] of lines) {
       explainer.addEvent(ms * 1e6, messageTraces.parse(JSON.stringify({ time: ms * 1e6, ...fields }), node)!);
     }
     explainer.finish(9e9);
-    return steps
-      .filter(({ priority }) => priority <= 3)
-      .map((step) => `${(step.sentNs ?? step.timeNs) / 1e6} ${step.text}`);
+    return rows.filter(({ priority }) => priority <= 3).map((row) => `${(row.sentNs ?? row.timeNs) / 1e6} ${row.text}`);
   }
 
   it('stand out where the traffic changes, and are not interpreted', () => {
@@ -217,7 +215,7 @@ describe('the messages in the diagram', () => {
       send(300, 'ping'),
       ...pings(600, 700),
     ];
-    expect(importantSteps(lines)).toEqual([
+    expect(importantRows(lines)).toEqual([
       '0 n1 sends n2 ping',
       '150 n1 sends n2 vote',
       '200 n1 sends n2 ping: message lost',
@@ -228,8 +226,8 @@ describe('the messages in the diagram', () => {
   it('stand out during a cited write, and before a crash', () => {
     const write = { invocation: { index: 1, node: 'n1', time: 90e6 }, completion: { time: 110e6 } };
     const lines = pings(0, 100, 200, 300, 400);
-    expect(importantSteps(lines, { operations: [write], cited: new Set([1]) }).map(parseFloat)).toEqual([0, 100]);
-    expect(importantSteps(lines, { anomaly: { kind: 'node-crash', nodes: ['n2'] } }).map(parseFloat)).toEqual([
+    expect(importantRows(lines, { operations: [write], cited: new Set([1]) }).map(parseFloat)).toEqual([0, 100]);
+    expect(importantRows(lines, { anomaly: { kind: 'node-crash', nodes: ['n2'] } }).map(parseFloat)).toEqual([
       0, 200, 300, 400,
     ]);
   });
@@ -241,7 +239,7 @@ describe('the messages in the diagram', () => {
       [900, 'n2', { event: 'full' }],
       send(950, 'ping'),
     ];
-    expect(importantSteps(lines)).toEqual([expect.stringContaining('size limit'), '5 n1 sends n2 ping']);
+    expect(importantRows(lines)).toEqual([expect.stringContaining('size limit'), '5 n1 sends n2 ping']);
   });
 
   it.each(['{"time":1', 'null', '{}'])('skip the line %s', (line) => {

@@ -1,4 +1,4 @@
-// Draws a sequence diagram in two layers. The steps (the events that explain an anomaly) are an
+// Draws a sequence diagram in two layers. The rows (the events that explain an anomaly) are an
 // HTML list, whose text wraps and can be selected. Beside it lies an SVG with the lifelines and
 // arrows, which reuses the layout code of the model checker's diagrams. Lifeline 0 stands for all
 // clients, and each node has one after it.
@@ -7,15 +7,15 @@ import { layoutDiagram } from '../../model/diagram-layout.ts';
 import type { DiagramStep } from '../../model/model.ts';
 import { drawLines } from '../../model/sequence-diagram.ts';
 import { type Content, type Html, html, rawHtml } from '../../report/html.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 
-/** The steps that a diagram shows. */
+/** The rows that a diagram shows. */
 export interface Drawing {
   readonly nodes: readonly string[];
-  readonly steps: readonly ExplanationStep[];
-  /** The nodes that are down before the first step. */
+  readonly rows: readonly DiagramRow[];
+  /** The nodes that are down before the first row. */
   readonly down: readonly string[];
-  /** The index of the step that caused the anomaly, or -1. */
+  /** The index of the row that caused the anomaly, or -1. */
   readonly cause: number;
 }
 
@@ -33,25 +33,25 @@ const noLifeline = -1;
 const columnSize = { minPx: 54, charPx: 8, paddingPx: 12, maxShare: 0.45 };
 
 /**
- * Renders the column names and a list with a row for each step. That is the whole diagram on a
+ * Renders the column names and a list with an item for each row. That is the whole diagram on a
  * narrow screen.
  */
-export function stepRows({ nodes, steps, cause }: Drawing): Html {
-  const rows = steps.map((step, index) => {
-    const { timeNs, text, isViolation, fault } = step;
+export function rowList({ nodes, rows, cause }: Drawing): Html {
+  const items = rows.map((row, index) => {
+    const { timeNs, text, isViolation, fault } = row;
     const classes = [isViolation && 'wrong', fault !== undefined && 'of-fault', index === cause && 'is-cause'];
     const className = classes.filter(Boolean).join(' ');
     const causeLabel = index === cause ? html`<strong>Cause</strong> ` : null;
     const time = html`<button type="button" tabindex="-1">${(timeNs / 1e9).toFixed(3)} s</button>`;
     return html`<li class="${className}" data-row="${index}">${time}
-<div>${causeLabel}${text}${stepDetails(step)}</div></li>`;
+<div>${causeLabel}${text}${rowDetails(row)}</div></li>`;
   });
   const names = nodes.map((node) => html`<span>${node}</span>`);
   return html`<div class="names" aria-hidden="true"><span>clients</span>${names}</div>
-<div class="steps"><div class="lines" aria-hidden="true"></div><ol>${rows}</ol></div>`;
+<div class="steps"><div class="lines" aria-hidden="true"></div><ol>${items}</ol></div>`;
 }
 
-function stepDetails({ operation, source, headers = [] }: ExplanationStep): Content {
+function rowDetails({ operation, source, headers = [] }: DiagramRow): Content {
   const lines = headers.map(([name, value]) => html`<code>${name}: ${value}</code>`);
   return [
     operation !== undefined && html` <span class="note">#${operation}</span>`,
@@ -64,7 +64,7 @@ function stepDetails({ operation, source, headers = [] }: ExplanationStep): Cont
  * Draws the lifelines and arrows beside the rows in `box`, whose heights depend on how their text
  * wraps.
  */
-export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): void {
+export function drawArrows(box: HTMLElement, { nodes, rows, down }: Drawing): void {
   const columns = ['clients', ...nodes];
   const longest = Math.max(...nodes.map(({ length }) => length));
   // A name that does not fit wraps within its column.
@@ -79,7 +79,7 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
   // The first row lies above the visible area. It stands for the past: earlier crashes, and the
   // origin of messages that were sent earlier.
   const past = markStep('crash', down.map(lifelineOf), '');
-  const drawn = steps.map((_, index) => diagramStep(steps, index, lifelineOf));
+  const drawn = rows.map((_, index) => diagramStep(rows, index, lifelineOf));
   const size = { firstX: gap / 2, lifelineGap: gap, rowHeights: [2 * rowMiddle, ...heights] };
   const layout = layoutDiagram(
     columns.map(() => ''),
@@ -101,18 +101,14 @@ export function drawArrows(box: HTMLElement, { nodes, steps, down }: Drawing): v
 }
 
 /**
- * These kinds of steps have a special symbol on the lifeline. All others get the generic symbol,
+ * These kinds of rows have a special symbol on the lifeline. All others get the generic symbol,
  * which the layout code calls `choice`.
  */
-const markKinds: Partial<Record<ExplanationStep['kind'], DiagramStep['kind']>> = { crash: 'crash', start: 'recover' };
+const markKinds: Partial<Record<DiagramRow['kind'], DiagramStep['kind']>> = { crash: 'crash', start: 'recover' };
 
-/** Converts the step at `index` to an arrow, or else to a mark on its nodes' lifelines. */
-function diagramStep(
-  steps: readonly ExplanationStep[],
-  index: number,
-  lifelineOf: (node: string) => number,
-): DiagramStep {
-  const { kind, nodes, text, from, client, sentNs, timeNs } = steps[index]!;
+/** Converts the row at `index` to an arrow, or else to a mark on its nodes' lifelines. */
+function diagramStep(rows: readonly DiagramRow[], index: number, lifelineOf: (node: string) => number): DiagramStep {
+  const { kind, nodes, text, from, client, sentNs, timeNs } = rows[index]!;
   // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their
   // description.
   const names = nodes.length > 0 ? nodes : text.split(/[\s,;]+/);
@@ -120,15 +116,15 @@ function diagramStep(
   const [node] = lifelines;
 
   // Row 0 stands for the past.
-  const row = index + 1;
-  // The arrow starts in the row `sentIn`, and ends in this step's row.
+  const rowNumber = index + 1;
+  // The arrow starts in the row `sentIn`, and ends in this row.
   const arrow = (sender: number, receiver: number, sentIn: number): DiagramStep => ({
     ...markStep(kind === 'lost' ? 'drop' : 'deliver', [receiver], text),
     message: { id: -1, from: sender, sentIn },
   });
 
   if (node !== undefined && client !== undefined) {
-    return client === 'request' ? arrow(clientLifeline, node, row) : arrow(node, clientLifeline, row);
+    return client === 'request' ? arrow(clientLifeline, node, rowNumber) : arrow(node, clientLifeline, rowNumber);
   }
 
   const sender = from === undefined ? noLifeline : lifelineOf(from);
@@ -140,16 +136,16 @@ function diagramStep(
     return { ...markStep('choice', [sender], text), sent: [{ id: index, to: node, label: text }] };
   }
   if (sentNs === undefined || sentNs >= timeNs) {
-    return arrow(sender, node, row);
+    return arrow(sender, node, rowNumber);
   }
-  // A message that was sent between two steps starts between their rows.
-  const before = steps.findLastIndex((step) => step.timeNs <= sentNs);
+  // A message that was sent between two rows starts between them.
+  const before = rows.findLastIndex((row) => row.timeNs <= sentNs);
   const rowBefore = before + 1;
-  const wasSentInThatStep = steps[before]?.timeNs === sentNs;
-  return arrow(sender, node, wasSentInThatStep ? rowBefore : rowBefore + 0.5);
+  const wasSentInThatRow = rows[before]?.timeNs === sentNs;
+  return arrow(sender, node, wasSentInThatRow ? rowBefore : rowBefore + 0.5);
 }
 
-/** A step without an arrow. If it has no lifeline, its mark lies outside the visible area. */
+/** A row without an arrow. If it has no lifeline, its mark lies outside the visible area. */
 function markStep(
   kind: DiagramStep['kind'],
   [lifeline = noLifeline, ...others]: readonly number[],

@@ -1,11 +1,10 @@
-// The sentences around the sequence diagram, which say how to read it and what it leaves out. A
-// *step* is one event in the diagram, such as a message or a crash.
+// The sentences around the sequence diagram, which say how to read it and what it leaves out.
 
 import { formatDuration, formatSeconds, plural } from '../../base/format.ts';
 import type { DiagramData, ShownExplanation } from '../../report/explanation/diagram-data.ts';
 import { type Html, html } from '../../report/html.ts';
 
-/** Returns a note if no step is known to have caused the anomaly (`cause` is then negative). */
+/** Returns a note if no row is known to have caused the anomaly (`cause` is then negative). */
 export function explanationSummary({ cause }: ShownExplanation): Html {
   const noCause =
     cause < 0 && html`<p class="note">No single step is known to have caused this. Read the steps from their end.</p>`;
@@ -22,8 +21,8 @@ export function describeOmitted({ omitted: { messages, others } }: ShownExplanat
 }
 
 /**
- * Says which steps were kept if not all fit in the page: those within `radiusNs` of one of the
- * times in `momentsNs`. A null radius means that no step of that class was dropped. `momentsNs` is
+ * Says which rows were kept if not all fit in the page: those within `radiusNs` of one of the
+ * times in `momentsNs`. A null radius means that no row of that class was dropped. `momentsNs` is
  * `[0]` if the run had no crash, fault or anomaly.
  */
 export function describeSample({ radiusNs: { important, routine }, momentsNs }: DiagramData): string {
@@ -38,7 +37,7 @@ export function describeSample({ radiusNs: { important, routine }, momentsNs }: 
   return limits.length === 0 ? '' : `This page has ${limits.join(' and ')} of ${moments}.`;
 }
 
-/** Says where the steps come from. `tracedUntilNs` is null if the traces were read to their end. */
+/** Says where the rows come from. `tracedUntilNs` is null if the traces were read to their end. */
 export function describeTraces({ tracedUntilNs, hasUnreadTraces }: DiagramData): string {
   if (hasUnreadTraces) {
     return 'The run has traces, but reading them requires the system’s module. To see the messages between nodes, run “raft-chaos report <folder> --system <file>”.';

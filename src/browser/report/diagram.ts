@@ -1,27 +1,27 @@
-// The sequence diagram of a run's report: decides which steps to show for the selected moment, and
-// lets the user move the time cursor through them. A *step* is one row, such as a message or a
-// crash. diagram-drawing.ts draws the rows. The whole page shares one *selection*: the cursor's
-// time (`at`), a time `range`, and the id of an anomaly or operation (`item`).
+// The sequence diagram of a run's report: decides which rows to show for the selected moment, and
+// lets the user move the time cursor through them. diagram-drawing.ts draws the rows. The whole
+// page shares one *selection*: the cursor's time (`at`), a time `range`, and the id of an anomaly
+// or operation (`item`).
 //
-// A *view* is a list of steps: either the explanation of one anomaly, or the steps of the whole
-// run, optionally with routine ones such as heartbeats. At most `pageSize` steps are drawn at a
+// A *view* is a list of rows: either the explanation of one anomaly, or the rows of the whole
+// run, optionally with routine ones such as heartbeats. At most `pageSize` rows are drawn at a
 // time. An explanation's `item` is its anomaly's id, such as `A1`, and its `cause` is the index of
-// the step that caused the anomaly.
+// the row that caused the anomaly.
 
 import { formatSeconds } from '../../base/format.ts';
 import { type DiagramData, isRoutine, type ShownExplanation } from '../../report/explanation/diagram-data.ts';
 import { collapseRepeats } from '../../report/explanation/repeats.ts';
 import { type Html, html } from '../../report/html.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 import { byId, unpack } from '../dom.ts';
-import { type Drawing, drawArrows, stepRows } from './diagram-drawing.ts';
+import { type Drawing, drawArrows, rowList } from './diagram-drawing.ts';
 import { describeOmitted, describeSample, describeTraces, explanationSummary } from './diagram-notes.ts';
 import { currentSelection, onSelect, type Selection, select, setUrlParameters, urlParameters } from './selection.ts';
 
-/** The number of a run's steps that are drawn at once. */
+/** The number of a run's rows that are drawn at once. */
 const pageSize = 160;
-/** Stands for the index of a step that does not exist, as with `findIndex`. */
-const noStep = -1;
+/** Stands for the index of a row that does not exist, as with `findIndex`. */
+const noRow = -1;
 
 export async function enableDiagram(): Promise<void> {
   const data: DiagramData = JSON.parse(byId('diagram-data').textContent);
@@ -29,32 +29,32 @@ export async function enableDiagram(): Promise<void> {
   onSelect((selection) => diagram.show(selection));
 }
 
-/** Shows the explanation of the selected anomaly, or else the steps around the cursor. */
+/** Shows the explanation of the selected anomaly, or else the rows around the cursor. */
 class Diagram {
   readonly #box = byId('diagram-steps');
   readonly #viewMenu = byId('diagram-view', HTMLSelectElement);
   readonly #routineCheckbox = byId('diagram-routine', HTMLInputElement);
   readonly #data: DiagramData;
-  readonly #allSteps: readonly ExplanationStep[];
-  readonly #importantSteps: readonly ExplanationStep[];
+  readonly #allRows: readonly DiagramRow[];
+  readonly #importantRows: readonly DiagramRow[];
   readonly #resizes = new ResizeObserver(() => requestAnimationFrame(() => drawArrows(this.#box, this.#drawing)));
   #explanation: ShownExplanation | undefined;
-  /** All steps of the current view. Drawing begins at the index `#pageStart`. */
-  #steps: readonly ExplanationStep[] = [];
+  /** All rows of the current view. Drawing begins at the index `#pageStart`. */
+  #rows: readonly DiagramRow[] = [];
   #pageStart = 0;
-  #drawing: Drawing = { nodes: [], steps: [], down: [], cause: noStep };
+  #drawing: Drawing = { nodes: [], rows: [], down: [], cause: noRow };
   /**
-   * The index of the step at the cursor. The cursor alone does not determine it, because steps can
+   * The index of the row at the cursor. The cursor alone does not determine it, because rows can
    * share a time.
    */
-  #currentIndex = noStep;
+  #currentIndex = noRow;
 
-  constructor(data: DiagramData, steps: readonly ExplanationStep[]) {
+  constructor(data: DiagramData, rows: readonly DiagramRow[]) {
     this.#data = data;
-    this.#allSteps = steps;
-    // The cluster starts up before time 0. Those steps count as routine too.
-    const important = steps.filter((step) => !isRoutine(step) && step.timeNs >= 0);
-    this.#importantSteps = collapseRepeats(important, null);
+    this.#allRows = rows;
+    // The cluster starts up before time 0. Those rows count as routine too.
+    const important = rows.filter((row) => !isRoutine(row) && row.timeNs >= 0);
+    this.#importantRows = collapseRepeats(important, null);
 
     this.#box.addEventListener('click', (event) => this.#onClick(event));
     this.#box.addEventListener('keydown', (event) => this.#onKey(event));
@@ -66,13 +66,13 @@ class Diagram {
   }
 
   #onClick({ target }: MouseEvent): void {
-    // Opening the details of a step does not select it.
+    // Opening the details of a row does not select it.
     if (!(target instanceof Element) || target.closest('details')) {
       return;
     }
-    const row = target.closest('[data-row]');
-    if (row !== null) {
-      this.#selectStep(this.#pageStart + Number(row.getAttribute('data-row')));
+    const item = target.closest('[data-row]');
+    if (item !== null) {
+      this.#selectRow(this.#pageStart + Number(item.getAttribute('data-row')));
     }
   }
 
@@ -82,43 +82,43 @@ class Diagram {
     }
     event.preventDefault();
     this.#box.focus({ preventScroll: true });
-    this.#selectStep(this.#currentIndex + (event.key === 'ArrowUp' ? -1 : 1));
+    this.#selectRow(this.#currentIndex + (event.key === 'ArrowUp' ? -1 : 1));
   }
 
   /**
    * Moves the cursor when the user picks a view. For an explanation, it moves to the cause, or to
-   * the last step if no cause is known. For the view of the whole run, it stays at the current
-   * step.
+   * the last row if no cause is known. For the view of the whole run, it stays at the current
+   * row.
    */
   #onViewChosen(): void {
     const chosen = this.#data.explanations.find(({ item }) => item === this.#viewMenu.value);
-    // An unknown cause is -1, for which `at` returns the last step.
-    const step = chosen === undefined ? this.#steps[this.#currentIndex] : chosen.steps.at(chosen.cause);
-    select({ at: (step?.timeNs ?? 0) / 1e9, item: chosen?.item ?? null });
+    // An unknown cause is -1, for which `at` returns the last row.
+    const row = chosen === undefined ? this.#rows[this.#currentIndex] : chosen.rows.at(chosen.cause);
+    select({ at: (row?.timeNs ?? 0) / 1e9, item: chosen?.item ?? null });
   }
 
   show(selection: Selection): void {
-    // If the traces report elections, the important steps are enough to follow the run, so routine
-    // steps are hidden by default.
+    // If the traces report elections, the important rows are enough to follow the run, so routine
+    // rows are hidden by default.
     const routine = urlParameters().get('routine');
     this.#routineCheckbox.checked = routine === null ? !this.#data.hasElectionTraces : routine === '1';
     const explanation = this.#explanationFor(selection);
-    const steps = explanation?.steps ?? (this.#routineCheckbox.checked ? this.#allSteps : this.#importantSteps);
-    const isNewView = steps !== this.#steps;
+    const rows = explanation?.rows ?? (this.#routineCheckbox.checked ? this.#allRows : this.#importantRows);
+    const isNewView = rows !== this.#rows;
     this.#explanation = explanation;
-    this.#steps = steps;
+    this.#rows = rows;
 
     // Without a selected time, the whole run is shown from its start, and an explanation at its
     // cause.
     const defaultSeconds = explanation ? null : 0;
     const seconds = selection.at ?? selection.range?.[0] ?? defaultSeconds;
 
-    // Stay on the current step if it has the cursor's time, because other steps may have that time
+    // Stay on the current row if it has the cursor's time, because other rows may have that time
     // too.
-    const cause = explanation?.cause ?? noStep;
-    const currentStep = steps[this.#currentIndex];
-    if (isNewView || currentStep === undefined || currentStep.timeNs / 1e9 !== seconds) {
-      this.#currentIndex = stepAt(steps, seconds, cause);
+    const cause = explanation?.cause ?? noRow;
+    const currentRow = rows[this.#currentIndex];
+    if (isNewView || currentRow === undefined || currentRow.timeNs / 1e9 !== seconds) {
+      this.#currentIndex = rowAt(rows, seconds, cause);
     }
 
     const isDrawn = this.#currentIndex >= this.#pageStart && this.#currentIndex < this.#pageStart + pageSize;
@@ -126,7 +126,7 @@ class Diagram {
       this.#draw();
     }
     this.#highlightCurrent();
-    this.#reveal(isNewView && cause !== noStep ? cause : this.#currentIndex);
+    this.#reveal(isNewView && cause !== noRow ? cause : this.#currentIndex);
     this.#showCaptions(seconds);
   }
 
@@ -138,10 +138,10 @@ class Diagram {
   }
 
   #highlightCurrent(): void {
-    for (const row of this.#box.querySelectorAll('[aria-current]')) {
-      row.removeAttribute('aria-current');
+    for (const item of this.#box.querySelectorAll('[aria-current]')) {
+      item.removeAttribute('aria-current');
     }
-    this.#row(this.#currentIndex)?.setAttribute('aria-current', 'true');
+    this.#item(this.#currentIndex)?.setAttribute('aria-current', 'true');
   }
 
   #showCaptions(seconds: number | null): void {
@@ -156,18 +156,18 @@ class Diagram {
     ].join(' ');
   }
 
-  /** Draws one page of steps around the current one. */
+  /** Draws one page of rows around the current one. */
   #draw(): void {
-    const all = this.#steps;
+    const all = this.#rows;
     const explanation = this.#explanation;
     this.#pageStart = Math.max(0, Math.min(this.#currentIndex - pageSize / 2, all.length - pageSize));
-    const steps = all.slice(this.#pageStart, this.#pageStart + pageSize);
+    const rows = all.slice(this.#pageStart, this.#pageStart + pageSize);
     const down = nodesDownAfter(all.slice(0, this.#pageStart));
-    this.#drawing = { nodes: this.#data.nodes, steps, down, cause: explanation?.cause ?? noStep };
+    this.#drawing = { nodes: this.#data.nodes, rows, down, cause: explanation?.cause ?? noRow };
 
     const earlier = this.#pageButton(-1, 'Earlier steps');
     const later = this.#pageButton(pageSize, 'Later steps');
-    this.#box.innerHTML = html`${earlier}${stepRows(this.#drawing)}${later}`.text;
+    this.#box.innerHTML = html`${earlier}${rowList(this.#drawing)}${later}`.text;
     drawArrows(this.#box, this.#drawing);
 
     // The arrows must follow when the text of the rows wraps differently.
@@ -178,17 +178,17 @@ class Diagram {
   }
 
   /**
-   * Returns a button that selects a step just before or after the drawn steps, or null if there is
-   * no such step.
+   * Returns a button that selects a row just before or after the drawn rows, or null if there is
+   * no such row.
    */
-  #pageButton(row: number, label: string): Html | null {
-    if (this.#steps[this.#pageStart + row] === undefined) {
+  #pageButton(offset: number, label: string): Html | null {
+    if (this.#rows[this.#pageStart + offset] === undefined) {
       return null;
     }
-    return html`<button type="button" class="more" data-row="${row}">${label}</button>`;
+    return html`<button type="button" class="more" data-row="${offset}">${label}</button>`;
   }
 
-  #row(index: number): HTMLElement | undefined {
+  #item(index: number): HTMLElement | undefined {
     return this.#box.querySelectorAll('li')[index - this.#pageStart];
   }
 
@@ -196,50 +196,50 @@ class Diagram {
    * Scrolls the diagram to a row that is out of sight. `scrollIntoView` would scroll the page too.
    */
   #reveal(index: number): void {
-    const row = this.#row(index)?.getBoundingClientRect();
+    const item = this.#item(index)?.getBoundingClientRect();
     const { top, bottom, height } = this.#box.getBoundingClientRect();
     const namesHeight = this.#box.querySelector('.names')?.clientHeight ?? 0;
-    if (row === undefined || (row.top >= top + namesHeight && row.bottom <= bottom)) {
+    if (item === undefined || (item.top >= top + namesHeight && item.bottom <= bottom)) {
       return;
     }
 
     // Align the top of the box with the top of a row, so that no row is cut in half. Near the end
     // of the list, this needs padding below the last row.
     const viewHeight = height - namesHeight;
-    const rows = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
-    const listBottom = rows.at(-1)?.bottom ?? row.bottom;
-    const centredTop = row.top - (viewHeight - row.height) / 2;
-    const wantedTop = Math.min(centredTop, listBottom - viewHeight, row.top);
-    const topRow = rows.find((each) => each.top >= wantedTop) ?? row;
-    const padding = `${Math.max(0, topRow.top + viewHeight - listBottom)}px`;
+    const items = [...this.#box.querySelectorAll('li')].map((each) => each.getBoundingClientRect());
+    const listBottom = items.at(-1)?.bottom ?? item.bottom;
+    const centredTop = item.top - (viewHeight - item.height) / 2;
+    const wantedTop = Math.min(centredTop, listBottom - viewHeight, item.top);
+    const topItem = items.find((each) => each.top >= wantedTop) ?? item;
+    const padding = `${Math.max(0, topItem.top + viewHeight - listBottom)}px`;
     this.#box.querySelector<HTMLElement>('.steps')?.style.setProperty('padding-bottom', padding);
-    this.#box.scrollTop += topRow.top - top - this.#box.clientTop - namesHeight;
+    this.#box.scrollTop += topItem.top - top - this.#box.clientTop - namesHeight;
   }
 
-  #selectStep(index: number): void {
-    const step = this.#steps[index];
-    if (step === undefined) {
+  #selectRow(index: number): void {
+    const row = this.#rows[index];
+    if (row === undefined) {
       return;
     }
     this.#currentIndex = index;
-    const item = this.#explanation?.item ?? (step.operation === undefined ? null : `op${step.operation}`);
-    select({ at: step.timeNs / 1e9, item });
+    const item = this.#explanation?.item ?? (row.operation === undefined ? null : `op${row.operation}`);
+    select({ at: row.timeNs / 1e9, item });
   }
 
   /**
-   * Warns if the steps at the cursor are incomplete, so that the user does not conclude that
+   * Warns if the rows at the cursor are incomplete, so that the user does not conclude that
    * nothing happened.
    */
   #gapNote(seconds: number | null): Html {
-    if (this.#steps.length === 0) {
+    if (this.#rows.length === 0) {
       return html`<p class="note">There are no steps to show.</p>`;
     }
     if (seconds === null) {
       return html``;
     }
 
-    // To limit its size, the report embeds only the steps within `radiusNs` of a crash, an anomaly,
-    // or a fault's start or end (`momentsNs`). A null radius means that no step was left out.
+    // To limit its size, the report embeds only the rows within `radiusNs` of a crash, an anomaly,
+    // or a fault's start or end (`momentsNs`). A null radius means that no row was left out.
     const { momentsNs, radiusNs } = this.#data;
     const isCovered = (radius: number | null): boolean =>
       radius === null || momentsNs.some((timeNs) => Math.abs(timeNs - seconds * 1e9) < radius);
@@ -252,33 +252,33 @@ class Diagram {
 }
 
 /**
- * Returns the index of the step nearest to the cursor. A tie goes to the cause, or else to the most
- * important step. Without a cursor, returns the cause, or else the last step.
+ * Returns the index of the row nearest to the cursor. A tie goes to the cause, or else to the most
+ * important row. Without a cursor, returns the cause, or else the last row.
  */
-function stepAt(steps: readonly ExplanationStep[], seconds: number | null, cause: number): number {
+function rowAt(rows: readonly DiagramRow[], seconds: number | null, cause: number): number {
   if (seconds === null) {
-    return cause === noStep ? steps.length - 1 : cause;
+    return cause === noRow ? rows.length - 1 : cause;
   }
-  const distance = (step: ExplanationStep): number => Math.abs(step.timeNs / 1e9 - seconds);
+  const distance = (row: DiagramRow): number => Math.abs(row.timeNs / 1e9 - seconds);
   // Times in links are rounded to milliseconds.
-  if (steps[cause] !== undefined && Math.abs(steps[cause].timeNs - seconds * 1e9) < 1e6) {
+  if (rows[cause] !== undefined && Math.abs(rows[cause].timeNs - seconds * 1e9) < 1e6) {
     return cause;
   }
 
   let best = 0;
-  for (const [index, step] of steps.entries()) {
-    const other = steps[best]!;
-    const isTie = distance(step) === distance(other);
-    if (isTie ? step.priority < other.priority : distance(step) < distance(other)) {
+  for (const [index, row] of rows.entries()) {
+    const other = rows[best]!;
+    const isTie = distance(row) === distance(other);
+    if (isTie ? row.priority < other.priority : distance(row) < distance(other)) {
       best = index;
     }
   }
   return best;
 }
 
-function nodesDownAfter(steps: readonly ExplanationStep[]): string[] {
+function nodesDownAfter(rows: readonly DiagramRow[]): string[] {
   const down = new Set<string>();
-  for (const { kind, nodes } of steps) {
+  for (const { kind, nodes } of rows) {
     if (kind === 'crash') {
       for (const node of nodes) {
         down.add(node);

@@ -3,11 +3,11 @@ import type { PanelData, Row } from '../../report/rows/row.ts';
 import { formatRowTime } from '../time-format.ts';
 
 /**
- * The number of rows that are rendered at a time, called the *window*. When the user scrolls near
- * either end of the window, it moves by a third of its length.
+ * The number of rows that are rendered at a time. When the user scrolls near either end of that
+ * range, it moves by a third of its length.
  */
-const windowRows = 90;
-/** The distance from an end of the rendered rows at which the window moves. */
+const renderedRows = 90;
+/** The distance from an end of the rendered rows at which their range moves. */
 const edgePx = 150;
 /** A row at the bottom of the box is in view if more than this much of it shows. */
 const minVisiblePx = 20;
@@ -15,7 +15,7 @@ const minVisiblePx = 20;
 const maxLabels = 3;
 
 /**
- * A table of any number of rows, of which only a window is rendered. Rows differ in height, since
+ * A table of any number of rows, of which only a range is rendered. Rows differ in height, since
  * long lines wrap.
  */
 export class RowList {
@@ -82,20 +82,24 @@ export class RowList {
     this.#cursor = cursor;
 
     const anchor = cursor ?? 0;
-    this.#renderFrom(anchor - windowRows / 2);
+    this.#renderFrom(anchor - renderedRows / 2);
     this.#scrollTo(anchor, isInView ? oldTop : null);
   }
 
-  /** Moves the window if the reader has scrolled near one of its ends, without a visible jump. */
+  /**
+   * Moves the rendered range if the reader has scrolled near one of its ends, without a visible
+   * jump.
+   */
   #slide(): void {
     const { scrollTop, scrollHeight, clientHeight } = this.#box;
-    const step = windowRows / 3;
-    const isNearEnd = scrollHeight - scrollTop - clientHeight < edgePx && this.#first + windowRows < this.#rows.length;
+    const step = renderedRows / 3;
+    const isNearEnd =
+      scrollHeight - scrollTop - clientHeight < edgePx && this.#first + renderedRows < this.#rows.length;
     const isNearStart = scrollTop < edgePx && this.#first > 0;
     if (!isNearEnd && !isNearStart) {
       return;
     }
-    const anchor = this.#first + windowRows / 2;
+    const anchor = this.#first + renderedRows / 2;
     const anchorTop = this.#topOf(anchor);
     this.#renderFrom(this.#first + (isNearEnd ? step : -step));
     this.#scrollTo(anchor, anchorTop);
@@ -108,8 +112,8 @@ export class RowList {
   }
 
   #renderFrom(first: number): void {
-    this.#first = Math.max(0, Math.min(first, this.#rows.length - windowRows));
-    const rows = this.#rows.slice(this.#first, this.#first + windowRows);
+    this.#first = Math.max(0, Math.min(first, this.#rows.length - renderedRows));
+    const rows = this.#rows.slice(this.#first, this.#first + renderedRows);
     const rendered = rows.map((row, offset) => this.#row(row, this.#first + offset));
     this.#body.innerHTML = html`${rendered}`.text;
   }

@@ -17,8 +17,8 @@ import { type Cursor, memberOf, readBy } from './agreement.ts';
 import { isIntegerFrom, malformed, type OnCompletion, streamCalls } from './calls.ts';
 import { checkCommittedReads } from './committed-reads.ts';
 import { none, quote, type Witness } from './log.ts';
+import { isKey, type Poll, parseMicroOps, type Send, withResults } from './micro-ops.ts';
 import { Partition } from './partition.ts';
-import { isKey, type Poll, parseSteps, type Send, withResults } from './steps.ts';
 import { checkAtomicity, checkSendOrder, type KeyedEntry, Transaction } from './transaction.ts';
 
 export const transactionFunctions: readonly string[] = ['send', 'poll', 'txn'];
@@ -171,22 +171,22 @@ class Topic {
   }
 
   #beginTransaction(invocation: Operation): OnCompletion {
-    const steps = parseSteps(invocation);
-    const sent = steps.filter((step) => step.f === 'send').map((send) => this.#beginSend(invocation, send));
+    const microOps = parseMicroOps(invocation);
+    const sent = microOps.filter((microOp) => microOp.f === 'send').map((send) => this.#beginSend(invocation, send));
     const transaction = new Transaction(invocation.index, sent);
     if (sent.length > 0) {
       this.transactions.add(transaction);
     }
 
     return (completion) => {
-      const results = withResults(steps, completion);
-      const sends = results.filter((step) => step.f === 'send');
-      const polls = results.filter((step) => step.f === 'poll');
+      const results = withResults(microOps, completion);
+      const sends = results.filter((microOp) => microOp.f === 'send');
+      const polls = results.filter((microOp) => microOp.f === 'poll');
       transaction.complete(invocation, completion, sends);
       if (polls.length > 0) {
         this.#completePolls(invocation, completion, polls, transaction);
       }
-      if (steps.length === 1 && invocation.f !== 'txn' && completion.type !== 'info') {
+      if (microOps.length === 1 && invocation.f !== 'txn' && completion.type !== 'info') {
         this.transactions.delete(transaction);
       }
     };

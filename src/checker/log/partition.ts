@@ -5,7 +5,7 @@ import type { Operation } from '../../history/operation.ts';
 import type { AnomalyCollector } from '../verdict.ts';
 import { type Cursor, memberOf, Readers } from './agreement.ts';
 import { type Entry, everyEntry, Log, none, type Witness } from './log.ts';
-import type { LogRecord } from './steps.ts';
+import type { LogRecord } from './micro-ops.ts';
 
 /** Maps the anomaly names that all log checkers share to the names in Jepsen's Kafka workload. */
 const kinds = {

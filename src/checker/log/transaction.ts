@@ -11,9 +11,9 @@
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
 import { claimsOf, type Entry, none, quote, responseTo, type Witness } from './log.ts';
+import type { Send } from './micro-ops.ts';
 import { reportMismatchedAck } from './order.ts';
 import type { Partition } from './partition.ts';
-import type { Send } from './steps.ts';
 
 export interface KeyedEntry {
   readonly partition: Partition;
@@ -87,8 +87,8 @@ export class Transaction {
       if (ack?.key === key && stringify(ack.value) === stringify(value)) {
         partition.log[method](entry, ack.offset, witness);
       } else if (ack !== undefined) {
-        const step = ['send', ack.key, [ack.offset, ack.value]];
-        reportMismatchedAck(partition.log, entry, { ...witness, value: step, position: ack.offset });
+        const microOp = ['send', ack.key, [ack.offset, ack.value]];
+        reportMismatchedAck(partition.log, entry, { ...witness, value: microOp, position: ack.offset });
       }
     }
   }

@@ -5,7 +5,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { ShutdownValue } from '../../history/event-values.ts';
 import type { MemoryWorld } from '../../simulator/world/world.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
-import type { ClusterMonitor, TriggerStep } from '../../system/observer.ts';
+import type { ClusterMonitor, Trigger } from '../../system/observer.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import type { Inspector, PendingWork } from '../inspector.ts';
 import { findHalfOpenConnection, mustRequestsEnd } from './hangs.ts';
@@ -23,8 +23,7 @@ interface SimNodes {
 
 /**
  * Gives the harness direct access to the state of simulated nodes, and notifies it of shutdowns,
- * violations of the protocol's rules, and steps. A *step* here is an event in a node that can
- * trigger a fault, such as a snapshot.
+ * violations of the protocol's rules, and triggers.
  */
 export class SimInspector implements Inspector {
   readonly leader: Inspector['leader'];
@@ -40,7 +39,7 @@ export class SimInspector implements Inspector {
   readonly #dependencies: readonly string[];
   readonly #shutdownListeners: Listeners<ShutdownValue>;
   readonly #ruleListeners: Listeners<RuleViolation>;
-  readonly #stepListeners = new Set<(step: TriggerStep) => void>();
+  readonly #triggerListeners = new Set<(trigger: Trigger) => void>();
   readonly #reachedStates = new Set<string>();
 
   constructor(options: SimOptions, world: MemoryWorld, nodes: SimNodes) {
@@ -60,20 +59,20 @@ export class SimInspector implements Inspector {
   }
 
   /** Returns the callbacks through which a node reports to this inspector. */
-  observersOf(name: string): Pick<Observers, 'traceTime' | 'monitor' | 'onStep' | 'onRareState' | 'onShutdown'> {
+  observersOf(name: string): Pick<Observers, 'traceTime' | 'monitor' | 'onTrigger' | 'onRareState' | 'onShutdown'> {
     const { traced, nodes } = this.#options;
     return {
       traceTime: traced ? () => this.#world.clock.nowNs() : null,
       monitor: nodes.includes(name) ? this.monitor : null,
-      onStep: nodes.includes(name) ? (kind) => this.#reportStep({ kind, node: name }) : undefined,
+      onTrigger: nodes.includes(name) ? (kind) => this.#reportTrigger({ kind, node: name }) : undefined,
       onRareState: traced ? null : (state) => void this.#reachedStates.add(state),
       onShutdown: (shutdown) => this.#shutdownListeners.notify(shutdown),
     };
   }
 
-  onStep(listener: (step: TriggerStep) => void): () => void {
-    this.#stepListeners.add(listener);
-    return () => void this.#stepListeners.delete(listener);
+  onTrigger(listener: (trigger: Trigger) => void): () => void {
+    this.#triggerListeners.add(listener);
+    return () => void this.#triggerListeners.delete(listener);
   }
 
   onRuleViolation(listener: (violation: RuleViolation) => void): void {
@@ -153,22 +152,22 @@ export class SimInspector implements Inspector {
     }
 
     const onViolation = (violation: RuleViolation): void => this.#ruleListeners.notify(violation);
-    const onStep = (step: TriggerStep): void => this.#reportStep(step);
+    const onTrigger = (trigger: Trigger): void => this.#reportTrigger(trigger);
     const maxLatencyMs = {
       link: maxDelayMs(linkLatency),
       disk: Math.max(maxDelayMs(syncLatency), maxDelayMs(readLatency)),
     };
     const nowMs = (): number => this.#world.clock.nowNs() / 1e6;
-    return createMonitor(onViolation, onStep, { nowMs, maxLatencyMs, options: systemOptions }) ?? null;
+    return createMonitor(onViolation, onTrigger, { nowMs, maxLatencyMs, options: systemOptions }) ?? null;
   }
 
   #runningNodeNames(): string[] {
     return [...this.#options.nodes, ...this.#dependencies].filter((name) => this.#nodes.get(name).state === 'running');
   }
 
-  #reportStep(step: TriggerStep): void {
-    for (const listener of this.#stepListeners) {
-      listener(step);
+  #reportTrigger(trigger: Trigger): void {
+    for (const listener of this.#triggerListeners) {
+      listener(trigger);
     }
   }
 }

@@ -76,7 +76,7 @@ export interface Observers {
   /** Called when the node reaches a situation that few runs reach, such as a split vote. */
   readonly onRareState: ((state: string) => void) | null;
   /** Called when the process starts or begins a disk sync. Either can trigger a fault. */
-  readonly onStep?: ((kind: 'start' | 'sync') => void) | undefined;
+  readonly onTrigger?: ((kind: 'start' | 'sync') => void) | undefined;
   /** Warns that a limitation of the simulator has kept the run from testing something. */
   readonly warn: (gap: string) => void;
   /** Stores the hashes of a database's initial data with the run. */
@@ -167,7 +167,7 @@ export class SimNode {
     this.onFaultsChanged = observers.onFaultsChanged;
     host.disk.onCall((when, { kind, path, newPath }) => this.events.emitCall(when, kind, newPath ?? path));
     this.lostWrites = observers.traceTime === null ? () => [] : host.disk.recordLostWrites();
-    host.disk.onSync(() => observers.onStep?.('sync'));
+    host.disk.onSync(() => observers.onTrigger?.('sync'));
   }
 
   /**
@@ -247,7 +247,7 @@ export class SimNode {
     this.state = 'running';
     this.#flippedAtStart = [...this.flippedBits];
     this.onFaultsChanged();
-    this.#observers.onStep?.('start');
+    this.#observers.onTrigger?.('start');
     if (this.#program.system.intervalMs !== undefined) {
       this.#watch({ isPending: () => !this.isIdle });
     }

@@ -5,13 +5,13 @@ import type { Clock } from '../../base/ports/clock.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
-import type { TriggerStep } from '../../system/observer.ts';
+import type { Trigger } from '../../system/observer.ts';
 
 /** The least time between two `commit-indexes` events. */
 const sampleIntervalNs = 0.5e9;
 
 /**
- * Turns the nodes' statuses, or the steps of simulated nodes, into `reaction` events.
+ * Turns the nodes' statuses, or the triggers of simulated nodes, into `reaction` events.
  *
  * Under load, every follower trails its leader a little. So time is divided into windows, and a
  * node counts as behind only if it ends a window below the highest commit index that any node had
@@ -34,7 +34,7 @@ export class ReactionMonitor {
     this.#windowNs = windowMs * 1e6;
   }
 
-  observeStep({ kind, node, commitIndex }: TriggerStep): void {
+  observeTrigger({ kind, node, commitIndex }: Trigger): void {
     if (kind === 'elected' || kind === 'truncation') {
       this.#react(node, kind);
     }

@@ -25,12 +25,12 @@ const minPollMs = 100;
 const pausePerLatency = 5;
 
 /**
- * Records reactions from the protocol steps of simulated nodes, which then need not be polled.
- * Returns a function that stops the recording.
+ * Records reactions from the triggers of simulated nodes, which then need not be polled. Returns a
+ * function that stops the recording.
  */
-export function watchSteps(cluster: Cluster, record: RecordOperation): () => Promise<void> {
+export function watchTriggers(cluster: Cluster, record: RecordOperation): () => Promise<void> {
   const reactions = new ReactionMonitor(cluster.clock, record, minPollMs);
-  const unsubscribe = cluster.inspector?.onStep((step) => reactions.observeStep(step));
+  const unsubscribe = cluster.inspector?.onTrigger((trigger) => reactions.observeTrigger(trigger));
   return async () => unsubscribe?.();
 }
 
@@ -40,11 +40,11 @@ export function watchSteps(cluster: Cluster, record: RecordOperation): () => Pro
  * because their roles can be read from the traces.
  *
  * The responses also go to `rules`, which checks Raft's invariants on them, and to the parts of the
- * run that infer protocol steps (`steps`), compare the replicas (`replicas`) and follow the
- * membership (`members`). Returns a function that stops the polling.
+ * run that infer triggers (`triggers`), compare the replicas (`replicas`) and follow the membership
+ * (`members`). Returns a function that stops the polling.
  */
 export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
-  const { cluster, record, steps, replicas, members } = run;
+  const { cluster, record, triggers, replicas, members } = run;
   const sleeper = cancellableSleep(cluster.clock);
   const observeSnapshots = watchSnapshots(record);
   const minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
@@ -81,7 +81,7 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
       const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;
       const pauseMs = Math.min(rolePollMs, Math.max(minPauseMs, pausePerLatency * latencyMs));
       roles.observe(status, pauseMs);
-      steps.observe(node, status);
+      triggers.observe(node, status);
       members.observe(node, status);
       observeSnapshots(node, status);
       await sleeper.sleep(pauseMs);

@@ -88,10 +88,10 @@ function createNemeses(run: Run): RunningNemesis {
   return plan === undefined ? scheduleNemeses(run, ports) : replayFaults(plan, ports, run.offsets.originNs);
 }
 
-function scheduleNemeses({ options, cluster, steps, random }: Run, ports: FaultDeps): RunningNemesis {
+function scheduleNemeses({ options, cluster, triggers, random }: Run, ports: FaultDeps): RunningNemesis {
   const facts = runFactsOf(options);
   const { nodes, hosts } = cluster;
-  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => steps.leader() };
+  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => triggers.leader() };
   const nemeses = options.nemeses.map((spec, index) =>
     createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
   );
@@ -102,7 +102,7 @@ function scheduleNemeses({ options, cluster, steps, random }: Run, ports: FaultD
     maxExtensionMs,
     mayKillAll: options.finalRestart === 'all',
     random,
-    steps,
+    triggers,
     electionTimeoutMs,
   });
 }

@@ -15,7 +15,7 @@ import { workersOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { maySurvive } from '../../system/scenarios.ts';
 import { interruptedError } from '../harness-failure.ts';
-import { watchRoles, watchSteps } from '../monitors/role-monitor.ts';
+import { watchRoles, watchTriggers } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
@@ -142,7 +142,7 @@ export function startMonitors(run: Run): void {
   run.machine.recordTo(run.record);
 
   // Poll the nodes' status for their roles, unless they have no status or the simulator traces them
-  // directly. Without polling, `watchSteps` records what simulated nodes do, such as elections.
+  // directly. Without polling, `watchTriggers` records what simulated nodes do, such as elections.
   const areRolesTraced =
     cluster.backend === 'sim' && observer?.traces !== undefined && observer.traceFile === undefined;
   if (status !== undefined && !areRolesTraced) {
@@ -151,7 +151,7 @@ export function startMonitors(run: Run): void {
     const rules = observerHooksOf(cluster.system).createMonitor === undefined ? createStatusRules(run) : null;
     run.onClose(watchRoles(run, rules));
   } else {
-    run.onClose(watchSteps(cluster, run.record));
+    run.onClose(watchTriggers(cluster, run.record));
   }
 }
 

@@ -24,13 +24,13 @@ export const power: NemesisKind = {
     const choose = nodeTargetChooser(options, 'power', context);
     const call = parseCall(options.get('call'));
     const files = options.has('files') ? { files: parseFiles(options.get('files')) } : {};
-    return async (cluster, first, round = 1) => {
+    return async (cluster, first, turn = 1) => {
       const target = { ...(await choose(cluster, first)), ...files };
       if (call === null) {
         return target;
       }
-      // `round` numbers the faults from 1, so `call=3` cuts before the 3rd call, then the 4th, etc.
-      return { ...target, call: call === 'tear' ? call : call + round - 1 };
+      // `turn` numbers the faults from 1, so `call=3` cuts before the 3rd call, then the 4th, etc.
+      return { ...target, call: call === 'tear' ? call : call + turn - 1 };
     };
   },
   needsDiskFaults: true,

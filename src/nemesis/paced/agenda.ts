@@ -1,5 +1,5 @@
-// Decides the order of paced faults. The nemeses take turns, and each turn is one *round*: either a
-// hard case, or a *plain fault*, which is a single fault without a script.
+// Decides the order of paced faults. The nemeses take turns, and each is either a hard case, or a
+// *plain fault*, which is a single fault without a script.
 //
 // Each nemesis works in *passes*. In a pass, it plays its hard cases, retries the ones that did not
 // reach their situation, and then injects some plain faults. The seed shuffles the turns and the
@@ -63,7 +63,7 @@ export class Agenda {
     this.#lenders = nemeses.filter(({ schedule }) => schedule.cases.length > 0);
     this.#nemeses = nemeses.filter((paced) => !paced.schedule.playsOnlyCases || this.#casesOf(paced).length > 0);
     this.#random = random;
-    const turns = this.#nemeses.flatMap((paced) => Array.from({ length: turnCountOf(paced) }, () => paced));
+    const turns = this.#nemeses.flatMap((paced) => Array.from({ length: turnsPerCycle(paced) }, () => paced));
     this.#turns = new ShuffledCycle(turns, random);
   }
 
@@ -74,17 +74,17 @@ export class Agenda {
 
   /** Returns the nemeses that have yet to inject their first fault, in the user's order. */
   get waiting(): readonly PacedNemesis[] {
-    return this.#nemeses.filter(({ roundCount, schedule }) => roundCount === 0 && !schedule.playsOnlyCases);
+    return this.#nemeses.filter(({ turnCount, schedule }) => turnCount === 0 && !schedule.playsOnlyCases);
   }
 
   /**
    * Returns the nemeses for which a run without a time limit must continue. At first, these are the
-   * nemeses that have had no round, or have cases left in their first pass. After that, if the run
+   * nemeses that have had no turn, or have cases left in their first pass. After that, if the run
    * has several nemeses, each must also inject a few plain faults.
    */
   get unfinished(): readonly PacedNemesis[] {
     const inFirstPass = this.#nemeses.filter((paced) => this.#passOf(paced).isFirst);
-    const urgent = inFirstPass.filter((paced) => paced.roundCount === 0 || this.#passOf(paced).queue.length > 0);
+    const urgent = inFirstPass.filter((paced) => paced.turnCount === 0 || this.#passOf(paced).queue.length > 0);
     if (urgent.length > 0 || this.#nemeses.length === 1) {
       return urgent;
     }
@@ -116,8 +116,8 @@ export class Agenda {
   }
 
   /** Counts a turn, and returns its one-based number. */
-  beginRound(paced: PacedNemesis): number {
-    return ++paced.roundCount;
+  beginTurn(paced: PacedNemesis): number {
+    return ++paced.turnCount;
   }
 
   /**
@@ -173,6 +173,6 @@ export class Agenda {
   }
 }
 
-function turnCountOf({ nemesis, schedule }: PacedNemesis): number {
+function turnsPerCycle({ nemesis, schedule }: PacedNemesis): number {
   return nemesis.name === 'action' ? actionTurns : 1 + Math.floor(schedule.cases.length / casesPerTurn);
 }

@@ -11,7 +11,7 @@ import type { Random } from '../../base/random.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
-import type { DenseStepKind } from '../../system/observer.ts';
+import type { DenseTriggerKind } from '../../system/observer.ts';
 import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 
@@ -89,10 +89,11 @@ export class ClusterWatch {
   }
 
   /**
-   * Whether the harness sees inside the nodes, and so can inject a fault at the instant of a step
-   * such as an election. Otherwise it polls their status, and notices a step many messages later.
+   * Whether the harness sees inside the nodes, and so can inject a fault at the instant of a
+   * trigger such as an election. Otherwise it polls their status, and notices a trigger many
+   * messages later.
    */
-  get seesSteps(): boolean {
+  get seesTriggers(): boolean {
     return isMonitored(this.#cluster);
   }
 
@@ -220,18 +221,20 @@ export class ClusterWatch {
     return successor;
   }
 
-  /** Like `forSuccessor`, but resolves at the instant of the election if `seesSteps` is true. */
+  /** Like `forSuccessor`, but resolves at the instant of the election if `seesTriggers` is true. */
   async forElected(nodes: readonly string[]): Promise<string | null> {
-    return this.seesSteps ? this.#forExactStep('elected', nodes) : ((await this.forSuccessor(nodes))?.node ?? null);
+    return this.seesTriggers
+      ? this.#forExactTrigger('elected', nodes)
+      : ((await this.forSuccessor(nodes))?.node ?? null);
   }
 
   /**
-   * Waits for one of `nodes` to take a step of this kind. If `seesSteps` is false, it polls for a
-   * status that satisfies `showsResult` instead. Resolves to the node, or to null on timeout.
+   * Waits for one of `nodes` to report a trigger of this kind. If `seesTriggers` is false, it polls
+   * for a status that satisfies `showsResult` instead. Resolves to the node, or to null on timeout.
    */
-  async forStep(kind: DenseStepKind, nodes: readonly string[], showsResult: (status: ReportedStatus) => boolean) {
-    if (this.seesSteps) {
-      return this.#forExactStep(kind, nodes);
+  async forTrigger(kind: DenseTriggerKind, nodes: readonly string[], showsResult: (status: ReportedStatus) => boolean) {
+    if (this.seesTriggers) {
+      return this.#forExactTrigger(kind, nodes);
     }
     return (await this.forStatus(nodes, showsResult))?.node ?? null;
   }
@@ -335,8 +338,8 @@ export class ClusterWatch {
     return Math.max(minStallMs * this.#cluster.timeScale, intervalsPerStall * intervalMs);
   }
 
-  #forExactStep(kind: DenseStepKind, nodes: readonly string[]): Promise<string | null> {
-    return this.#wait.forStep(kind, Math.min(3 * this.electionMs, this.#wait.remainingMs()), 0, nodes);
+  #forExactTrigger(kind: DenseTriggerKind, nodes: readonly string[]): Promise<string | null> {
+    return this.#wait.forTrigger(kind, Math.min(3 * this.electionMs, this.#wait.remainingMs()), 0, nodes);
   }
 
   #poll<Result>(timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null> {

@@ -9,8 +9,8 @@
 // - `separate` cuts only the links among the given nodes.
 // - `watch.forWrites`, `watch.forStatus` and the like wait for something, and return false or null
 //   on timeout. `watch.sleep(n)` waits for n election timeouts.
-// - `watch.seesSteps` is true if the harness sees events inside the nodes as they happen. Otherwise
-//   it polls the system's `status` function, if there is one.
+// - `watch.seesTriggers` is true if the harness sees events inside the nodes as they happen.
+//   Otherwise it polls the system's `status` function, if there is one.
 // - `watch.knowsLeader` is false if the harness can only guess which node leads.
 
 import { present } from '../../base/assert.ts';
@@ -332,7 +332,7 @@ const interruptedElection: HardCase = {
     const { nemesis, leader, followers, watch, random } = context;
     // Polling is too slow to catch an election in progress. If the harness has to poll, it also
     // disables enough followers that the election cannot finish.
-    const absent = watch.seesSteps ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
+    const absent = watch.seesTriggers ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
     if (nemesis === 'kill' && !context.mayKillAll && absent.length + 1 === watch.nodes.length) {
       return needsFullRestart;
     }
@@ -369,8 +369,8 @@ const interruptedElection: HardCase = {
  * that the first node is campaigning once an election timeout has passed.
  */
 async function awaitCandidate({ watch, initial }: CaseContext, nodes: readonly string[]): Promise<string | null> {
-  if (watch.seesSteps || initial.leader !== undefined) {
-    return watch.forStep('candidacy', nodes, ({ leader }) => !leader);
+  if (watch.seesTriggers || initial.leader !== undefined) {
+    return watch.forTrigger('candidacy', nodes, ({ leader }) => !leader);
   }
   const hasNewTerm = ({ term }: ReportedStatus): boolean => term > initial.term;
   const candidate = await watch.forStatus(nodes, hasNewTerm, 1.25 * watch.electionMs);

@@ -9,8 +9,8 @@
 // - `separate` cuts only the links among the given nodes.
 // - `watch.forWrites`, `watch.forStatus` and the like wait for something, and return false or null
 //   on timeout. `watch.sleep(n)` waits for n election timeouts.
-// - `watch.seesSteps` is true if the harness sees events inside the nodes as they happen. Otherwise
-//   it polls the system's `status` function, if there is one.
+// - `watch.seesTriggers` is true if the harness sees events inside the nodes as they happen.
+//   Otherwise it polls the system's `status` function, if there is one.
 // - `watch.knowsLeader` is false if the harness can only guess which node leads.
 
 import { formatList } from '../../checker/verdict.ts';
@@ -91,7 +91,7 @@ const rivalLogs: HardCase = {
     // Figure 8 needs a partition at the instant of the election. If elections are only detected by
     // polling, that instant has passed. In that case, let the second leader commit some writes
     // first, so that clients would notice if its entries were lost.
-    if (!watch.seesSteps && !(await watch.forWrites(fewWrites, majority))) {
+    if (!watch.seesTriggers && !(await watch.forWrites(fewWrites, majority))) {
       return noWrites;
     }
     const secondCutNs = watch.nowNs();
@@ -212,7 +212,7 @@ const interruptedCatchUp: HardCase = {
       return tookNoSnapshot(successor.node);
     }
 
-    const arrival = watch.forStep('catch-up', [leader], ({ snapshotIndex = 0 }) => snapshotIndex > oldEnd);
+    const arrival = watch.forTrigger('catch-up', [leader], ({ snapshotIndex = 0 }) => snapshotIndex > oldEnd);
     const [receiver] = await Promise.all([arrival, outage.heal()]);
     if (receiver === null) {
       return missed('no snapshot was seen to arrive');
@@ -221,7 +221,7 @@ const interruptedCatchUp: HardCase = {
     const victim = nemesis === 'kill' ? leader : successor.node;
     await context.disable(victim);
     await watch.forWrites(1, watch.except(victim));
-    const moment = `${watch.seesSteps ? 'as' : 'just after'} the snapshot reached`;
+    const moment = `${watch.seesTriggers ? 'as' : 'just after'} the snapshot reached`;
     return reached(
       victim === leader ? `${victim} was killed ${moment} it` : `the sender ${victim} was cut off ${moment} ${leader}`,
     );

@@ -1,13 +1,13 @@
-// Injects paced faults, in a sequence of *rounds*. A round begins when the nodes have caught up,
-// and belongs to one nemesis. That nemesis either *plays* a hard case, which means running its
-// script, or injects a *plain fault*: an unscripted fault that lasts until the cluster has reacted.
-// Now and then, a plain fault is held for several seconds, as a *long fault*.
+// Injects paced faults, in a sequence of turns. A turn begins when the nodes have caught up, and
+// belongs to one nemesis. That nemesis either *plays* a hard case, which means running its script,
+// or injects a *plain fault*: an unscripted fault that lasts until the cluster has reacted. Now and
+// then, a plain fault is held for several seconds, as a *long fault*.
 //
-// Rounds never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
-// at least one round, even after the time limit, unless it plays only hard cases. If the user has
+// Turns never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
+// at least one turn, even after the time limit, unless it plays only hard cases. If the user has
 // set no time limit, the run is *extended* past its default limit, until each nemesis has played
 // its hard cases and any plain faults that the agenda requires. If the cluster stays stuck after a
-// round, no more faults follow, because a fault might get it going again before the checkers have
+// turn, no more faults follow, because a fault might get it going again before the checkers have
 // evidence.
 
 import { present } from '../../base/assert.ts';
@@ -21,14 +21,14 @@ import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
 import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
-import { chooseQuorumPreserving } from '../rounds.ts';
+import { chooseQuorumPreserving } from '../turns.ts';
 import { Waits } from '../waits.ts';
 import { Agenda, type PacedNemesis } from './agenda.ts';
 import { ClusterWatch, fewWrites } from './cluster-watch.ts';
 import { type CaseContext, type CaseFault, type CaseNemesis, faultVerbs, type HardCase, missed } from './hard-case.ts';
 
-/** How many election timeouts a plain fault, a hard case, and a round with its recovery need. */
-const neededElections = { fault: 1.5, hardCase: 3, round: 4 };
+/** How many election timeouts a plain fault, a hard case, and a turn with its recovery need. */
+const neededElections = { fault: 1.5, hardCase: 3, turn: 4 };
 /** The time between long faults, in multiples of their length. */
 const longFaultGap = 4;
 /** A fault that comes too late for the time limit still gets this long to show an effect. */
@@ -67,7 +67,7 @@ export class PacedScheduler implements RunningNemesis {
   readonly #watch: ClusterWatch;
   /**
    * Decides which nemesis and which hard case come next. `waiting` lists the nemeses that have had
-   * no round yet, and `unfinished` those for which the run is extended.
+   * no turn yet, and `unfinished` those for which the run is extended.
    */
   readonly #agenda: Agenda;
   readonly #active = new Set<CaseFault>();
@@ -98,9 +98,9 @@ export class PacedScheduler implements RunningNemesis {
     const { longFaultMs } = this.#watch;
     const lastChanceMs = Math.max(2 * longFaultMs, this.#wait.remainingMs() - longFaultMs);
     this.#longFaultDueMs = this.#nowMs() + Math.min(longFaultGap * longFaultMs, lastChanceMs);
-    // At this point, a nemesis can have had a round only in the failover test. That test counts as
+    // At this point, a nemesis can have had a turn only in the failover test. That test counts as
     // a long fault, so the next long fault follows after the usual gap.
-    if (nemeses.some(({ roundCount }) => roundCount > 0)) {
+    if (nemeses.some(({ turnCount }) => turnCount > 0)) {
       this.#planNextLongFault();
     }
   }
@@ -141,9 +141,9 @@ export class PacedScheduler implements RunningNemesis {
     return !this.#wait.isStopped && this.#wait.remainingMs() > elections * this.#watch.electionMs;
   }
 
-  /** Whether this many election timeouts still leave time for every nemesis's first round. */
+  /** Whether this many election timeouts still leave time for every nemesis's first turn. */
   #hasSpareTimeFor(elections: number): boolean {
-    return this.#hasTimeFor(elections + this.#agenda.waiting.length * neededElections.round);
+    return this.#hasTimeFor(elections + this.#agenda.waiting.length * neededElections.turn);
   }
 
   #isLongFaultDue(): boolean {
@@ -230,12 +230,12 @@ export class PacedScheduler implements RunningNemesis {
 
   async #injectPlain(paced: PacedNemesis, preservesQuorum: boolean) {
     const { cluster } = this.#ports;
-    const round = this.#agenda.beginRound(paced);
+    const turn = this.#agenda.beginTurn(paced);
     const chosen = preservesQuorum
-      ? await chooseQuorumPreserving(paced.nemesis, cluster, undefined, round)
-      : await paced.nemesis.choose(cluster, undefined, round);
+      ? await chooseQuorumPreserving(paced.nemesis, cluster, undefined, turn)
+      : await paced.nemesis.choose(cluster, undefined, turn);
     const { leader } = await queryLeader(this.#ports);
-    await this.#inject(paced, `${paced.name}-${round}`, chosen, leader);
+    await this.#inject(paced, `${paced.name}-${turn}`, chosen, leader);
     return { fault: chosen.fault, leader };
   }
 
@@ -281,13 +281,13 @@ export class PacedScheduler implements RunningNemesis {
 
   async #playCase(paced: PacedNemesis, hardCase: HardCase, initial: ReportedStatus): Promise<void> {
     const { cluster, record } = this.#ports;
-    const round = this.#agenda.beginRound(paced);
+    const turn = this.#agenda.beginTurn(paced);
     const faults: string[] = [];
     const context = this.#createContext(paced, initial, (injector, target) => {
       // Record the leader only if it is known without a request, which could delay the fault.
       const isKnown = faults.length === 0 && this.#watch.knowsLeader;
       const leader = isKnown ? initial.node : cluster.inspector?.leader?.();
-      const name = `${paced.name}-${round}.${faults.length + 1}`;
+      const name = `${paced.name}-${turn}.${faults.length + 1}`;
       faults.push(name);
       return this.#inject(injector, name, { target, fault: injector.nemesis.createFault(target, cluster) }, leader);
     });

@@ -1,9 +1,8 @@
-// Turns the messages in the nodes' traces into the steps of an explanation, which is the sequence
-// diagram that shows how an anomaly came about. Here a *step* is one row of that diagram. A message
-// is described when it is sent, from the sender's state at that moment, and becomes a step when it
-// arrives or counts as lost.
+// Turns the messages in the nodes' traces into the rows of an explanation, which is the sequence
+// diagram that shows how an anomaly came about. A message is described when it is sent, from the
+// sender's state at that moment, and becomes a row when it arrives or counts as lost.
 //
-// An explanation has room for few steps. So each has a `priority`, from 1 (essential, such as a
+// An explanation has room for few rows. So each has a `priority`, from 1 (essential, such as a
 // second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
 // `groupKey`, so that only the first and last of a series are shown. Messages about *cited* entries
 // (`cited.primary`), those that the anomaly is about, rank higher. So does a *false ack*, an
@@ -13,13 +12,13 @@
 // before the first entry.
 
 import { formatDuration } from '../../base/format.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 import type { MessageTrace } from '../trace.ts';
 import type { NodeView } from './cluster-view.ts';
 import type { ExplanationContext } from './context.ts';
 import { formatEntryRange } from './format.ts';
 
-type MessageDescription = Pick<ExplanationStep, 'text' | 'priority' | 'isViolation' | 'groupKey' | 'election'>;
+type MessageDescription = Pick<DiagramRow, 'text' | 'priority' | 'isViolation' | 'groupKey' | 'election'>;
 
 interface InFlight {
   readonly sentNs: number;
@@ -52,10 +51,10 @@ export class MessageTracker {
   }
 
   /**
-   * Handles a trace line about a message. Returns its step if the message has now arrived or been
+   * Handles a trace line about a message. Returns its row if the message has now arrived or been
    * dropped.
    */
-  record(timeNs: number, node: NodeView, message: MessageTrace): ExplanationStep[] {
+  record(timeNs: number, node: NodeView, message: MessageTrace): DiagramRow[] {
     const { event, id } = message;
     const sent = this.#inFlight.get(id);
     if (event === 'receive') {
@@ -63,15 +62,15 @@ export class MessageTracker {
         this.#receivedEarly.add(id);
       }
       this.#inFlight.delete(id);
-      return sent === undefined ? [] : [deliveredStep(timeNs, sent.sentNs, message, sent.description)];
+      return sent === undefined ? [] : [deliveredRow(timeNs, sent.sentNs, message, sent.description)];
     }
 
     const description = describeMessage(this.#context, node, message);
     if (event === 'drop') {
-      return [lostStep(timeNs, message, description)];
+      return [lostRow(timeNs, message, description)];
     }
     if (this.#receivedEarly.delete(id)) {
-      return [deliveredStep(timeNs, timeNs, message, description)];
+      return [deliveredRow(timeNs, timeNs, message, description)];
     }
 
     const inFlight = { sentNs: timeNs, message, description };
@@ -110,18 +109,18 @@ export class MessageTracker {
   }
 
   /** The messages that were sent but have not arrived by `nowNs`. */
-  lostMessages(nowNs: number): ExplanationStep[] {
+  lostMessages(nowNs: number): DiagramRow[] {
     const overdue = [...this.#inFlight.values()].filter(({ sentNs }) => nowNs - sentNs >= slowAfterNs);
-    return overdue.map(({ sentNs, message, description }) => lostStep(sentNs, message, description));
+    return overdue.map(({ sentNs, message, description }) => lostRow(sentNs, message, description));
   }
 }
 
-function deliveredStep(
+function deliveredRow(
   timeNs: number,
   sentNs: number,
   { from, to }: MessageTrace,
   description: MessageDescription,
-): ExplanationStep {
+): DiagramRow {
   const delayNs = timeNs - sentNs;
   const text = delayNs > slowAfterNs ? `${description.text}: delayed by ${formatDuration(delayNs)}` : description.text;
   // This runs for every message. V8 is many times slower if the spread comes first.
@@ -132,7 +131,7 @@ function deliveredStep(
  * Describes a message that never arrives. A lost vote or prevote request gets a higher priority in
  * the explanation than a delivered one, because its loss may prevent an election.
  */
-function lostStep(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): ExplanationStep {
+function lostRow(timeNs: number, { kind, from, to }: MessageTrace, description: MessageDescription): DiagramRow {
   const priority = kind.startsWith('request-') ? 3 : description.priority;
   const group = description.groupKey ?? `${kind} ${from} ${to}`;
   const groupKey = `${group} lost`;

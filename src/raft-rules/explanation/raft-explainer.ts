@@ -8,8 +8,8 @@
 // the anomaly or written by its operations, and are explained in more detail. A *stall* is a period
 // in which the cluster, or a node, makes no progress.
 //
-// Each sentence is emitted as a *step* of the explanation, which is unrelated to a step of the
-// protocol. A step's `priority`, from 1 (essential) to 6 (routine), decides whether the report has
+// Each sentence is emitted as a *row* of the explanation, which is unrelated to a row of the
+// protocol. A row's `priority`, from 1 (essential) to 6 (routine), decides whether the report has
 // room for it.
 //
 // The *view* is the state of all nodes, as reconstructed from the events so far. The *focus* is the
@@ -17,7 +17,7 @@
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
 import type { InvalidLine } from '../parse-trace.ts';
 import {
@@ -47,7 +47,7 @@ const slowAfterNs = 200e6;
  * state of all nodes and points out events that violate Raft.
  */
 export class RaftExplainer implements TraceExplainer {
-  readonly #emit: (step: ExplanationStep) => void;
+  readonly #emit: (row: DiagramRow) => void;
   readonly #electionTimeoutNs: number;
   readonly #isRead: AnomalyFocus['isRead'];
   readonly #context: ExplanationContext;
@@ -74,12 +74,7 @@ export class RaftExplainer implements TraceExplainer {
    * `electionTimeoutMs` is the minimum election timeout. `view` starts out empty and is updated
    * from the traces.
    */
-  constructor(
-    view: ClusterView,
-    electionTimeoutMs: number,
-    focus: AnomalyFocus,
-    emit: (step: ExplanationStep) => void,
-  ) {
+  constructor(view: ClusterView, electionTimeoutMs: number, focus: AnomalyFocus, emit: (row: DiagramRow) => void) {
     this.#emit = emit;
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
     this.#isRead = focus.isRead;
@@ -182,8 +177,8 @@ export class RaftExplainer implements TraceExplainer {
 
   /** Reports the messages that never arrived. */
   finish(nowNs: number): void {
-    for (const step of this.#messages.lostMessages(nowNs)) {
-      this.#emit(step);
+    for (const row of this.#messages.lostMessages(nowNs)) {
+      this.#emit(row);
     }
   }
 
@@ -213,8 +208,8 @@ export class RaftExplainer implements TraceExplainer {
       case 'send':
       case 'receive':
       case 'drop':
-        for (const step of this.#messages.record(this.#nowNs, node, event)) {
-          this.#emit(step);
+        for (const row of this.#messages.record(this.#nowNs, node, event)) {
+          this.#emit(row);
         }
         return;
       case 'append':
@@ -251,7 +246,7 @@ export class RaftExplainer implements TraceExplainer {
     } else if (node.role === 'leader' && term > node.term) {
       this.#emitEvent(name, `${name} steps down: it has seen term ${term}`, { priority: 2, isViolation: false });
     } else if (node.role === 'leader') {
-      const violation = this.#stepDownViolation(node, time);
+      const violation = this.#rowDownViolation(node, time);
       this.#emitEvent(name, `${name} steps down${violation}`, { priority: 2, isViolation: violation !== '' });
     } else if (leader !== null) {
       this.#emitEvent(name, `${name} follows ${leader} in term ${term}`, { priority: 4 });
@@ -330,7 +325,7 @@ export class RaftExplainer implements TraceExplainer {
    * Explains why a leader should not have stepped down, or returns an empty string. A leader that
    * hears from a majority must not step down unless it has been removed.
    */
-  #stepDownViolation(node: NodeView, atNs: number): string {
+  #rowDownViolation(node: NodeView, atNs: number): string {
     const responders = [...node.lastResponseNs]
       .filter(([, lastNs]) => atNs - lastNs < this.#electionTimeoutNs / 2)
       .map(([id]) => id);
@@ -347,7 +342,7 @@ export class RaftExplainer implements TraceExplainer {
   }
 
   /**
-   * Emits a step for each cited entry that a node appends. It is a violation if a leader's entry
+   * Emits a row for each cited entry that a node appends. It is a violation if a leader's entry
    * holds only a part of a client's transaction (`describeSplit`).
    */
   #explainAppend(node: NodeView, from: number, to: number): void {
@@ -459,7 +454,7 @@ export class RaftExplainer implements TraceExplainer {
     this.#emitEvent(name, text, { priority: role === 'leader' || isFirst ? 2 : 4, isViolation: skipsJointConsensus });
   }
 
-  #emitEvent(node: string, text: string, details: Pick<ExplanationStep, 'priority'> & Partial<ExplanationStep>): void {
+  #emitEvent(node: string, text: string, details: Pick<DiagramRow, 'priority'> & Partial<DiagramRow>): void {
     this.#emit({ timeNs: this.#nowNs, kind: 'event', nodes: [node], text, ...details });
   }
 }

@@ -6,21 +6,21 @@ import type { DiagramData, ShownExplanation } from './diagram-data.ts';
 
 /**
  * Renders the controls of the report's sequence diagram, and embeds its data, from which the page's
- * script draws it. The diagram shows *steps*, which here are events on nodes and messages between
- * them. The user chooses either the steps around the timeline's cursor (`runSteps`), or those that
- * led to a *finding*, a group of related anomalies. `explanations[i]` has the steps for finding
+ * script draws it. The diagram shows *rows*, which here are events on nodes and messages between
+ * them. The user chooses either the rows around the timeline's cursor (`runRows`), or those that
+ * led to a *finding*, a group of related anomalies. `explanations[i]` has the rows for finding
  * `i`.
  */
-export function diagramSection({ test, results, explanations, runSteps }: ReportInput): Html {
+export function diagramSection({ test, results, explanations, runRows }: ReportInput): Html {
   const shown = explanations
     .slice(0, results.findings.length)
-    .map(({ steps, cause, omitted }, index): ShownExplanation => {
+    .map(({ rows, cause, omitted }, index): ShownExplanation => {
       // A finding is labelled with the ID of its first anomaly, such as `A1`.
       const { kind = '', anomalies: [example = 0] = [] } = results.findings[index] ?? {};
-      const causeIndex = cause === null ? -1 : steps.indexOf(cause);
-      return { item: anomalyId(example), kind, steps, cause: causeIndex, omitted };
+      const causeIndex = cause === null ? -1 : rows.indexOf(cause);
+      return { item: anomalyId(example), kind, rows, cause: causeIndex, omitted };
     });
-  const data: DiagramData = { ...runSteps, nodes: machinesOf(test.options), explanations: shown };
+  const data: DiagramData = { ...runRows, nodes: machinesOf(test.options), explanations: shown };
 
   const options = shown.map(({ item, kind }) => html`<option value="${item}">What led to ${item} (${kind})</option>`);
   return html`<section id="diagram" aria-labelledby="diagram-title"><h2 id="diagram-title">Diagram</h2>

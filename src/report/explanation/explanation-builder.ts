@@ -1,12 +1,12 @@
-// Turns the events of a run into steps, the rows of its sequence diagram. This file describes what
-// the history records: faults, crashes, roles and client operations. The system's own
-// `TraceExplainer` describes what the nodes traced, such as messages.
+// Turns the events of a run into the rows of its sequence diagram. This file describes what the
+// history records: faults, crashes, roles and client operations. The system's own `TraceExplainer`
+// describes what the nodes traced, such as messages.
 //
-// There are usually more steps than fit, so choose-steps.ts selects them by priority. Priority 1 is
+// There are usually more rows than fit, so choose-rows.ts selects them by priority. Priority 1 is
 // the most important.
 //
 // The *focus* is the anomaly to explain, and the time `untilNs` at which its explanation ends. A
-// step is *cited* if it directly concerns that anomaly, and a *violation* if a node misbehaves in
+// row is *cited* if it directly concerns that anomaly, and a *violation* if a node misbehaves in
 // it.
 
 import { truncateText } from '../../base/format.ts';
@@ -16,13 +16,13 @@ import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
 import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
-import { maxValueLength, requestStep, responseStep } from './operations.ts';
-import { violationStep } from './violation-step.ts';
+import { maxValueLength, requestRow, responseRow } from './operations.ts';
+import { violationRow } from './violation-row.ts';
 
 /**
  * How many of a node's last received messages the explanation shows before a crash. One of them is
@@ -33,11 +33,11 @@ const messagesBeforeCrash = 3;
 const triggerWindowNs = 1e6;
 
 /**
- * Builds an anomaly's explanation one step at a time. Callers pass in all history events and node
+ * Builds an anomaly's explanation one row at a time. Callers pass in all history events and node
  * trace events in chronological order.
  */
 export class ExplanationBuilder {
-  readonly #steps: ExplanationStep[] = [];
+  readonly #rows: DiagramRow[] = [];
   readonly #focus: AnomalyFocus;
   readonly #traceExplainer: TraceExplainer | undefined;
   readonly #activeFaults = new Map<number, FaultRecord>();
@@ -48,16 +48,13 @@ export class ExplanationBuilder {
   #hasTraceGap = false;
 
   /** `createExplainer` returns undefined if the run has no traces. */
-  constructor(
-    focus: AnomalyFocus,
-    createExplainer: (addStep: (step: ExplanationStep) => void) => TraceExplainer | undefined,
-  ) {
+  constructor(focus: AnomalyFocus, createExplainer: (addRow: (row: DiagramRow) => void) => TraceExplainer | undefined) {
     this.#focus = focus;
-    this.#traceExplainer = createExplainer((step) => {
+    this.#traceExplainer = createExplainer((row) => {
       if (this.#isPastAnomaly) {
-        this.#addStepPastAnomaly(step);
+        this.#addRowPastAnomaly(row);
       } else {
-        this.#addStep(step);
+        this.#addRow(row);
       }
     });
   }
@@ -97,7 +94,7 @@ export class ExplanationBuilder {
     }
     const kind = nodesWith(fault, 'down').length > 0 ? 'crash' : 'event';
     const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
-    this.#addStep({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
+    this.#addRow({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
   addFaultEnd(fault: FaultRecord, index: number, timeNs: number): void {
@@ -110,7 +107,7 @@ export class ExplanationBuilder {
     }
     const kind = nodesWith(fault, 'down').length > 0 ? 'start' : 'event';
     const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
-    this.#addStep({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
+    this.#addRow({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
   }
 
   addFinalPowerCut(nodes: readonly string[], timeNs: number): void {
@@ -118,11 +115,11 @@ export class ExplanationBuilder {
       this.#traceExplainer?.addPowerLoss?.(node);
     }
     const text = 'The final power cut: all nodes lose their power and their unsynced writes';
-    this.#addStep({ timeNs, kind: 'crash', nodes, text, priority: 2 });
+    this.#addRow({ timeNs, kind: 'crash', nodes, text, priority: 2 });
   }
 
   addFinalRestart(nodes: readonly string[], timeNs: number): void {
-    this.#addStep({ timeNs, kind: 'start', nodes, text: 'The power returns, and all nodes restart', priority: 2 });
+    this.#addRow({ timeNs, kind: 'start', nodes, text: 'The power returns, and all nodes restart', priority: 2 });
   }
 
   /** Adds a node's unexpected exit to the explanation. */
@@ -139,7 +136,7 @@ export class ExplanationBuilder {
     const isExplainedCrash = timeNs === untilNs && anomaly.nodes?.[0] === node;
     // If this crash is the anomaly, the anomaly's details may name the line of code that crashed.
     const source = isExplainedCrash ? anomaly.details?.['source'] : undefined;
-    const step: ExplanationStep = {
+    const row: DiagramRow = {
       timeNs,
       kind: 'crash',
       nodes: [node],
@@ -148,12 +145,12 @@ export class ExplanationBuilder {
       isCited: true,
       isViolation,
     };
-    this.#addStep(typeof source === 'string' ? { ...step, source } : step);
+    this.#addRow(typeof source === 'string' ? { ...row, source } : row);
     this.#crashedNs.set(node, timeNs);
   }
 
   /**
-   * Notes that a node was running at this time. If it had crashed, this adds a step for its
+   * Notes that a node was running at this time. If it had crashed, this adds a row for its
    * restart, which the history does not record.
    */
   addSignOfLife(node: string, timeNs: number): void {
@@ -161,7 +158,7 @@ export class ExplanationBuilder {
     if (crashedNs === undefined || timeNs <= crashedNs) {
       return;
     }
-    this.#addStep({
+    this.#addRow({
       timeNs,
       kind: 'start',
       nodes: [node],
@@ -174,35 +171,35 @@ export class ExplanationBuilder {
   /** Adds a change in a node's responses to status requests. */
   addRole(reported: NodeRole, timeNs: number): void {
     const { node, role } = reported;
-    const step = { timeNs, kind: 'event', nodes: [node] } as const;
+    const row = { timeNs, kind: 'event', nodes: [node] } as const;
     const text = `${node} reports that it is ${describeRole(reported)}`;
     if (role === 'silent') {
-      this.#addStep({ ...step, text: `${node} does not answer status requests`, priority: 3 });
+      this.#addRow({ ...row, text: `${node} does not answer status requests`, priority: 3 });
     } else if (role === 'leader') {
-      this.#addStep({ ...step, text, priority: 2, election: 'won' });
+      this.#addRow({ ...row, text, priority: 2, election: 'won' });
     } else {
-      this.#addStep({ ...step, text, priority: 3 });
+      this.#addRow({ ...row, text, priority: 3 });
     }
   }
 
   addInvocation(pair: Pair): void {
-    const step = requestStep(pair, this.#focus);
-    if (step !== null) {
-      this.#addStep({ ...step, priority: 1, isCited: true });
+    const row = requestRow(pair, this.#focus);
+    if (row !== null) {
+      this.#addRow({ ...row, priority: 1, isCited: true });
     }
   }
 
   /** Adds a response to a client. It is a violation if it contradicts the traces, or is stale. */
   addCompletion(pair: Pair): void {
-    const step = responseStep(this.#withTracedResponder(pair), this.#focus);
-    this.#nowNs = Math.max(this.#nowNs, step.timeNs);
+    const row = responseRow(this.#withTracedResponder(pair), this.#focus);
+    this.#nowNs = Math.max(this.#nowNs, row.timeNs);
 
-    // The conflict is a clause that continues the step's text. It is empty if there is none.
+    // The conflict is a clause that continues the row's text. It is empty if there is none.
     const isOk = pair.completion?.type === 'ok';
-    const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, step) : '';
-    this.#addStep({
-      ...step,
-      text: withConflict(step.text, conflict),
+    const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, row) : '';
+    this.#addRow({
+      ...row,
+      text: withConflict(row.text, conflict),
       priority: 1,
       isCited: true,
       isViolation: conflict !== '',
@@ -229,28 +226,28 @@ export class ExplanationBuilder {
   reachAnomaly(): void {
     const { rule, untilNs } = this.#focus;
     if (rule !== null) {
-      this.#addStep(violationStep(rule, untilNs));
+      this.#addRow(violationRow(rule, untilNs));
     }
     this.#isPastAnomaly = true;
   }
 
-  /** Removes and returns the steps so far, so that a long run need not be held in memory. */
-  takeSteps(): readonly ExplanationStep[] {
-    return this.#steps.splice(0);
+  /** Removes and returns the rows so far, so that a long run need not be held in memory. */
+  takeRows(): readonly DiagramRow[] {
+    return this.#rows.splice(0);
   }
 
   /**
-   * Returns the steps in chronological order. `isComplete` is false if the traces were not read to
+   * Returns the rows in chronological order. `isComplete` is false if the traces were not read to
    * their end, so that a missing message may yet arrive.
    */
-  finish({ isComplete = true } = {}): readonly ExplanationStep[] {
-    // Finishing the traces adds the steps for messages that have not arrived.
-    const firstOutstanding = this.#steps.length;
+  finish({ isComplete = true } = {}): readonly DiagramRow[] {
+    // Finishing the traces adds the rows for messages that have not arrived.
+    const firstOutstanding = this.#rows.length;
     this.#traceExplainer?.finish(this.#nowNs);
     const caveat = isComplete ? '' : `, unless it arrived after ${formatTime(this.#nowNs)}`;
-    return this.#steps
-      .map((step, index) =>
-        index >= firstOutstanding && step.kind === 'lost' ? { ...step, text: step.text + caveat } : step,
+    return this.#rows
+      .map((row, index) =>
+        index >= firstOutstanding && row.kind === 'lost' ? { ...row, text: row.text + caveat } : row,
       )
       .sort((a, b) => a.timeNs - b.timeNs);
   }
@@ -260,7 +257,7 @@ export class ExplanationBuilder {
    * the faults on its node. Otherwise returns an empty string. The node's role is not mentioned,
    * because the last status response may be out of date.
    */
-  #describeStaleRead(pair: Pair, response: ExplanationStep): string {
+  #describeStaleRead(pair: Pair, response: DiagramRow): string {
     const { anomaly } = this.#focus;
     // In a workload on a log, such as broadcast, this is the position that the log had reached
     // before the read. Otherwise it is null.
@@ -283,26 +280,26 @@ export class ExplanationBuilder {
     return clauses.join('; ');
   }
 
-  /** Of the steps that are reported after the anomaly, keeps those that began before it. */
-  #addStepPastAnomaly(step: ExplanationStep): void {
-    const { timeNs, sentNs = timeNs, kind, text } = step;
+  /** Of the rows that are reported after the anomaly, keeps those that began before it. */
+  #addRowPastAnomaly(row: DiagramRow): void {
+    const { timeNs, sentNs = timeNs, kind, text } = row;
     if (sentNs > this.#focus.untilNs) {
       return;
     }
     const isLate = kind === 'message' && timeNs > this.#focus.untilNs;
     if (!isLate) {
-      this.#steps.push(step);
+      this.#rows.push(row);
     } else {
-      this.#steps.push({ ...step, kind: 'late', timeNs: sentNs, text: `${text} (arrives at ${formatTime(timeNs)})` });
+      this.#rows.push({ ...row, kind: 'late', timeNs: sentNs, text: `${text} (arrives at ${formatTime(timeNs)})` });
     }
   }
 
   /**
-   * Adds a step to the explanation. If a node misbehaved in this step, the explanation also shows
+   * Adds a row to the explanation. If a node misbehaved in this row, the explanation also shows
    * the last message it received beforehand, since that message is often the cause.
    */
-  #addStep(step: ExplanationStep): void {
-    const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = step;
+  #addRow(row: DiagramRow): void {
+    const { kind, isViolation, nodes, timeNs, from, sentNs = timeNs } = row;
     // A crashed node counts as running again once it is restarted, or else once it sends a message.
     if (kind === 'start') {
       for (const node of nodes) {
@@ -315,7 +312,7 @@ export class ExplanationBuilder {
     if (kind === 'event' && isViolation === true && nodes[0] !== undefined) {
       this.#emphasizeMessages(nodes[0], { count: 1, sinceNs: timeNs - triggerWindowNs });
     }
-    this.#steps.push(step);
+    this.#rows.push(row);
   }
 
   /**
@@ -324,15 +321,15 @@ export class ExplanationBuilder {
    */
   #emphasizeMessages(node: string, { count, sinceNs }: { count: number; sinceNs: number }): void {
     let remaining = count;
-    for (let index = this.#steps.length - 1; index >= 0 && remaining > 0; index--) {
-      const step = this.#steps[index];
-      if (step === undefined || step.timeNs <= sinceNs) {
+    for (let index = this.#rows.length - 1; index >= 0 && remaining > 0; index--) {
+      const row = this.#rows[index];
+      if (row === undefined || row.timeNs <= sinceNs) {
         return;
       }
-      if (step.kind !== 'message' || step.nodes[0] !== node) {
+      if (row.kind !== 'message' || row.nodes[0] !== node) {
         continue;
       }
-      this.#steps[index] = { ...step, priority: 1, isCited: true };
+      this.#rows[index] = { ...row, priority: 1, isCited: true };
       remaining--;
     }
   }

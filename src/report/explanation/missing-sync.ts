@@ -21,7 +21,7 @@ import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { isNumber, type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
 import { nodeOf, type Pair, writtenValue } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
 import { formatTime, previewValue } from '../format.ts';
 import { formatRequest, maxValueLength } from './operations.ts';
 
@@ -29,9 +29,9 @@ export interface MissingSync {
   /** The operation that was acknowledged before it was durable. */
   readonly operation: Pair;
   /** The row of the report's sequence diagram that shows the disk write. */
-  readonly write: ExplanationStep;
+  readonly write: DiagramRow;
   /** The row that describes the mistake. It is placed at the time of the power cut. */
-  readonly cause: ExplanationStep;
+  readonly cause: DiagramRow;
   readonly isCertain: boolean;
 }
 
@@ -100,11 +100,11 @@ export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evid
   }
 
   const { node, timeNs, cutNs, bytes, path } = best.write;
-  const step = { kind: 'event', nodes: [node], priority: 1, isCited: true } as const;
+  const row = { kind: 'event', nodes: [node], priority: 1, isCited: true } as const;
   return {
     operation: best.operation,
-    write: { ...step, timeNs, text: `${node} writes ${plural(bytes, 'byte')} to ${path}` },
-    cause: { ...step, timeNs: cutNs, text: describe(best), isViolation: true },
+    write: { ...row, timeNs, text: `${node} writes ${plural(bytes, 'byte')} to ${path}` },
+    cause: { ...row, timeNs: cutNs, text: describe(best), isViolation: true },
     isCertain: best.doubts.length === 0,
   };
 }

@@ -1,10 +1,10 @@
-// Turns a client's operation into steps (rows) of the report's sequence diagram: one for its
-// request, one for its response.
+// Turns a client's operation into rows of the report's sequence diagram: one for its request, one
+// for its response.
 
 import { plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
 import { isDeliveries, previewValue } from '../format.ts';
 import { describeLogRequest, describeLogResult } from '../log/log-text.ts';
 import { formatTransaction } from '../micro-operations.ts';
@@ -15,36 +15,36 @@ type Focus = Pick<AnomalyFocus, 'anomaly' | 'isRead'>;
 export const maxValueLength = 80;
 
 /**
- * The threshold for a slow read, in nanoseconds. A faster read has no step for its request, because
+ * The threshold for a slow read, in nanoseconds. A faster read has no row for its request, because
  * its response already describes it.
  */
 const slowReadNs = 200e6;
 
-/** Returns the step in which a client sends its request, or null for a fast read. */
-export function requestStep({ invocation, completion }: Pair, { isRead }: Focus): ExplanationStep | null {
+/** Returns the row in which a client sends its request, or null for a fast read. */
+export function requestRow({ invocation, completion }: Pair, { isRead }: Focus): DiagramRow | null {
   const { index, node, time = 0 } = invocation;
-  // Calls that only move a reader's position in a log always get a step, because their response
+  // Calls that only move a reader's position in a log always get a row, because their response
   // does not say what was requested.
   const movesCursor = ['assign', 'seek', 'watch', 'compact'].includes(invocation.f);
   if (isRead(invocation) && !movesCursor && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) {
     return null;
   }
-  return { ...operationStep(index, time, node), client: 'request', text: describeRequest(invocation) };
+  return { ...operationRow(index, time, node), client: 'request', text: describeRequest(invocation) };
 }
 
 /**
- * Returns the step in which an operation completes. It is marked as a response to the client only
+ * Returns the row in which an operation completes. It is marked as a response to the client only
  * if the operation succeeded, because an error need not have come from a node.
  */
-export function responseStep(pair: Pair, focus: Focus): ExplanationStep {
+export function responseRow(pair: Pair, focus: Focus): DiagramRow {
   const { invocation, completion } = pair;
-  const step = operationStep((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
+  const row = operationRow((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
   const text = describeResponse(pair, focus);
-  return completion?.type === 'ok' ? { ...step, client: 'response', text } : { ...step, text };
+  return completion?.type === 'ok' ? { ...row, client: 'response', text } : { ...row, text };
 }
 
 /** `operation` is a history index. The priority is low, because 1 is the most important. */
-function operationStep(operation: number, timeNs: number, node: string | undefined): Omit<ExplanationStep, 'text'> {
+function operationRow(operation: number, timeNs: number, node: string | undefined): Omit<DiagramRow, 'text'> {
   return { timeNs, kind: 'event', nodes: node === undefined ? [] : [node], priority: 5, operation };
 }
 

@@ -26,7 +26,7 @@ import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import { isEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
 
 /**
@@ -46,12 +46,12 @@ const outageStates = [
  * Returns an entry for the anomaly's explanation that blames the failed request on the outage of an
  * optional dependency, or null if the evidence is insufficient.
  */
-export function optionalOutageStep(
+export function optionalOutageRow(
   { kind, operations }: Anomaly,
   history: readonly Operation[],
   service: Service,
   traces: Required<Pick<TraceExplainer, 'describeCall'>>,
-): ExplanationStep | null {
+): DiagramRow | null {
   if (kind !== 'unexplained-timeout' && kind !== 'unexplained-error') {
     return null;
   }
@@ -93,8 +93,8 @@ export function optionalOutageStep(
       : []),
     ...(call === null ? [] : [call.text]),
   ].join('. ');
-  const step = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
-  return { ...step, timeNs: endNs, nodes: [node], text, source: call?.source };
+  const row = { kind: 'event', priority: 1, isCited: true, isViolation: true } as const;
+  return { ...row, timeNs: endNs, nodes: [node], text, source: call?.source };
 }
 
 /**

@@ -1,13 +1,13 @@
-// Collects the steps of a run's sequence diagram. A step here is not a step of the Raft protocol,
+// Collects the rows of a run's sequence diagram. A row here is not a row of the Raft protocol,
 // but one row of the diagram, such as a message, an election, a fault or a client's request. There
 // are two kinds of view:
 //
-// - An explanation has the steps that led to one anomaly (focus.ts, choose-steps.ts).
-// - The view of the whole run has as many steps as fit in the page (run-steps.ts).
+// - An explanation has the rows that led to one anomaly (focus.ts, choose-rows.ts).
+// - The view of the whole run has as many rows as fit in the page (run-rows.ts).
 //
 // Traces can be very large, so they are read once, and each line is fed to all views. A view's
 // *focus* says which operations it is about and when it ends. Its `ViewFeed` interleaves the
-// history's events with the trace lines, and its *builder* turns both into steps.
+// history's events with the trace lines, and its *builder* turns both into rows.
 
 import { serviceOf } from '../../controller/check/check-service.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
@@ -18,18 +18,18 @@ import { traceFilesIn } from '../../controller/store/trace-files.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import { type Pair, pairOperations } from '../../history/operation.ts';
-import type { AnomalyFocus, Explanation, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
 import type { TracedEvent } from '../../system/observer.ts';
 import type { ReportInput, RunData } from '../input.ts';
-import { chooseSteps, withCause, withMissingSync, withStallCause } from './choose-steps.ts';
+import { chooseRows, withCause, withMissingSync, withStallCause } from './choose-rows.ts';
 import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { findMissingSync, focusOn } from './missing-sync.ts';
-import { optionalOutageStep } from './optional-outage.ts';
-import { repeatedIdStep } from './repeated-id.ts';
-import { StepSampler } from './run-steps.ts';
-import { stallStep } from './stall-step.ts';
-import { earliestViolationStep } from './violation-step.ts';
+import { optionalOutageRow } from './optional-outage.ts';
+import { repeatedIdRow } from './repeated-id.ts';
+import { RowSampler } from './run-rows.ts';
+import { stallRow } from './stall-row.ts';
+import { earliestViolationRow } from './violation-row.ts';
 
 const maxExplanations = 3;
 /** An upper bound on the clock skew between real nodes, in nanoseconds. */
@@ -40,21 +40,21 @@ const maxClockSkewNs = 50e6;
  */
 const maxExtraLines = 250_000;
 /**
- * After this many trace lines, the steps of the whole run are handed to the `StepSampler`, which
+ * After this many trace lines, the rows of the whole run are handed to the `RowSampler`, which
  * selects those that fit in the page.
  */
 const linesPerBatch = 10_000;
 
 /**
- * Explains a run's first findings (groups of anomalies with one cause) and samples the steps of the
+ * Explains a run's first findings (groups of anomalies with one cause) and samples the rows of the
  * whole run, all in one pass over the traces. Without traces, or if `usesTraces` is false, the
- * steps come from the history alone.
+ * rows come from the history alone.
  */
 export async function readDiagram(
   folder: string,
   run: RunData,
   { usesTraces = true } = {},
-): Promise<Pick<ReportInput, 'explanations' | 'runSteps'>> {
+): Promise<Pick<ReportInput, 'explanations' | 'runRows'>> {
   const { test, results, operations } = run;
   // There are traces only if the system can interpret them, and some node has written one.
   const observer = usesTraces ? traceObserverOf(test.options, run.observer) : undefined;
@@ -70,11 +70,11 @@ export async function readDiagram(
   // In a simulation, all times come from one clock.
   const isExact = test.options.backend === 'sim';
   const createFeed = (focus: AnomalyFocus): ViewFeed => {
-    const builder = new ExplanationBuilder(focus, (addStep) => {
+    const builder = new ExplanationBuilder(focus, (addRow) => {
       if (traces === undefined) {
         return undefined;
       }
-      return observer?.explain(focus, machinesOf(test.options), isExact, addStep, test.options.system.options);
+      return observer?.explain(focus, machinesOf(test.options), isExact, addRow, test.options.system.options);
     });
     return new ViewFeed(focus, builder, events, isExact ? 0 : maxClockSkewNs);
   };
@@ -92,7 +92,7 @@ export async function readDiagram(
   // If a lack of progress made the verdict unknown, explain that too.
   const explained = [...extended, ...unknownVerdictFocus(results, operations)].map(createFeed);
   const wholeRun = createFeed(wholeRunFocus(results.findings, operations, pairs));
-  const sampler = new StepSampler(run, wholeRun.focus);
+  const sampler = new RowSampler(run, wholeRun.focus);
 
   // How far the traces were read: 0 if there are none, and null if to their end.
   const tracedUntilNs = traces === undefined ? 0 : await feedTraces(traces, explained, wholeRun, sampler);
@@ -103,12 +103,12 @@ export async function readDiagram(
   const explanations = explained.map((feed, index) => {
     const { focus } = feed;
     // Only the first explanation shows the run's earliest violation of a protocol invariant.
-    const violation = index === 0 ? earliestViolationStep(operations) : undefined;
-    const steps = feed.finish({ isComplete });
-    const explanation = chooseSteps(steps, focus, violation);
+    const violation = index === 0 ? earliestViolationRow(operations) : undefined;
+    const rows = feed.finish({ isComplete });
+    const explanation = chooseRows(rows, focus, violation);
     const missingSync = missingSyncs[index];
     if (missingSync) {
-      return withMissingSync(explanation, steps, focus, missingSync);
+      return withMissingSync(explanation, rows, focus, missingSync);
     }
     return violation === undefined ? withInferredCause(explanation, feed, run) : explanation;
   });
@@ -117,7 +117,7 @@ export async function readDiagram(
   const sample = sampler.finish(explanationBytes);
   return {
     explanations,
-    runSteps: {
+    runRows: {
       ...sample,
       hasElectionTraces,
       tracedUntilNs,
@@ -144,15 +144,15 @@ function withInferredCause(
 ): Explanation {
   const { anomaly, stall } = focus;
   if (stall !== undefined) {
-    const step = stallStep(stall, operations, builder.describeStall());
-    return step === null ? explanation : withStallCause(explanation, step);
+    const row = stallRow(stall, operations, builder.describeStall());
+    return row === null ? explanation : withStallCause(explanation, row);
   }
   const service = serviceOf(test.options);
   // Blame a restart only if no cause is known yet. A traced cause, such as the read of a truncated
   // file, is more specific.
-  const repeat = explanation.cause === null ? repeatedIdStep(anomaly, operations, service.dependencies) : null;
-  const step = repeat ?? optionalOutageStep(anomaly, operations, service, builder);
-  return step === null ? explanation : withCause(explanation, step);
+  const repeat = explanation.cause === null ? repeatedIdRow(anomaly, operations, service.dependencies) : null;
+  const row = repeat ?? optionalOutageRow(anomaly, operations, service, builder);
+  return row === null ? explanation : withCause(explanation, row);
 }
 
 /** Feeds the traces to all views. Returns the time at which it stopped, or null at their end. */
@@ -160,7 +160,7 @@ async function feedTraces(
   traces: MergedTraces,
   explained: readonly ViewFeed[],
   wholeRun: ViewFeed,
-  sampler: StepSampler,
+  sampler: RowSampler,
 ): Promise<number | null> {
   const feeds = [...explained, wholeRun];
   // Without anomalies, this is before the start of the run, so every line counts as extra.
@@ -182,9 +182,9 @@ async function feedTraces(
     if (line.timeNs > lastAnomalyNs) {
       extraLines++;
     }
-    // The sampler keeps a bounded number of steps, but the builder would keep them all.
+    // The sampler keeps a bounded number of rows, but the builder would keep them all.
     if (count % linesPerBatch === 0) {
-      sampler.add(wholeRun.builder.takeSteps());
+      sampler.add(wholeRun.builder.takeRows());
     }
   }
 }
@@ -246,7 +246,7 @@ class ViewFeed {
     return next !== undefined && next.timeNs <= dueNs;
   }
 
-  finish(traces: { readonly isComplete: boolean }): readonly ExplanationStep[] {
+  finish(traces: { readonly isComplete: boolean }): readonly DiagramRow[] {
     while (this.#pending.length > 0) {
       this.#pending.pop()?.addTo(this.builder);
     }

@@ -15,7 +15,7 @@ import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 
 /** The old processes of `nodes` ended at some time in this period. */
 interface Restart extends Period {
@@ -24,14 +24,14 @@ interface Restart extends Period {
 }
 
 /**
- * Returns a step of the report's explanation that blames a restart for a repeated id, or null if no
+ * Returns a row of the report's explanation that blames a restart for a repeated id, or null if no
  * restart is to blame.
  */
-export function repeatedIdStep(
+export function repeatedIdRow(
   { kind, details, operations }: Anomaly,
   history: readonly Operation[],
   dependencies: readonly string[],
-): ExplanationStep | null {
+): DiagramRow | null {
   if (kind !== 'duplicated' || details?.['id'] === undefined) {
     return null;
   }

@@ -1,5 +1,5 @@
-// A liveness failure has no single wrong step, but a *stall*: a period in which the system makes no
-// progress. This file finds that period, and stall-step.ts finds its cause.
+// A liveness failure has no single wrong row, but a *stall*: a period in which the system makes no
+// progress. This file finds that period, and stall-row.ts finds its cause.
 //
 // A stall lists two kinds of nodes: `lagging` nodes served clients but lacked data, and `faulted`
 // nodes were not expected to make progress because a fault affected them. A *healthy window* is a

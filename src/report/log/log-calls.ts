@@ -11,7 +11,7 @@ import { isMarkedFinal } from '../../checker/invariants/values.ts';
 import { readBy } from '../../checker/log/agreement.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { quote } from '../../checker/log/log.ts';
-import { parseSteps, type Step, withResults } from '../../checker/log/steps.ts';
+import { type MicroOp, parseMicroOps, withResults } from '../../checker/log/micro-ops.ts';
 import { parseDeliveries, parseRequest } from '../../checker/log/total-order.ts';
 import { parseResponses, type WatchResponse } from '../../checker/log/watch.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
@@ -130,11 +130,11 @@ function deliveries(invocation: Operation, completion: Operation): LogCall {
   };
 }
 
-/** Parses a Kafka-style call, which is a list of steps: sends and polls. */
+/** Parses a Kafka-style call, which is a list of micro-operations: sends and polls. */
 function transaction(invocation: Operation, completion: Operation): LogCall | null {
-  const steps = withResults(parseSteps(invocation), completion);
-  const facts = steps.flatMap(stepFacts);
-  if (!steps.some((step) => step.f === 'poll' && step.batches !== undefined)) {
+  const microOps = withResults(parseMicroOps(invocation), completion);
+  const facts = microOps.flatMap(microOpFacts);
+  if (!microOps.some((microOp) => microOp.f === 'poll' && microOp.batches !== undefined)) {
     return facts.length === 0 ? null : { unit: 'offset', facts };
   }
   return {
@@ -145,12 +145,12 @@ function transaction(invocation: Operation, completion: Operation): LogCall | nu
   };
 }
 
-function stepFacts(step: Step): Fact[] {
-  if (step.f === 'send') {
-    const { ack } = step;
+function microOpFacts(microOp: MicroOp): Fact[] {
+  if (microOp.f === 'send') {
+    const { ack } = microOp;
     return ack === undefined ? [] : [{ kind: 'ack', key: ack.key, position: ack.offset, value: ack.value }];
   }
-  return (step.batches ?? []).flatMap(([key, records]) =>
+  return (microOp.batches ?? []).flatMap(([key, records]) =>
     records.map(([position, value]): Fact => ({ kind: 'delivery', key, position, value })),
   );
 }

@@ -8,8 +8,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { formatCount } from '../../base/format.ts';
 import { quote } from '../../checker/log/log.ts';
+import { parseMicroOps } from '../../checker/log/micro-ops.ts';
 import { transactionFunctions } from '../../checker/log/offsets.ts';
-import { parseSteps } from '../../checker/log/steps.ts';
 import { type Anomaly, abbreviate } from '../../checker/verdict.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
@@ -23,11 +23,11 @@ const maxListedFacts = 4;
  */
 export function describeLogRequest(invocation: Operation): string | null {
   const { f } = invocation;
-  const steps = transactionFunctions.includes(f) ? unlessMalformed(() => parseSteps(invocation)) : null;
-  const parts = steps?.map((step, index) => {
+  const microOps = transactionFunctions.includes(f) ? unlessMalformed(() => parseMicroOps(invocation)) : null;
+  const parts = microOps?.map((microOp, index) => {
     // The operation's name precedes the description, so it is not repeated.
-    const name = index === 0 && step.f === f ? '' : step.f;
-    return step.f === 'send' ? `${name} ${quote(step.value)} to key ${quote(step.key)}`.trimStart() : name;
+    const name = index === 0 && microOp.f === f ? '' : microOp.f;
+    return microOp.f === 'send' ? `${name} ${quote(microOp.value)} to key ${quote(microOp.key)}`.trimStart() : name;
   });
   return parts?.join(', ') ?? null;
 }

@@ -128,7 +128,7 @@ function keysOf({ f, key, value }: Operation): string[] {
   }
   // A transaction is a list of `[function, key, value]`.
   return value
-    .filter((step) => Array.isArray(step) && step.length > 1)
+    .filter((microOp) => Array.isArray(microOp) && microOp.length > 1)
     .map(([, microKey]: unknown[]) => previewValue(microKey));
 }
 

@@ -9,7 +9,7 @@
 import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
-import type { Explanation, ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow, Explanation } from '../../system/explanation.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
 import { formatTime, isBlank, previewValue } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -94,7 +94,7 @@ ${restNote}</section>`;
  * Explains a finding by the anomaly at `index`. The proof is expanded only if no finding has a
  * known cause and `isBrief` is false.
  */
-function example(finding: Finding, index: number, cause: ExplanationStep | null, context: AnomalyContext): Content {
+function example(finding: Finding, index: number, cause: DiagramRow | null, context: AnomalyContext): Content {
   const anomaly = context.results.anomalies[index];
   if (anomaly === undefined) {
     return null;
@@ -126,7 +126,7 @@ interface Example {
   readonly finding: Finding;
   readonly anomaly: Anomaly;
   readonly id: string;
-  readonly cause: ExplanationStep | null;
+  readonly cause: DiagramRow | null;
   /** The anomaly's place on the time axis. Undefined if its operations have no times. */
   readonly mark: AnomalyMark | undefined;
   /** The time of the cause, or else of the mark. */
@@ -165,7 +165,7 @@ function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content
   return overlap === undefined ? null : html`<dt>Leaders</dt><dd>${overlap.sentence}</dd>`;
 }
 
-export function describeCause({ text, source, timeNs }: ExplanationStep, id?: string): Html {
+export function describeCause({ text, source, timeNs }: DiagramRow, id?: string): Html {
   const sourceLine = source !== undefined ? html`<code class="source">${source}</code>` : null;
   const link = html`<a class="nowrap" href="${momentLink(timeNs, id)}">at ${formatTime(timeNs)}</a>`;
   return html`<b>${text}</b> ${link}${sourceLine}`;

@@ -2,7 +2,7 @@
 // call that the request's handler makes to that dependency. A `Transmission` is a traced message,
 // and a call's `parent` is the client's request that the sender was handling.
 
-import type { AnomalyFocus, ExplanationStep } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
 import type { Transmission } from './traffic-cause.ts';
 
 export class DependencyCalls {
@@ -41,7 +41,7 @@ export class DependencyCalls {
   describe(
     requests: readonly Transmission[],
     dependencies: readonly string[],
-  ): Pick<ExplanationStep, 'nodes' | 'text' | 'source'> | null {
+  ): Pick<DiagramRow, 'nodes' | 'text' | 'source'> | null {
     const { anomaly, fromNs, untilNs } = this.#focus;
     const responseTo = ({ response }: Transmission) => (response && response.sentNs <= untilNs ? response : null);
     // The failed request is the first to the anomaly's node that got a 5xx response, or none in

@@ -1,6 +1,6 @@
 import { plural } from '../../base/format.ts';
 import type { FileSyscalls } from '../../base/ports/file-system.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 
 /** A trace entry for a system call on a node's disk. Times are in nanoseconds. */
 export interface TracedFileCall {
@@ -47,7 +47,7 @@ interface ChangedFile {
 
 const unchangedFile = { isUnsynced: false, isRelevant: false, isUnread: false, size: 0, isAtRisk: false };
 
-/** The importance of a step (a line of the explanation), from 1 (essential) to 6 (routine). */
+/** The importance of a row (a line of the explanation), from 1 (essential) to 6 (routine). */
 const priorities = { dataLoss: 1, relevant: 2, suspectNode: 3, other: 5 } as const;
 
 /**
@@ -78,10 +78,10 @@ export class FileCallExplainer {
   }
 
   /**
-   * Describes a file system call as a step of the anomaly's explanation, or returns null to omit
+   * Describes a file system call as a row of the anomaly's explanation, or returns null to omit
    * it. Calls must be passed in chronological order.
    */
-  explain(timeNs: number, traced: TracedFileCall): ExplanationStep | null {
+  explain(timeNs: number, traced: TracedFileCall): DiagramRow | null {
     const file = this.#files.get(`${traced.node} ${traced.path}`);
     if (traced.call === 'open' || traced.call === 'read') {
       return file === undefined ? null : this.#explainRead(timeNs, traced, file);
@@ -89,7 +89,7 @@ export class FileCallExplainer {
     return this.#explainChange(timeNs, traced, file ?? { ...unchangedFile });
   }
 
-  #explainRead(timeNs: number, traced: TracedFileCall, file: ChangedFile): ExplanationStep | null {
+  #explainRead(timeNs: number, traced: TracedFileCall, file: ChangedFile): DiagramRow | null {
     const { node, call, text = '' } = traced;
     const loss = describeLoss(traced, file);
     const isRoutine = isRoutineRead(traced, file);
@@ -98,17 +98,17 @@ export class FileCallExplainer {
       return null;
     }
 
-    const step = { timeNs, kind: 'event', nodes: [node], text: describeCall(traced, file, loss) } as const;
+    const row = { timeNs, kind: 'event', nodes: [node], text: describeCall(traced, file, loss) } as const;
     const hasRelevantData = this.#isRelevant(text);
     const lacksRelevantData = file.isRelevant && !hasRelevantData;
     if (loss !== null && (this.#suspectNodes.includes(node) || lacksRelevantData)) {
-      return { ...step, priority: priorities.dataLoss, isViolation: true, isDataLoss: true };
+      return { ...row, priority: priorities.dataLoss, isViolation: true, isDataLoss: true };
     }
     const isRelevant = file.isRelevant || hasRelevantData;
-    return { ...step, priority: this.#priorityOf(traced, isRelevant), groupKey: groupKeyOf(traced) };
+    return { ...row, priority: this.#priorityOf(traced, isRelevant), groupKey: groupKeyOf(traced) };
   }
 
-  #explainChange(timeNs: number, traced: TracedFileCall, file: ChangedFile): ExplanationStep {
+  #explainChange(timeNs: number, traced: TracedFileCall, file: ChangedFile): DiagramRow {
     const { node, text: data = '', error } = traced;
     const isRelevant = file.isRelevant || this.#isRelevant(data);
     // Describe the call first, because its text depends on the file's state before it.
@@ -122,7 +122,7 @@ export class FileCallExplainer {
     return { timeNs, kind: 'event', nodes: [node], text, priority, groupKey: groupKeyOf(traced) };
   }
 
-  #priorityOf({ node, error }: TracedFileCall, isRelevant: boolean): ExplanationStep['priority'] {
+  #priorityOf({ node, error }: TracedFileCall, isRelevant: boolean): DiagramRow['priority'] {
     if (isRelevant || error === 'interrupted') {
       return priorities.relevant;
     }

@@ -1,6 +1,5 @@
-// Turns the traces of simulated programs into an anomaly's explanation. A *step* here is a row of
-// the report's sequence diagram. The *focus* holds the anomaly, its client operations, and the
-// period to explain, from `fromNs` to `untilNs`.
+// Turns the traces of simulated programs into an anomaly's explanation. The *focus* holds the
+// anomaly, its client operations, and the period to explain, from `fromNs` to `untilNs`.
 //
 // Events arrive in the order of time. Each `sent` is paired with its `received`, and each request
 // with its response, into a `Transmission`. A message is *relevant* if it mentions the anomaly's
@@ -13,7 +12,7 @@ import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import type { AnomalyFocus, ExplanationStep, StallCause } from '../../system/explanation.ts';
+import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
 import { DependencyCalls } from './dependency-calls.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
@@ -40,7 +39,7 @@ export const trafficObserver: TraceObserver = {
     const message = tryParseJson(line);
     return isRecord(message) && typeof message['time'] === 'number' ? (message as unknown as TracedEvent) : null;
   },
-  explain: (focus, nodes, _isExact, onStep) => new TrafficExplainer(focus, nodes, onStep),
+  explain: (focus, nodes, _isExact, onRow) => new TrafficExplainer(focus, nodes, onRow),
 };
 
 /** Finds the request that caused an anomaly about one element, by the anomaly's kind. */
@@ -63,13 +62,13 @@ const unknownData = /^\d+ bytes$/;
 /** How many of the last database statements before an anomaly are searched for a race. */
 const maxStatements = 1000;
 
-/** The importance of each kind of step, from 1 (essential) to 6 (routine). */
+/** The importance of each kind of row, from 1 (essential) to 6 (routine). */
 const priorities = { cause: 1, relevant: 2, request: 4, response: 6 } as const;
 
 class TrafficExplainer implements TraceExplainer {
   readonly #focus: AnomalyFocus;
   readonly #nodes: readonly string[];
-  readonly #onStep: (step: ExplanationStep) => void;
+  readonly #onRow: (row: DiagramRow) => void;
   readonly #isRelevant: (text: string) => boolean;
   readonly #findCause: typeof findLossCause | undefined;
   readonly #files: FileCallExplainer;
@@ -87,7 +86,7 @@ class TrafficExplainer implements TraceExplainer {
   readonly #inFlight = new Map<string, Transmission[]>();
   readonly #unanswered = new Map<string, Transmission[]>();
   /**
-   * The requests that may have caused the anomaly. They become steps at the end, when it is known
+   * The requests that may have caused the anomaly. They become rows at the end, when it is known
    * which one did.
    */
   readonly #suspects: Transmission[] = [];
@@ -98,7 +97,7 @@ class TrafficExplainer implements TraceExplainer {
   /** Whether a node may have passed the anomaly's subject on to another node or to a file. */
   #isPassedOn = false;
 
-  constructor(focus: AnomalyFocus, nodes: readonly string[], onStep: (step: ExplanationStep) => void) {
+  constructor(focus: AnomalyFocus, nodes: readonly string[], onRow: (row: DiagramRow) => void) {
     const { anomaly, operations } = focus;
     // If the anomaly is about one element of a collection, look for messages that mention that
     // element. The operations' keys would match every message about the whole collection.
@@ -109,7 +108,7 @@ class TrafficExplainer implements TraceExplainer {
     this.#findCause = element.length === 1 ? causeFinders.get(anomaly.kind) : undefined;
     this.#focus = focus;
     this.#nodes = nodes;
-    this.#onStep = onStep;
+    this.#onRow = onRow;
     this.#dependencyCalls = new DependencyCalls(focus);
     this.#stalls =
       focus.stall && new StallExplainer(focus, (node, client) => this.#latestRequests.get(`${node} ${client}`));
@@ -198,7 +197,7 @@ class TrafficExplainer implements TraceExplainer {
     const cause = this.#findCause?.(this.#suspects);
     const lost = [...this.#inFlight.values()].flat();
     for (const transmission of new Set([...this.#suspects, ...lost])) {
-      this.#addStep(transmission, transmission === cause?.request ? cause.clause : undefined);
+      this.#addRow(transmission, transmission === cause?.request ? cause.clause : undefined);
     }
 
     // An empty kind means that the diagram shows the whole run, so there is no cause to find.
@@ -207,8 +206,8 @@ class TrafficExplainer implements TraceExplainer {
       return;
     }
     const { node, timeNs, text } = other;
-    const step = { kind: 'event', priority: priorities.cause, isCited: true, isViolation: true } as const;
-    this.#onStep({ ...step, timeNs, nodes: [node], text });
+    const row = { kind: 'event', priority: priorities.cause, isCited: true, isViolation: true } as const;
+    this.#onRow({ ...row, timeNs, nodes: [node], text });
   }
 
   #findOtherCause(): Cause | null {
@@ -254,14 +253,14 @@ class TrafficExplainer implements TraceExplainer {
     if (call.call.startsWith('write') && timeNs >= this.#focus.fromNs) {
       this.#isPassedOn = true;
     }
-    const step = this.#files.explain(timeNs, call);
+    const row = this.#files.explain(timeNs, call);
     // A data loss before the anomaly's operations began cannot have affected their data.
     const isEarlier = timeNs < this.#focus.fromNs && this.#focus.anomaly.kind !== 'node-crash';
     // If a client's write was lost, blame no file call here. report/explanation/missing-sync.ts has
     // better evidence: the disk's own record of what it has lost.
     const isBlameless = isEarlier || this.#focus.anomaly.kind === 'lost';
-    if (step !== null) {
-      this.#onStep(isBlameless ? { ...step, isViolation: false } : step);
+    if (row !== null) {
+      this.#onRow(isBlameless ? { ...row, isViolation: false } : row);
     }
   }
 
@@ -329,7 +328,7 @@ class TrafficExplainer implements TraceExplainer {
 
     if (this.#nodes.includes(received.sender)) {
       if (!this.#suspects.includes(received)) {
-        this.#addStep(received);
+        this.#addRow(received);
       }
     } else if (this.#focus.operations.some((pair) => isDuring(pair, timeNs))) {
       this.#clientRequests.push(received);
@@ -348,12 +347,12 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   /** `causeClause` is given if the message caused the anomaly. */
-  #addStep({ message, sender, receiver, sentNs, arrivedNs, isRelevant }: Transmission, causeClause?: string): void {
+  #addRow({ message, sender, receiver, sentNs, arrivedNs, isRelevant }: Transmission, causeClause?: string): void {
     const { text, source, headers } = message;
     const verb = isResponse(text) ? 'responds to' : 'sends';
     const usualPriority = isResponse(text) ? priorities.response : priorities.request;
     const lossClause = arrivedNs === null ? ' (not delivered)' : '';
-    const step: ExplanationStep = {
+    const row: DiagramRow = {
       timeNs: arrivedNs ?? sentNs,
       sentNs,
       from: sender,
@@ -365,7 +364,7 @@ class TrafficExplainer implements TraceExplainer {
       source,
       headers,
     };
-    this.#onStep(causeClause === undefined ? step : { ...step, isViolation: true, priority: priorities.cause });
+    this.#onRow(causeClause === undefined ? row : { ...row, isViolation: true, priority: priorities.cause });
   }
 }
 

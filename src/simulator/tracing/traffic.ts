@@ -2,7 +2,7 @@
 // that reports can show which requests and queries it sent and received.
 
 import type { Socket } from '../../base/ports/sockets.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
 import { PostgresDecoder } from './postgres-traffic.ts';
 import { redactHeader, redactMessage } from './redact.ts';
@@ -23,7 +23,7 @@ const maxHeaderBytes = 16_384;
 /** The maximum length of a header's value in a trace, in characters. */
 const maxHeaderValueChars = 200;
 
-type Headers = NonNullable<ExplanationStep['headers']>;
+type Headers = NonNullable<DiagramRow['headers']>;
 
 /**
  * Receives a message's summary. For a request, `call` is an identifying text such as `GET /orders`.

@@ -1,6 +1,6 @@
 // The workload for logs with offsets, such as Kafka's partitions. Every client both produces and
 // consumes. A *key* names one log, and a *cursor* is the offset that a consumer reads next in a
-// log. A *step* is one send or poll, alone or in a transaction.
+// log. A *micro-operation* is one send or poll, alone or in a transaction.
 //
 // The checker assumes that each client process in the history has one consumer, but a consumer's
 // cursors belong to its connection to one node. So a client polls only on the node of its last
@@ -17,7 +17,7 @@ import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
 import { LongLivedReaders } from '../long-lived-readers.ts';
 import type { IdleClient, Perform, Subscription, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
-import { abortedCode, performStep, performTransaction, type Step, type StepResult } from './log-steps.ts';
+import { abortedCode, type MicroOp, type MicroOpResult, performMicroOp, performTransaction } from './log-micro-ops.ts';
 
 export const log: Workload<LogClient> = {
   name: 'log',
@@ -25,12 +25,12 @@ export const log: Workload<LogClient> = {
   options: { keys: 4 },
   start: (context) => new LogRun(context),
   operations: {
-    send: async (client, [step]: readonly [Step]) => [await performStep(client, step)],
+    send: async (client, [microOp]: readonly [MicroOp]) => [await performMicroOp(client, microOp)],
     txn: performTransaction,
     subscribe: async (client, keys: readonly string[]) => void (await client.subscribe!(keys)),
     assign: async (client, keys: readonly string[]) => void (await client.assign(keys)),
     seek: async (client, offsets: Readonly<Record<string, number>>) => void (await client.seek(offsets)),
-    poll: async (client) => [await performStep(client, ['poll'])],
+    poll: async (client) => [await performMicroOp(client, ['poll'])],
   },
   traits: {
     send: { access: 'transaction' },
@@ -51,7 +51,7 @@ const poll: Invocation = { f: 'poll', value: [['poll']] };
 /** Most seeks go back at most this many offsets from the end, which is where faults do damage. */
 const recentOffsets = 10;
 
-const maxTransactionSteps = 4;
+const maxTransactionMicroOps = 4;
 
 interface Consumer {
   readonly node: string;
@@ -131,11 +131,11 @@ class LogRun implements WorkloadRun {
   /** Every transaction has a send, so that its success shows that the cluster accepts writes. */
   #transaction({ number, node, random }: IdleClient): Invocation {
     const canPoll = this.#consumers.get(number)?.node === node;
-    const steps = Array.from(
-      { length: random.integer(1, maxTransactionSteps) },
-      (_, index): Step => (index > 0 && canPoll && random.fraction() < 0.4 ? ['poll'] : this.#sendStep()),
+    const microOps = Array.from(
+      { length: random.integer(1, maxTransactionMicroOps) },
+      (_, index): MicroOp => (index > 0 && canPoll && random.fraction() < 0.4 ? ['poll'] : this.#sendMicroOp()),
     );
-    return { f: 'txn', value: random.shuffle(steps) };
+    return { f: 'txn', value: random.shuffle(microOps) };
   }
 
   /** Whether the system under test says that it provides this optional guarantee. */
@@ -151,9 +151,9 @@ class LogRun implements WorkloadRun {
   }
 
   completed({ f, value: requested }: Invocation, { type, value = requested }: Completion, client: number): void {
-    const hasSteps = ['send', 'poll', 'txn'].includes(f);
-    const steps = hasSteps ? (value as readonly (Step | StepResult)[]) : [];
-    const polls = steps.flatMap((step) => (step[0] === 'poll' ? [step[1]] : []));
+    const hasMicroOps = ['send', 'poll', 'txn'].includes(f);
+    const microOps = hasMicroOps ? (value as readonly (MicroOp | MicroOpResult)[]) : [];
+    const polls = microOps.flatMap((microOp) => (microOp[0] === 'poll' ? [microOp[1]] : []));
     const reached = new Map<string, number>(f === 'seek' ? Object.entries(requested as Record<string, number>) : []);
     for (const records of polls) {
       movePast(this.#ends, records ?? {});
@@ -161,16 +161,16 @@ class LogRun implements WorkloadRun {
     }
 
     if (type === 'ok') {
-      this.#noteSends(steps as readonly StepResult[], client);
+      this.#noteSends(microOps as readonly MicroOpResult[], client);
       this.#moveCursors(client, reached);
-    } else if (type === 'info' || !hasSteps || polls.includes(undefined)) {
+    } else if (type === 'info' || !hasMicroOps || polls.includes(undefined)) {
       // The outcome is unknown, or an assign, subscribe or seek failed, or a poll has no result.
       // The consumer's position is now uncertain, so the client must assign or subscribe again.
       this.#consumers.delete(client);
     }
   }
 
-  #noteSends(results: readonly StepResult[], client: number): void {
+  #noteSends(results: readonly MicroOpResult[], client: number): void {
     for (const [, key, record] of results.filter((result) => result[0] === 'send')) {
       this.#longLived.noteAck(client);
       movePast(this.#ends, { [key]: [record] });
@@ -221,10 +221,10 @@ class LogRun implements WorkloadRun {
   }
 
   #send(key?: string): Invocation {
-    return { f: 'send', value: [this.#sendStep(key)] };
+    return { f: 'send', value: [this.#sendMicroOp(key)] };
   }
 
-  #sendStep(key = this.#context.random.pick(this.#keys)): Step {
+  #sendMicroOp(key = this.#context.random.pick(this.#keys)): MicroOp {
     return ['send', key, ++this.#lastValue];
   }
 

@@ -20,8 +20,8 @@ export function explainCarelessRun(flags: string) {
     expect(paths.filter((path) => readFileSync(path, 'utf8').includes('hunter2'))).toEqual([]);
     const folder = join(paths.find((path) => path.endsWith('test.json'))!, '..');
     const run = { test: readTestRecord(folder), results: readResults(folder)!, ...readRunHistory(folder) };
-    const { cause, steps } = (await readDiagram(folder, run)).explanations[0]!;
+    const { cause, rows } = (await readDiagram(folder, run)).explanations[0]!;
     const page = readFileSync(join(folder, 'report.html'), 'utf8');
-    return { cause: cause?.text ?? '', steps, output: stdout + page };
+    return { cause: cause?.text ?? '', rows, output: stdout + page };
   });
 }

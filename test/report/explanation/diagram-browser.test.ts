@@ -7,9 +7,9 @@ import { pathToFileURL } from 'node:url';
 import axe from 'axe-core';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { packSteps } from '../../../src/report/explanation/run-steps.ts';
+import { packRows } from '../../../src/report/explanation/run-rows.ts';
 import { renderReport } from '../../../src/report/page.ts';
-import type { ExplanationStep } from '../../../src/system/explanation.ts';
+import type { DiagramRow } from '../../../src/system/explanation.ts';
 import { type OpenedPage, SharedPage, type ViewOptions } from '../../support/browser.ts';
 import { needsChromium } from '../../support/needs.ts';
 import { reportInput } from '../fixture-input.ts';
@@ -19,35 +19,35 @@ const chromiumPath = needsChromium();
 const hostile = `</script></svg><img src=x onerror="document.title='broken'">${'W'.repeat(200)}`;
 const longNames = ['inventory-database-primary', 'inventory-database-replica'];
 
-function step(seconds: number, text: string, more: Partial<ExplanationStep> = {}): ExplanationStep {
+function row(seconds: number, text: string, more: Partial<DiagramRow> = {}): DiagramRow {
   return { timeNs: Math.round(seconds * 1e9), kind: 'event', nodes: ['n1'], text, priority: 2, ...more };
 }
 
 /**
- * A page whose cause is far down in its explanation, and whose run has a step every 50 ms, with n1
+ * A page whose cause is far down in its explanation, and whose run has a row every 50 ms, with n1
  * down from 2 s to 15 s.
  */
 function render(): string {
-  const cause = step(9, 'n1 responds too early', { isViolation: true, client: 'response' });
+  const cause = row(9, 'n1 responds too early', { isViolation: true, client: 'response' });
   const request = {
     kind: 'message',
     from: 'n2',
     source: `src/${hostile}.ts:7`,
     headers: [['x-key', hostile]],
   } as const;
-  const filler = Array.from({ length: 50 }, (_, at) => step(8 + at / 100, `before ${at}`));
-  const steps = [step(7, hostile, request), ...filler, cause, step(9, 'at the same time'), step(9.5, 'the read')];
+  const filler = Array.from({ length: 50 }, (_, at) => row(8 + at / 100, `before ${at}`));
+  const rows = [row(7, hostile, request), ...filler, cause, row(9, 'at the same time'), row(9.5, 'the read')];
   const kinds: Record<number, 'crash' | 'start'> = { 40: 'crash', 300: 'start' };
   const wholeRun = Array.from({ length: 400 }, (_, at) => {
     const kind = kinds[at] ?? 'event';
-    return [step(at / 20, `step ${at}`, { kind }), step(at / 20 + 0.01, `heartbeat ${at}`, { priority: 6 })];
+    return [row(at / 20, `step ${at}`, { kind }), row(at / 20 + 0.01, `heartbeat ${at}`, { priority: 6 })];
   });
   const run = lostRun();
   const options = { ...run.test.options, system: { ...run.test.options.system, dependencies: longNames } };
   const input = reportInput({ ...run, test: { ...run.test, options } });
-  const sample = { packed: packSteps(wholeRun.flat()), momentsNs: [5e9], radiusNs: { important: null, routine: 1e9 } };
-  const explanations = [{ steps, cause, omitted: { messages: 12, others: 0 } }];
-  return renderReport({ ...input, explanations, runSteps: { ...input.runSteps, ...sample } });
+  const sample = { packed: packRows(wholeRun.flat()), momentsNs: [5e9], radiusNs: { important: null, routine: 1e9 } };
+  const explanations = [{ rows, cause, omitted: { messages: 12, others: 0 } }];
+  return renderReport({ ...input, explanations, runRows: { ...input.runRows, ...sample } });
 }
 
 describe.skipIf(chromiumPath === false)('the diagram in a browser', () => {

@@ -9,19 +9,19 @@ import { clientPairs, type Pair } from '../../../src/history/operation.ts';
 import { ClusterView } from '../../../src/raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../../src/raft-rules/explanation/raft-explainer.ts';
 import type { RecoveredTrace, TraceEvent, TraceLine } from '../../../src/raft-rules/trace.ts';
-import { chooseSteps, maxSteps } from '../../../src/report/explanation/choose-steps.ts';
-import type { RunSteps } from '../../../src/report/explanation/diagram-data.ts';
+import { chooseRows, maxRows } from '../../../src/report/explanation/choose-rows.ts';
+import type { RunRows } from '../../../src/report/explanation/diagram-data.ts';
 import { ExplanationBuilder } from '../../../src/report/explanation/explanation-builder.ts';
-import { responseStep } from '../../../src/report/explanation/operations.ts';
+import { responseRow } from '../../../src/report/explanation/operations.ts';
 import { readDiagram } from '../../../src/report/explanation/read-explanation.ts';
-import { StepSampler } from '../../../src/report/explanation/run-steps.ts';
-import type { AnomalyFocus, ExplanationStep } from '../../../src/system/explanation.ts';
+import { RowSampler } from '../../../src/report/explanation/run-rows.ts';
+import type { AnomalyFocus, DiagramRow } from '../../../src/system/explanation.ts';
 import { isRead } from '../../support/reads.ts';
 import { simulate } from '../../support/simulate.ts';
 import { drawnSpecOf, specOf } from '../../support/spec.ts';
 import { lostRun } from '../fixture-run.ts';
 
-function unpacked({ packed }: Pick<RunSteps, 'packed'>): ExplanationStep[] {
+function unpacked({ packed }: Pick<RunRows, 'packed'>): DiagramRow[] {
   return JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
 }
 let runsDirectory = '';
@@ -39,9 +39,9 @@ function testExplanations(cases: readonly (typeof quick | typeof slow)[number][]
     const findings = operations.map(({ invocation }) => {
       return { kind: 'lost', title: '', count: 1, anomalies: [], operations: [invocation.index], faults: [] };
     });
-    const steps = unpacked((await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runSteps);
-    expect(steps.length).toBeGreaterThan(operations.length);
-    expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
+    const rows = unpacked((await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runRows);
+    expect(rows.length).toBeGreaterThan(operations.length);
+    expect(rows.filter(({ isViolation }) => isViolation)).toEqual([]);
   });
 }
 
@@ -77,13 +77,13 @@ function writing(fromMs: number, toMs: number): Pair {
   };
 }
 
-/** The explanation steps for these events and the end of the operation. */
+/** The explanation rows for these events and the end of the operation. */
 function explain(
   events: readonly TimedEvent[],
   operation: Pair,
   more: Partial<AnomalyFocus> = {},
   later: readonly TimedEvent[] = [],
-): readonly ExplanationStep[] {
+): readonly DiagramRow[] {
   const untilNs = operation.completion?.time ?? 0;
   const focus: AnomalyFocus = {
     anomaly,
@@ -125,8 +125,8 @@ function recovered(ms: number, node: string, more: Partial<Untimed<RecoveredTrac
   return [ms, node, { event: 'recovered', ...empty, ...more }];
 }
 
-function wrongSteps(steps: readonly ExplanationStep[]): string[] {
-  return steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+function wrongRows(rows: readonly DiagramRow[]): string[] {
+  return rows.filter(({ isViolation }) => isViolation).map(({ text }) => text);
 }
 
 const write: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary: 'write "x" 5' }] }];
@@ -143,9 +143,9 @@ const causes = [
 describe('an explanation', () => {
   it('finds the log entry of an operation, and reports which nodes had it when it was acknowledged', () => {
     const stored: TimedEvent = [11, 'n1', { event: 'durable', index: 7 }];
-    const steps = explain([...elected(1, 'n1', 2), write, stored], writing(9, 12));
-    expect(steps.map(({ text }) => text)).toMatchSnapshot();
-    expect(steps.map(({ isViolation = false }) => isViolation)).toEqual([false, false, false, false, true]);
+    const rows = explain([...elected(1, 'n1', 2), write, stored], writing(9, 12));
+    expect(rows.map(({ text }) => text)).toMatchSnapshot();
+    expect(rows.map(({ isViolation = false }) => isViolation)).toEqual([false, false, false, false, true]);
   });
 
   it('does not flag an entry that a majority has', () => {
@@ -154,19 +154,19 @@ describe('an explanation', () => {
       [11, node, { event: 'durable', index: 7 }],
     ]);
     const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 0 }];
-    const steps = explain([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
-    expect(steps.filter(({ isViolation }) => isViolation)).toEqual([]);
-    expect(steps.map(({ text }) => text)).toMatchSnapshot();
+    const rows = explain([...elected(1, 'n1', 2), ...onBoth, committed], writing(9, 13));
+    expect(rows.filter(({ isViolation }) => isViolation)).toEqual([]);
+    expect(rows.map(({ text }) => text)).toMatchSnapshot();
   });
 
   it('flags a double vote, two leaders in a term, and the loss of acknowledged entries', () => {
     const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
-    const steps = explain(
+    const rows = explain(
       [[1, 'n3', voteFor('n1')], ...elected(2, 'n1', 2), write, [11, 'n3', voteFor('n2')], ...elected(13, 'n2', 2)],
       writing(9, 14),
     );
-    expect(wrongSteps(steps)).toHaveLength(3);
-    expect(wrongSteps(steps)).toMatchSnapshot();
+    expect(wrongRows(rows)).toHaveLength(3);
+    expect(wrongRows(rows)).toMatchSnapshot();
   });
 
   it.each([
@@ -184,15 +184,15 @@ describe('an explanation', () => {
     ]);
     const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 1 }];
     const stale = { ...anomaly, kind: 'stale-read', details: { position: 1, end: 0, message: missed } };
-    const steps = explain([...elected(1, 'n1', 2), ...onBoth, committed], read, { anomaly: stale });
-    expect(steps.filter(({ isViolation }) => isViolation)).toMatchObject([{ nodes: ['n3'], operation: 1 }]);
-    expect(wrongSteps(steps)).toMatchSnapshot();
+    const rows = explain([...elected(1, 'n1', 2), ...onBoth, committed], read, { anomaly: stale });
+    expect(rows.filter(({ isViolation }) => isViolation)).toMatchObject([{ nodes: ['n3'], operation: 1 }]);
+    expect(wrongRows(rows)).toMatchSnapshot();
   });
 
   it('flags a leader without a majority', () => {
-    const steps = explain(elected(1, 'n1', 2, []), writing(9, 12));
-    expect(steps[0]).toMatchObject({ isViolation: true, nodes: ['n1'] });
-    expect(steps[0]?.text).toMatchSnapshot();
+    const rows = explain(elected(1, 'n1', 2, []), writing(9, 12));
+    expect(rows[0]).toMatchObject({ isViolation: true, nodes: ['n1'] });
+    expect(rows[0]?.text).toMatchSnapshot();
   });
 
   it('flags a node that does not start an election although a majority would vote for it', () => {
@@ -208,7 +208,7 @@ describe('an explanation', () => {
     expect(wrong([...willing(1), stands, later])).toEqual([]);
     const flagged = wrong([...willing(1), later]);
     expect(flagged).toMatchObject([{ nodes: ['n1'] }]);
-    expect(wrongSteps(flagged)).toMatchSnapshot();
+    expect(wrongRows(flagged)).toMatchSnapshot();
   });
 
   it('ignores stale pre-votes, and does not flag a node killed before it could campaign', () => {
@@ -222,7 +222,7 @@ describe('an explanation', () => {
     const laterEvent: TimedEvent = [900, 'n1', message('send', 'request-prevote', { from: 'n1', to: 'n3', term: 3 })];
     const starts: TimedEvent = [900, 'n1', { event: 'start', members: nodes, wallMs: 0 }];
     const wrong = (...events: readonly TimedEvent[]) =>
-      wrongSteps(explain([considers, preVoteRequest, ...events], writing(9, 1000)));
+      wrongRows(explain([considers, preVoteRequest, ...events], writing(9, 1000)));
     expect(wrong(response(2), laterEvent)).toEqual([]);
     expect(wrong(response(3), starts, recovered(901, 'n1', { term: 2 }))).toEqual([]);
     expect(wrong(response(3), laterEvent)).toHaveLength(1);
@@ -230,7 +230,7 @@ describe('an explanation', () => {
 
   it('resets a restarted node to its persisted state', () => {
     const ofTerm = (term: number) => ({ event: 'append', index: 4, entries: [{ term, summary: 'no-op' }] }) as const;
-    const steps = explain(
+    const rows = explain(
       [
         // Neither its vote for itself nor the second entry 4 is stored on disk.
         [1, 'n3', ofTerm(2)],
@@ -254,22 +254,22 @@ describe('an explanation', () => {
       ],
       writing(9, 14),
     );
-    expect(wrongSteps(steps.filter(({ nodes }) => nodes[0] === 'n3'))).toEqual([]);
-    expect(steps.map(({ text }) => text)).toMatchSnapshot();
+    expect(wrongRows(rows.filter(({ nodes }) => nodes[0] === 'n3'))).toEqual([]);
+    expect(rows.map(({ text }) => text)).toMatchSnapshot();
   });
 
   it('flags a double vote across a restart', () => {
     const voteFor = (to: string) => message('send', 'vote', { from: 'n3', to, granted: true, term: 2 });
     const votes: TimedEvent[] = [[1, 'n3', voteFor('n1')], recovered(10, 'n3', { term: 1 }), [11, 'n3', voteFor('n2')]];
-    const steps = explain([...votes, ...elected(12, 'n2', 2)], writing(9, 14));
-    expect(wrongSteps(steps)).not.toEqual([]);
-    expect(wrongSteps(steps)).toMatchSnapshot();
+    const rows = explain([...votes, ...elected(12, 'n2', 2)], writing(9, 14));
+    expect(wrongRows(rows)).not.toEqual([]);
+    expect(wrongRows(rows)).toMatchSnapshot();
   });
 
   describe('a follower that acknowledges', () => {
     const acknowledged = (index: number, ...events: readonly TimedEvent[]) => {
       const response = { index, from: 'n2', to: 'n1' };
-      const steps = explain(
+      const rows = explain(
         [
           ...elected(1, 'n1', 2),
           [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }],
@@ -282,7 +282,7 @@ describe('an explanation', () => {
         ],
         writing(9, 14),
       );
-      return steps.filter(({ from, isViolation }) => from === 'n2' && isViolation);
+      return rows.filter(({ from, isViolation }) => from === 'n2' && isViolation);
     };
     const stored: TimedEvent = [12, 'n2', { event: 'durable', index: 7 }];
 
@@ -301,7 +301,7 @@ describe('an explanation', () => {
     ])('more than it has is flagged: %s', (_, index, events) => {
       const flagged = acknowledged(index, ...events);
       expect(flagged).toMatchObject([{ priority: 1 }]);
-      expect(wrongSteps(flagged)).toMatchSnapshot();
+      expect(wrongRows(flagged)).toMatchSnapshot();
     });
   });
 
@@ -322,8 +322,8 @@ describe('an explanation', () => {
       'n2',
       { event: 'snapshot', index: 12, position: 0, installed: true, term: 2, members: [] },
     ];
-    const steps = explain([taken, ...all], writing(1, 500));
-    const messages = chooseSteps(steps, emptyFocus).steps.filter(({ from }) => from !== undefined);
+    const rows = explain([taken, ...all], writing(1, 500));
+    const messages = chooseRows(rows, emptyFocus).rows.filter(({ from }) => from !== undefined);
     expect(messages.map(({ from }) => from)).toEqual(['n1', 'n2', 'n1', 'n2']);
     expect(messages.map(({ text }) => text)).toMatchSnapshot();
   });
@@ -335,8 +335,8 @@ describe('an explanation', () => {
       { event: 'members', members: ids.map((id) => ({ id, role: 'voter' })) },
     ];
     const changes = [change(2, nodes), change(3, ['n1', 'n2']), change(4, nodes)];
-    const steps = explain([...elected(1, 'n1', 2), ...changes], writing(9, 14));
-    expect(steps.flatMap(({ text, priority }) => (text.includes('new configuration') ? [priority] : []))).toEqual([
+    const rows = explain([...elected(1, 'n1', 2), ...changes], writing(9, 14));
+    expect(rows.flatMap(({ text, priority }) => (text.includes('new configuration') ? [priority] : []))).toEqual([
       2, 2, 2,
     ]);
   });
@@ -355,19 +355,19 @@ describe('an explanation', () => {
       builder.addTraceEvent(ms * 1e6, { ...event, time: ms * 1e6, node, boot: 1 } as TraceEvent);
     }
     builder.addCrash(crash, 11e6);
-    const steps = builder.finish();
-    expect(steps.map(({ priority }) => priority)).toEqual([6, 6, 1, 1, 1, 1]);
-    expect(steps.at(-1)).toMatchObject({
+    const rows = builder.finish();
+    expect(rows.map(({ priority }) => priority)).toEqual([6, 6, 1, 1, 1, 1]);
+    expect(rows.at(-1)).toMatchObject({
       kind: 'crash',
       isViolation: true,
     });
-    expect(steps.at(-1)?.text).toMatchSnapshot();
+    expect(rows.at(-1)?.text).toMatchSnapshot();
   });
 
   it('flags a follower that truncates entries that its leader has, and shows the message that caused it', () => {
     const follows: TimedEvent = [2, 'n2', { event: 'role', role: 'follower', term: 2, leader: 'n1' }];
     const heartbeat = { index: 6, entries: 0 };
-    const steps = explain(
+    const rows = explain(
       [
         ...elected(1, 'n1', 2),
         follows,
@@ -379,9 +379,9 @@ describe('an explanation', () => {
       ],
       writing(9, 13),
     );
-    const at = steps.findIndex(({ nodes, isViolation }) => nodes[0] === 'n2' && isViolation);
-    expect(steps[at]?.text).toMatchSnapshot();
-    expect(steps[at - 1]).toMatchObject({ text: 'n1 sends n2 a heartbeat', priority: 1 });
+    const at = rows.findIndex(({ nodes, isViolation }) => nodes[0] === 'n2' && isViolation);
+    expect(rows[at]?.text).toMatchSnapshot();
+    expect(rows[at - 1]).toMatchObject({ text: 'n1 sends n2 a heartbeat', priority: 1 });
   });
 
   it('explains why a follower rejects entries', () => {
@@ -394,13 +394,13 @@ describe('an explanation', () => {
       ];
     };
     const refusals = [...refusal(11, 7, 2), ...refusal(12, 9, 2), ...refusal(13, 7, 3)];
-    const steps = explain([...elected(1, 'n1', 2), write, other, ...refusals], writing(9, 20));
-    expect(steps.flatMap(({ text }) => (text.startsWith('n2 rejects') ? [text] : []))).toMatchSnapshot();
+    const rows = explain([...elected(1, 'n1', 2), write, other, ...refusals], writing(9, 20));
+    expect(rows.flatMap(({ text }) => (text.startsWith('n2 rejects') ? [text] : []))).toMatchSnapshot();
   });
 
   it('distinguishes lost from delivered messages, and shows when they were sent', () => {
     const entry = { index: 7, entries: 1 };
-    const steps = explain(
+    const rows = explain(
       [
         write,
         [11, 'n1', message('send', 'append-entries', entry)],
@@ -409,7 +409,7 @@ describe('an explanation', () => {
       ],
       writing(9, 3000),
     );
-    const sent = steps.filter(({ from }) => from === 'n1');
+    const sent = rows.filter(({ from }) => from === 'n1');
     expect(sent).toMatchObject([
       { kind: 'lost', nodes: ['n3'] },
       { kind: 'message', nodes: ['n2'], sentNs: 11e6 },
@@ -421,11 +421,11 @@ describe('an explanation', () => {
     const entry = { index: 7, entries: 1 };
     const sent: TimedEvent = [11, 'n1', message('send', 'append-entries', entry)];
     const later: TimedEvent[] = [[1511, 'n2', message('receive', 'append-entries', entry)], ...elected(1600, 'n2', 3)];
-    const steps = explain([write, sent], writing(9, 500), {}, later);
-    expect(steps.filter(({ from }) => from === 'n1')).toMatchObject([
+    const rows = explain([write, sent], writing(9, 500), {}, later);
+    expect(rows.filter(({ from }) => from === 'n1')).toMatchObject([
       { kind: 'late', timeNs: 11e6, text: expect.stringContaining('(arrives at 1.511 s)') },
     ]);
-    expect(steps.at(-1)?.timeNs).toBe(500e6);
+    expect(rows.at(-1)?.timeNs).toBe(500e6);
   });
 
   it('does not call a message lost for certain if the traces were not read to their end', () => {
@@ -442,15 +442,15 @@ describe('an explanation', () => {
   it('names the node that responded if another got the request', () => {
     const { invocation } = writing(1, 2);
     const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
-    const step = responseStep({ invocation, completion }, { anomaly, isRead });
-    expect(step.nodes).toEqual(['n3']);
-    expect(step.text).toMatchSnapshot();
+    const row = responseRow({ invocation, completion }, { anomaly, isRead });
+    expect(row.nodes).toEqual(['n3']);
+    expect(row.text).toMatchSnapshot();
   });
 
   it('keeps the key of a read apart from its result', () => {
     const invocation = { ...writing(1, 2).invocation, f: 'read', key: 'k2', value: null };
     const completion = { ...invocation, type: 'ok', value: 5 } as const;
-    expect(responseStep({ invocation, completion }, { anomaly, isRead }).text).toBe(
+    expect(responseRow({ invocation, completion }, { anomaly, isRead }).text).toBe(
       "n1 responds to client 4's read of k2 with 5",
     );
   });
@@ -475,11 +475,11 @@ describe('an explanation', () => {
     ];
     const flagged = (summary: string) => {
       const append: TimedEvent = [10, 'n1', { event: 'append', index: 7, entries: [{ term: 2, summary }] }];
-      const steps = explain([...elected(1, 'n1', 2), append], {
+      const rows = explain([...elected(1, 'n1', 2), append], {
         invocation: { ...invocation, f: 'txn', value },
         completion,
       });
-      return wrongSteps(steps).filter((text) => /only part .* client 4/.test(text));
+      return wrongRows(rows).filter((text) => /only part .* client 4/.test(text));
     };
     expect(flagged('txn append "x" 5')).toHaveLength(1);
     expect(flagged('txn r "y" null, append "x" 5')).toEqual([]);
@@ -487,8 +487,8 @@ describe('an explanation', () => {
 
   it('ends with the violated invariant', () => {
     const rule = { rule: 'commit-majority', nodes: ['n1'], sentence: 'n1 commits entry 7 alone', entry: 7 } as const;
-    const steps = explain([write], writing(9, 12), { rule });
-    expect(steps.at(-1)).toMatchObject({
+    const rows = explain([write], writing(9, 12), { rule });
+    expect(rows.at(-1)).toMatchObject({
       nodes: ['n1'],
       isViolation: true,
       text: expect.stringContaining(rule.sentence),
@@ -511,43 +511,43 @@ it('tracks the highest entry that a follower has acknowledged in a term, althoug
 
 describe('the steps that are shown', () => {
   const focus: AnomalyFocus = { ...emptyFocus, fromNs: 900, untilNs: 1000 };
-  const step = (timeNs: number, more: Partial<ExplanationStep> = {}): ExplanationStep => {
+  const row = (timeNs: number, more: Partial<DiagramRow> = {}): DiagramRow => {
     return { timeNs, kind: 'event', nodes: ['n1'], text: `at ${timeNs}`, priority: 2, ...more };
   };
 
   it('are all steps of a short explanation', () => {
-    const few = [step(1), step(2, { priority: 6 })];
-    expect(chooseSteps(few, focus)).toEqual({ steps: few, cause: null, omitted: { messages: 0, others: 0 } });
+    const few = [row(1), row(2, { priority: 6 })];
+    expect(chooseRows(few, focus)).toEqual({ rows: few, cause: null, omitted: { messages: 0, others: 0 } });
   });
 
   it('are the most important and recent of a long one, with a count of the omitted ones', () => {
-    const all = Array.from({ length: 1001 }, (_, at) => step(at, at % 2 === 0 ? {} : { priority: 6, kind: 'message' }));
-    const first = step(0, { priority: 1 });
-    const { steps, omitted } = chooseSteps([first, ...all], focus);
-    expect(steps).toHaveLength(maxSteps);
-    expect(steps[0]).toBe(first);
-    expect(steps[1]?.timeNs).toBeGreaterThan(850);
-    expect(omitted).toEqual({ messages: 500, others: 1002 - 500 - maxSteps });
+    const all = Array.from({ length: 1001 }, (_, at) => row(at, at % 2 === 0 ? {} : { priority: 6, kind: 'message' }));
+    const first = row(0, { priority: 1 });
+    const { rows, omitted } = chooseRows([first, ...all], focus);
+    expect(rows).toHaveLength(maxRows);
+    expect(rows[0]).toBe(first);
+    expect(rows[1]?.timeNs).toBeGreaterThan(850);
+    expect(omitted).toEqual({ messages: 500, others: 1002 - 500 - maxRows });
   });
 
   it('begin with the election before the anomaly, and with the faults that were active', () => {
     const all = [
-      step(1, { fault: 0 }),
-      step(2, { fault: 1 }),
-      step(3, { fault: 1 }),
-      step(4, { isCited: true }),
-      step(100, { election: 'started' }),
-      step(101, { election: 'won' }),
-      step(950),
+      row(1, { fault: 0 }),
+      row(2, { fault: 1 }),
+      row(3, { fault: 1 }),
+      row(4, { isCited: true }),
+      row(100, { election: 'started' }),
+      row(101, { election: 'won' }),
+      row(950),
     ];
-    expect(chooseSteps(all, focus).steps.map(({ timeNs }) => timeNs)).toEqual([1, 4, 100, 101, 950]);
+    expect(chooseRows(all, focus).rows.map(({ timeNs }) => timeNs)).toEqual([1, 4, 100, 101, 950]);
   });
 
   it('exclude pre-votes before an election, but count them as omitted', () => {
-    const preVote = step(950, { kind: 'message', election: 'pre-vote' });
-    const stands = step(951, { election: 'started' });
-    expect(chooseSteps([preVote, stands], focus)).toEqual({
-      steps: [stands],
+    const preVote = row(950, { kind: 'message', election: 'pre-vote' });
+    const stands = row(951, { election: 'started' });
+    expect(chooseRows([preVote, stands], focus)).toEqual({
+      rows: [stands],
       cause: null,
       omitted: { messages: 1, others: 0 },
     });
@@ -555,30 +555,30 @@ describe('the steps that are shown', () => {
 
   it('have the first violation as their cause, however many steps follow', () => {
     const wrong = { isViolation: true, priority: 1 } as const;
-    const unrelated = [step(1, { ...wrong, kind: 'crash' }), step(2, { ...wrong, operation: 77 })];
-    const first = step(3, wrong);
-    const all = [...unrelated, first, ...Array.from({ length: 99 }, (_, at) => step(at + 4, wrong))];
-    const { steps, cause } = chooseSteps(all, focus);
+    const unrelated = [row(1, { ...wrong, kind: 'crash' }), row(2, { ...wrong, operation: 77 })];
+    const first = row(3, wrong);
+    const all = [...unrelated, first, ...Array.from({ length: 99 }, (_, at) => row(at + 4, wrong))];
+    const { rows, cause } = chooseRows(all, focus);
     expect(cause).toBe(first);
-    expect(steps).toContain(first);
-    expect(chooseSteps(unrelated, focus).cause).toBeNull();
+    expect(rows).toContain(first);
+    expect(chooseRows(unrelated, focus).cause).toBeNull();
     const crash = { ...anomaly, kind: 'node-crash', nodes: ['n1'] };
-    expect(chooseSteps(all, { ...focus, anomaly: crash }).cause).toBe(unrelated[0]);
+    expect(chooseRows(all, { ...focus, anomaly: crash }).cause).toBe(unrelated[0]);
   });
 
   it('collapse repetitions', () => {
-    const again = Array.from({ length: 99 }, (_, at) => step(at + 800, { groupKey: 'election of n1' }));
-    const { steps, omitted } = chooseSteps(again, focus);
-    expect(steps.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 similar/)]);
+    const again = Array.from({ length: 99 }, (_, at) => row(at + 800, { groupKey: 'election of n1' }));
+    const { rows, omitted } = chooseRows(again, focus);
+    expect(rows.map(({ text }) => text)).toEqual(['at 800', expect.stringMatching(/^at 898 .* 99 similar/)]);
     expect(omitted).toEqual({ messages: 0, others: 97 });
   });
 
   it('collapse a repeating pair on both sides of the cause, which looks like its neighbours', () => {
     const pairs = Array.from({ length: 40 }, (_, at) =>
-      step(at + 800, { text: at % 2 === 0 ? 'request' : 'rejection', priority: 3, isViolation: at === 21 }),
+      row(at + 800, { text: at % 2 === 0 ? 'request' : 'rejection', priority: 3, isViolation: at === 21 }),
     );
-    const { steps, cause } = chooseSteps(pairs, focus);
-    expect(steps.map((shown) => (shown === cause ? 'the cause' : shown.text))).toEqual([
+    const { rows, cause } = chooseRows(pairs, focus);
+    expect(rows.map((shown) => (shown === cause ? 'the cause' : shown.text))).toEqual([
       'request',
       'rejection',
       'rejection (the last of 10 similar steps)',
@@ -595,11 +595,11 @@ describe('the steps that are shown', () => {
 describe('the steps of a whole run', () => {
   it('are limited in size, and complete within the stated distance of each fault', () => {
     const run = lostRun();
-    const all = Array.from({ length: 30_000 }, (_, at): ExplanationStep => {
+    const all = Array.from({ length: 30_000 }, (_, at): DiagramRow => {
       const text = createHash('sha1').update(String(at)).digest('hex');
       return { timeNs: at * 1e6, kind: 'event', nodes: ['n1'], text, priority: at % 100 === 0 ? 2 : 6 };
     });
-    const sampler = new StepSampler(run, emptyFocus);
+    const sampler = new RowSampler(run, emptyFocus);
     sampler.add(all);
     const { packed, radiusNs, momentsNs } = sampler.finish(0);
     expect(packed.length).toBeLessThan(250_000);
@@ -610,16 +610,16 @@ describe('the steps of a whole run', () => {
   });
 
   it('come from the history if there are no traces', async () => {
-    const { explanations, runSteps } = await readDiagram('', lostRun(), { usesTraces: false });
-    expect(explanations[0]?.steps.filter(({ client }) => client === 'response')).not.toEqual([]);
+    const { explanations, runRows } = await readDiagram('', lostRun(), { usesTraces: false });
+    expect(explanations[0]?.rows.filter(({ client }) => client === 'response')).not.toEqual([]);
     expect(explanations[0]?.cause).toBeNull();
-    const texts = unpacked(runSteps)
+    const texts = unpacked(runRows)
       .map(({ text }) => text)
       .join('\n');
     for (const text of ['Fault F1 begins', 'Healing of fault F1', 'sends to n1', 'n1 responds']) {
       expect(texts).toContain(text);
     }
-    expect(runSteps.tracedUntilNs).toBe(0);
+    expect(runRows.tracedUntilNs).toBe(0);
   });
 });
 
@@ -642,10 +642,10 @@ describe('of a simulated run', () => {
         runsDirectory,
       );
       const [explanation] = (await readDiagram(run.folder, run)).explanations;
-      expect(explanation?.steps.length).toBeLessThanOrEqual(maxSteps);
-      const wrong = explanation?.steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+      expect(explanation?.rows.length).toBeLessThanOrEqual(maxRows);
+      const wrong = explanation?.rows.filter(({ isViolation }) => isViolation).map(({ text }) => text);
       expect(wrong?.join('\n')).toMatch(cause);
-      // The cause of a stall quotes the wrong step before it.
+      // The cause of a stall quotes the wrong row before it.
       expect(wrong?.some((text) => explanation?.cause?.text.includes(text))).toBe(true);
     },
   );

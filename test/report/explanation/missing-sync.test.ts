@@ -114,8 +114,8 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
   });
 
   it('is drawn before the restart, and named as the fault, if it is the final one', slow, async () => {
-    const { steps, output } = await explain('first-sync-only', 'set', earlyCut);
-    expect(steps.map(({ text }) => text).join('\n')).toMatch(/final power cut.*\nA missing fsync.*\n.*restart\nn1 /);
+    const { rows, output } = await explain('first-sync-only', 'set', earlyCut);
+    expect(rows.map(({ text }) => text).join('\n')).toMatch(/final power cut.*\nA missing fsync.*\n.*restart\nn1 /);
     expect(/faults: +the final power cut/.test(output)).toBe(true);
     expect(/none was active/i.test(output)).toBe(false);
   });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { checkUniqueIds } from '../../../src/checker/invariants/unique-ids.ts';
 import { recordEvent } from '../../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
-import { repeatedIdStep } from '../../../src/report/explanation/repeated-id.ts';
+import { repeatedIdRow } from '../../../src/report/explanation/repeated-id.ts';
 
 /** In a script, `n1=5` means that n1 returns the id 5, and `n1` alone that it restarts. */
 function blamesRestart(script: string): boolean {
@@ -19,7 +19,7 @@ function blamesRestart(script: string): boolean {
       record({ type: 'ok', process: 0, f: 'generate', node, value: id });
     }
   }
-  return repeatedIdStep(checkUniqueIds(history).anomalies[0]!, history, ['db']) !== null;
+  return repeatedIdRow(checkUniqueIds(history).anomalies[0]!, history, ['db']) !== null;
 }
 
 it.each([

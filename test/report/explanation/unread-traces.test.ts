@@ -12,9 +12,9 @@ it("tells traces that need the system's module from missing traces", () =>
     const system = { ...test.options.system, name: 'other', module: 'other.ts' };
     const options = { ...test.options, backend: 'docker', system } as const;
     const run = { test: { ...test, options }, results: { ...readResults(stored)!, findings: [] }, operations: [] };
-    expect((await readDiagram(folder, run)).runSteps.hasUnreadTraces).toBe(false);
+    expect((await readDiagram(folder, run)).runRows.hasUnreadTraces).toBe(false);
 
     mkdirSync(join(folder, 'nodes/n1'), { recursive: true });
     writeFileSync(join(folder, 'nodes/n1/trace.jsonl'), '{}\n');
-    expect((await readDiagram(folder, run)).runSteps.hasUnreadTraces).toBe(true);
+    expect((await readDiagram(folder, run)).runRows.hasUnreadTraces).toBe(true);
   }));

@@ -4,21 +4,21 @@ import { FileCallExplainer } from '../../../src/simulator/tracing/file-explainer
 import { runSimulated, type SimRunOptions, withProgramFiles } from '../../support/sim-programs.ts';
 
 /**
- * Returns the explanation of a program's file operations. Each step begins with its priority, and
+ * Returns the explanation of a program's file operations. Each row begins with its priority, and
  * the anomaly is about `k7`.
  */
 async function explainFileCalls(code: string, run: SimRunOptions = {}): Promise<readonly string[]> {
   const explainer = new FileCallExplainer((text) => text.includes('k7'), []);
-  const steps: string[] = [];
+  const rows: string[] = [];
   const traced = (line: string): void => {
-    const step = explainer.explain(0, JSON.parse(line));
-    if (step !== null) {
-      steps.push(`${step.priority} ${step.text}`);
+    const row = explainer.explain(0, JSON.parse(line));
+    if (row !== null) {
+      rows.push(`${row.priority} ${row.text}`);
     }
   };
   const files = { 'package.json': '{}', 'main.js': `const fs = require('fs'); setInterval(() => {}, 1000); ${code}` };
   await withProgramFiles(files, (folder) => runSimulated({ n1: join(folder, 'main.js') }, { ...run, traced }));
-  return steps;
+  return rows;
 }
 
 it('reports a rename without fsync, and what is read after the restart', async () => {
@@ -39,8 +39,8 @@ it('reports syncs and errors, and omits binary data', async () => {
 
 it('reports a call that a power loss interrupted', async () => {
   const code = "fs.fsync(fs.openSync('/data/db', 'w'), () => {});";
-  const steps = await explainFileCalls(code, { endsMs: { n1: [0.15, 'powerLoss'] } });
-  expect(steps[1]).toMatchSnapshot();
+  const rows = await explainFileCalls(code, { endsMs: { n1: [0.15, 'powerLoss'] } });
+  expect(rows[1]).toMatchSnapshot();
 });
 
 it.each([

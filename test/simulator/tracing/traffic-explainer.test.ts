@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Operation, Pair } from '../../../src/history/operation.ts';
 import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
-import type { ExplanationStep } from '../../../src/system/explanation.ts';
+import type { DiagramRow } from '../../../src/system/explanation.ts';
 import { isRead } from '../../support/reads.ts';
 
 /** A message that is sent at a time, and arrives at another or never. */
@@ -32,8 +32,8 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
     operations: [pair],
     cited: new Set([0]),
   };
-  const steps: ExplanationStep[] = [];
-  const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (step) => steps.push(step), {});
+  const rows: DiagramRow[] = [];
+  const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (row) => rows.push(row), {});
   const events = messages.flatMap(([sentNs, arrivedNs, from, to, text, client]) => [
     ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text, client }]),
     ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, text }]),
@@ -42,7 +42,7 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
     explainer.addEvent(event.time, event);
   }
   explainer.finish(100);
-  return { explainer, steps, causes: steps.filter(({ isViolation }) => isViolation).map(({ text }) => text) };
+  return { explainer, rows, causes: rows.filter(({ isViolation }) => isViolation).map(({ text }) => text) };
 }
 
 it.each([
@@ -82,7 +82,7 @@ it("recognizes the messages of an operation that has only a value, and each one'
     [5, 6, 'db:5', 'n1:1', 'OK 1'],
     [7, 8, 'db:5', 'n1:1', 'OK 2'],
   ];
-  expect(explain('stale', messages, {}).steps.map(({ isCited }) => isCited)).toEqual([true, false, true, false]);
+  expect(explain('stale', messages, {}).rows.map(({ isCited }) => isCited)).toEqual([true, false, true, false]);
 });
 
 it('finds the node that responded to a redirected client', () => {
@@ -152,8 +152,8 @@ describe('a subscription whose connection has closed', () => {
     const operations = [pair, { invocation: read, completion: read }];
     const anomaly = { kind: 'lost', sentence: '', operations: [0] };
     const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, isRead, operations, cited: new Set([0]) };
-    const steps: ExplanationStep[] = [];
-    const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (step) => steps.push(step), {});
+    const rows: DiagramRow[] = [];
+    const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (row) => rows.push(row), {});
     const events = [
       { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', text: 'LISTEN jobs' },
       { time: closedNs, what: 'closed', from: 'n1:1' },
@@ -163,7 +163,7 @@ describe('a subscription whose connection has closed', () => {
       explainer.addEvent(event.time, event);
     }
     explainer.finish(10e9);
-    return steps.filter(({ isViolation }) => isViolation).map(({ text }) => text);
+    return rows.filter(({ isViolation }) => isViolation).map(({ text }) => text);
   }
 
   it('is the cause of missing data', () => {

@@ -75,10 +75,10 @@ export class PostgresRelay {
   /** The sessions that are waiting for a lock or sleeping, the longest waiter first. */
   readonly #waiting = new Set<RelayedSession>();
   /**
-   * Queued pieces of work (*steps*) that must all finish before virtual time may advance. The first
+   * Queued pieces of work (*tasks*) that must all finish before virtual time may advance. The first
    * one is in progress.
    */
-  readonly #steps: (() => Promise<void>)[] = [];
+  readonly #tasks: (() => Promise<void>)[] = [];
 
   constructor(deps: RelayDeps) {
     this.#deps = deps;
@@ -107,18 +107,18 @@ export class PostgresRelay {
     }
   }
 
-  /** Runs `step` after all earlier ones, while virtual time stands still. */
-  #enqueue(step: () => Promise<void>): void {
-    this.#steps.push(step);
-    const isBusy = this.#steps.length > 1;
+  /** Runs `task` after all earlier ones, while virtual time stands still. */
+  #enqueue(task: () => Promise<void>): void {
+    this.#tasks.push(task);
+    const isBusy = this.#tasks.length > 1;
     if (isBusy) {
       return;
     }
     const work = async (): Promise<void> => {
-      while (this.#steps.length > 0) {
-        await this.#steps[0]?.();
+      while (this.#tasks.length > 0) {
+        await this.#tasks[0]?.();
         await this.#continueUnblocked();
-        this.#steps.shift();
+        this.#tasks.shift();
       }
     };
     runInRealTime(this.#deps.machine, work).catch(this.#deps.onError);
@@ -306,12 +306,12 @@ export class PostgresRelay {
   }
 
   /**
-   * Queues `step` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in
+   * Queues `task` after `timeoutMs` of virtual time. A timeout of zero is disabled, as in
    * PostgreSQL.
    */
-  #setTimeout(session: RelayedSession, timeoutMs: number, step: () => Promise<void>): void {
+  #setTimeout(session: RelayedSession, timeoutMs: number, task: () => Promise<void>): void {
     if (timeoutMs > 0) {
-      session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(step)));
+      session.timers.push(this.#deps.machine.clock.setTimer(timeoutMs, () => this.#enqueue(task)));
     }
   }
 

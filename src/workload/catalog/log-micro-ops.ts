@@ -6,8 +6,8 @@ import { Refused } from '../../system/tested-node.ts';
 import type { LogClient, PolledRecords } from '../../system/typed-clients.ts';
 import { expectResult, PartialFailure, type ResultType } from '../results.ts';
 
-export type Step = readonly ['send', key: string, value: number] | readonly ['poll'];
-export type StepResult =
+export type MicroOp = readonly ['send', key: string, value: number] | readonly ['poll'];
+export type MicroOpResult =
   | readonly ['send', key: string, record: readonly [offset: number, value: number]]
   | readonly ['poll', PolledRecords];
 
@@ -31,29 +31,32 @@ function isPolledRecord(value: unknown): boolean {
   return Array.isArray(value) && value.length === 2 && isIntegerFrom(0, value[0]) && isNumber(value[1]);
 }
 
-export async function performStep(client: LogClient, step: Step): Promise<StepResult> {
-  if (step[0] === 'poll') {
+export async function performMicroOp(client: LogClient, microOp: MicroOp): Promise<MicroOpResult> {
+  if (microOp[0] === 'poll') {
     return ['poll', expectResult('poll', await client.poll(), recordsType)];
   }
-  const [, key, value] = step;
+  const [, key, value] = microOp;
   return ['send', key, [expectResult('send', await client.send(key, value), offsetType), value]];
 }
 
 /**
- * Performs the steps in a transaction. Its outcome is `fail` only if the commit was never requested
- * and the abort succeeded. After any other error the outcome is unknown. The harness then closes
- * the client, so no later commit can include these sends.
+ * Performs the micro-operations in a transaction. Its outcome is `fail` only if the commit was
+ * never requested and the abort succeeded. After any other error the outcome is unknown. The
+ * harness then closes the client, so no later commit can include these sends.
  */
-export async function performTransaction(client: Required<LogClient>, steps: readonly Step[]): Promise<StepResult[]> {
-  const results: StepResult[] = [];
+export async function performTransaction(
+  client: Required<LogClient>,
+  microOps: readonly MicroOp[],
+): Promise<MicroOpResult[]> {
+  const results: MicroOpResult[] = [];
   let type: PartialFailure['type'] = 'info';
   try {
     try {
       await client.begin();
-      for (const step of steps) {
-        results.push(await performStep(client, step));
+      for (const microOp of microOps) {
+        results.push(await performMicroOp(client, microOp));
       }
-      if (steps.some((step) => step[0] === 'send' && step[2] % abortInterval === 0)) {
+      if (microOps.some((microOp) => microOp[0] === 'send' && microOp[2] % abortInterval === 0)) {
         throw new Refused('the workload aborted this transaction on purpose', abortedCode);
       }
     } catch (error) {
@@ -64,6 +67,6 @@ export async function performTransaction(client: Required<LogClient>, steps: rea
     await client.commit();
     return results;
   } catch (error) {
-    throw new PartialFailure(type, [...results, ...steps.slice(results.length)], error);
+    throw new PartialFailure(type, [...results, ...microOps.slice(results.length)], error);
   }
 }

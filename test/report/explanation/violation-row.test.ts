@@ -1,16 +1,16 @@
 import { expect, it } from 'vitest';
 import type { Operation } from '../../../src/history/operation.ts';
-import { chooseSteps } from '../../../src/report/explanation/choose-steps.ts';
+import { chooseRows } from '../../../src/report/explanation/choose-rows.ts';
 import { wholeRunFocus } from '../../../src/report/explanation/focus.ts';
-import { earliestViolationStep } from '../../../src/report/explanation/violation-step.ts';
-import type { ExplanationStep } from '../../../src/system/explanation.ts';
+import { earliestViolationRow } from '../../../src/report/explanation/violation-row.ts';
+import type { DiagramRow } from '../../../src/system/explanation.ts';
 
 const history = [
   { rule: 'election-safety', nodes: ['n1'], sentence: 'found by a poll' },
   { rule: 'current-leader', nodes: ['n3'], sentence: 'found in a trace', timeNs: 5 },
 ].map((value, index): Operation => ({ index, time: 9, process: 'nemesis', type: 'info', f: 'broken-rule', value }));
 const focus = { ...wholeRunFocus([], [], []), cited: new Set([7]) };
-const wrong: ExplanationStep = {
+const wrong: DiagramRow = {
   timeNs: 5,
   kind: 'event',
   nodes: ['n3'],
@@ -23,12 +23,12 @@ it.each([
   ['no step is wrong', []],
   ['a response is wrong', [{ ...wrong, operation: 7 }]],
   ['a later step is wrong', [{ ...wrong, timeNs: 6 }]],
-])('names the earliest violation as the cause if %s', (_, allSteps) => {
-  const { steps, cause } = chooseSteps(allSteps, focus, earliestViolationStep(history));
+])('names the earliest violation as the cause if %s', (_, allRows) => {
+  const { rows, cause } = chooseRows(allRows, focus, earliestViolationRow(history));
   expect(cause?.text).toBe('Raft invariant violated: found in a trace');
-  expect(steps).toContain(cause);
+  expect(rows).toContain(cause);
 });
 
 it('keeps the words in which the traces explain the violation', () => {
-  expect(chooseSteps([wrong], focus, earliestViolationStep(history)).cause).toBe(wrong);
+  expect(chooseRows([wrong], focus, earliestViolationRow(history)).cause).toBe(wrong);
 });

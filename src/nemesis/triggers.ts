@@ -1,29 +1,28 @@
-// Detects the moments at which a fault can be triggered. In this file, a *step* is a notable event
-// in a node, such as becoming a candidate or taking a snapshot. `DenseStepKind` lists the kinds. It
-// is named after `every=dense`, the fault schedule that can react to all of them.
+// Detects the moments at which a fault can be triggered.
 //
 // In a *monitored* simulation, the system's observer sees inside the nodes, and `cluster.inspector`
-// reports each step at once. Otherwise, steps are inferred from changes in the nodes' statuses.
+// reports each trigger at once. Otherwise, triggers are inferred from changes in the nodes'
+// statuses.
 
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
 import type { NodeStatus } from '../system/node-status.ts';
-import { type DenseStepKind, denseStepKinds, type TriggerStep } from '../system/observer.ts';
+import { type DenseTriggerKind, denseTriggerKinds, type Trigger } from '../system/observer.ts';
 
 const pollIntervalMs = 10;
 
 /**
- * Waits up to `timeoutMs` for one of `nodes` to take a step of a kind such as `snapshot`. Resolves
- * to that node, or to null on timeout.
+ * Waits up to `timeoutMs` for one of `nodes` to report a trigger of a kind such as `snapshot`.
+ * Resolves to that node, or to null on timeout.
  *
- * The first `skipCount` matching steps are ignored, unless steps have to be detected by polling.
- * The caller can cancel `sleeper` to end the wait early with null. This function always cancels
- * `sleeper` before it returns.
+ * The first `skipCount` matching triggers are ignored, unless triggers have to be detected by
+ * polling. The caller can cancel `sleeper` to end the wait early with null. This function always
+ * cancels `sleeper` before it returns.
  */
-export async function waitForStep(
+export async function waitForTrigger(
   cluster: Cluster,
-  kind: DenseStepKind,
+  kind: DenseTriggerKind,
   sleeper: CancellableSleep,
   timeoutMs: number,
   skipCount = 0,
@@ -31,23 +30,23 @@ export async function waitForStep(
 ): Promise<string | null> {
   let node: string | null = null;
   let remainingSkips = skipCount;
-  const onStep = (stepNode: string): void => {
-    node ??= stepNode;
+  const onTrigger = (triggerNode: string): void => {
+    node ??= triggerNode;
     sleeper.cancel();
   };
 
-  const unsubscribe = cluster.inspector?.onStep((step) => {
-    if (step.kind !== kind || !nodes.includes(step.node)) {
+  const unsubscribe = cluster.inspector?.onTrigger((trigger) => {
+    if (trigger.kind !== kind || !nodes.includes(trigger.node)) {
       return;
     }
     if (remainingSkips > 0) {
       remainingSkips--;
     } else {
-      onStep(step.node);
+      onTrigger(trigger.node);
     }
   });
   if (!isMonitored(cluster)) {
-    void pollForStep(cluster, nodes, kind, sleeper, onStep);
+    void pollForTrigger(cluster, nodes, kind, sleeper, onTrigger);
   }
 
   await sleeper.sleep(timeoutMs);
@@ -57,14 +56,15 @@ export async function waitForStep(
 }
 
 /**
- * Detects steps by polling the nodes' statuses, so each step is noticed a few milliseconds late.
+ * Detects triggers by polling the nodes' statuses, so each trigger is noticed a few milliseconds
+ * late.
  */
-async function pollForStep(
+async function pollForTrigger(
   cluster: Cluster,
   nodes: readonly string[],
-  kind: DenseStepKind,
+  kind: DenseTriggerKind,
   sleeper: CancellableSleep,
-  onStep: (node: string) => void,
+  onTrigger: (node: string) => void,
 ): Promise<void> {
   const lastStatus = new Map<string, NodeStatus>();
   const poll = async (node: string): Promise<void> => {
@@ -74,8 +74,8 @@ async function pollForStep(
       return;
     }
     lastStatus.set(node, current);
-    if (before !== undefined && stepDetectors[kind](before, current)) {
-      onStep(node);
+    if (before !== undefined && triggerDetectors[kind](before, current)) {
+      onTrigger(node);
     }
   };
 
@@ -90,10 +90,10 @@ async function pollForStep(
 }
 
 /**
- * For each kind of step, a predicate that reports whether a node took that step between two status
- * readings. It returns false if the system does not report enough information.
+ * For each kind of trigger, a predicate that reports whether a node reported that trigger between
+ * two status readings. It returns false if the system does not report enough information.
  */
-const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
+const triggerDetectors: Readonly<Record<DenseTriggerKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
   candidacy: (before, current) => current.leader === null && before.leader !== null,
   snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
   // A snapshot beyond the node's previous commit index suggests that the leader has sent it.
@@ -113,14 +113,14 @@ const stepDetectors: Readonly<Record<DenseStepKind, (before: NodeStatus, current
 };
 
 /**
- * Reports the steps and the leader of a simulated cluster, without sending requests of its own. If
- * the cluster is not monitored, it infers them from the statuses that the run reads anyway and
+ * Reports the triggers and the leader of a simulated cluster, without sending requests of its own.
+ * If the cluster is not monitored, it infers them from the statuses that the run reads anyway and
  * passes to `observe`.
  */
-export class StepFeed {
+export class TriggerFeed {
   readonly #cluster: Cluster;
   readonly #statuses = new Map<string, NodeStatus>();
-  readonly #listeners = new Set<(step: TriggerStep) => void>();
+  readonly #listeners = new Set<(trigger: Trigger) => void>();
   #reportedLeader: string | null = null;
 
   constructor(cluster: Cluster) {
@@ -133,8 +133,8 @@ export class StepFeed {
   }
 
   /** Returns a function that removes the listener. */
-  subscribe(listener: (step: TriggerStep) => void): () => void {
-    const unsubscribe = this.#cluster.inspector?.onStep(listener);
+  subscribe(listener: (trigger: Trigger) => void): () => void {
+    const unsubscribe = this.#cluster.inspector?.onTrigger(listener);
     this.#listeners.add(listener);
     return () => {
       unsubscribe?.();
@@ -154,7 +154,7 @@ export class StepFeed {
     const before = this.#statuses.get(node) ?? status;
     this.#statuses.set(node, status);
     // Skip `start`, which the simulator reports even if the cluster is not monitored.
-    const kinds = denseStepKinds.filter((kind) => kind !== 'start' && stepDetectors[kind](before, status));
+    const kinds = denseTriggerKinds.filter((kind) => kind !== 'start' && triggerDetectors[kind](before, status));
     // A deposed leader may go on claiming to lead, so the newer claim wins.
     if (status.isLeader && (this.#reportedLeader === null || kinds.includes('elected'))) {
       this.#reportedLeader = node;

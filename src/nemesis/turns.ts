@@ -1,17 +1,12 @@
-// Runs a nemesis on its schedule, in rounds. A round consists of waiting (the *pause*), injecting a
-// fault, and healing it. Rounds of one nemesis never overlap, but those of different nemeses may.
+// Runs a nemesis on its schedule, in turns. A turn consists of waiting (the *pause*), injecting a
+// fault, and healing it. Turns of one nemesis never overlap, but those of different nemeses may.
 //
 // Stopping a nemesis only cuts its waits short, so the current fault is still healed.
-//
-// The *window* is the part of the run in which this nemesis may act. A *trigger* is an event that
-// times a fault: an election, a write, or a step that a node reports, such as a *catch-up*, in
-// which a lagging follower gets the leader's snapshot. In a schedule, `forMs` is how long a fault
-// lasts, and `everyMs` is the mean length of a round.
 
 import { present } from '../base/assert.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, servingNodes } from '../cluster/cluster.ts';
-import type { StepKind } from '../system/observer.ts';
+import type { TriggerKind } from '../system/observer.ts';
 import { injectAndHeal, queryLeader } from './inject.ts';
 import type { ChosenFault, Fault, Nemesis, TimedSchedule } from './nemesis.ts';
 import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
@@ -29,16 +24,16 @@ function triggerDelayMs(random: Random, maxMs: number): number {
 
 const maxElectionDelayMs = 100;
 /**
- * The maximum delay between a node's step and the fault that it triggers, in milliseconds. This is
- * roughly how long a few disk writes take.
+ * The maximum delay between a trigger and its fault, in milliseconds. This is roughly how long a
+ * few disk writes take.
  */
-const maxStepDelayMs = 20;
+const maxTriggerDelayMs = 20;
 /**
- * How long the first fault waits for a node to take its triggering step, such as a catch-up, in
- * milliseconds. After that, the fault starts without the trigger. Some steps occur only as the
- * result of a fault, so the wait might otherwise never end.
+ * How long the first fault waits for its trigger, such as a catch-up, in milliseconds. After that,
+ * the fault starts without the trigger. Some triggers occur only as the result of a fault, so the
+ * wait might otherwise never end.
  */
-const firstStepTimeoutMs = 1000;
+const firstTriggerTimeoutMs = 1000;
 
 /**
  * Returns the shortest pause between two faults. Pauses are one to three times this long, so it is
@@ -50,9 +45,9 @@ export function minGapMs({ everyMs, forMs }: TimedSchedule): number {
 
 /**
  * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy
- * gaps between them. A fault starts only if its full duration fits before the end of the window.
+ * gaps between them. A fault starts only if its full duration fits before the deadline.
  */
-export class Rounds implements RunningNemesis {
+export class Turns implements RunningNemesis {
   readonly #scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>;
   readonly #ports: FaultDeps;
   readonly #random: Random;
@@ -81,7 +76,7 @@ export class Rounds implements RunningNemesis {
     const times = schedule.kind === 'once' ? 1 : (schedule.times ?? Number.POSITIVE_INFINITY);
     await this.#wait.until(beginNs);
 
-    while (this.#scheduled.roundCount < times) {
+    while (this.#scheduled.turnCount < times) {
       const start = await this.awaitStart(false);
       if (start === null) {
         return;
@@ -91,10 +86,10 @@ export class Rounds implements RunningNemesis {
       if (check !== null && ((await check) || !(await this.#pause(0)))) {
         return;
       }
-      const round = ++this.#scheduled.roundCount;
-      const { target, fault } = await nemesis.choose(this.#ports.cluster, start.node, round);
+      const turn = ++this.#scheduled.turnCount;
+      const { target, fault } = await nemesis.choose(this.#ports.cluster, start.node, turn);
       const { leader } = await queryLeader(this.#ports);
-      const named = { name: `${name}-${round}`, nemesis: nemesis.name, target, fault, leader };
+      const named = { name: `${name}-${turn}`, nemesis: nemesis.name, target, fault, leader };
       await injectAndHeal(this.#ports, named, () => this.awaitEnd(fault, leader ?? null));
     }
   }
@@ -109,7 +104,7 @@ export class Rounds implements RunningNemesis {
    * fault.
    */
   async awaitStart(isUrgent: boolean): Promise<{ readonly node?: string | undefined } | null> {
-    const { schedule, roundCount } = this.#scheduled;
+    const { schedule, turnCount } = this.#scheduled;
     if (schedule.kind === 'once') {
       return this.#wait.isStopped ? null : {};
     }
@@ -125,20 +120,20 @@ export class Rounds implements RunningNemesis {
     // No wait for an election is needed here: `awaitEnd` keeps the previous fault active until
     // then.
     if (schedule.on === 'election') {
-      if (roundCount === 0) {
+      if (turnCount === 0) {
         await this.#awaitFirstWrite();
       }
       const gapMs = triggerDelayMs(this.#random, maxElectionDelayMs * this.#ports.cluster.timeScale);
       return (await this.#pause(gapMs)) ? {} : null;
     }
 
-    // Pause before waiting for the triggering step, on average for as long as a fault lasts.
+    // Pause before waiting for the trigger, on average for as long as a fault lasts.
     if (!(await this.#pause(2 * schedule.forMs * this.#random.fraction()))) {
       return null;
     }
-    const node = await this.#awaitStep(schedule.on, roundCount + 1);
+    const node = await this.#awaitTrigger(schedule.on, turnCount + 1);
     // Only the first fault goes ahead without its trigger.
-    return this.#wait.isStopped || (node === undefined && roundCount > 0) ? null : { node };
+    return this.#wait.isStopped || (node === undefined && turnCount > 0) ? null : { node };
   }
 
   /** Waits until a fault is due to be healed. `leader` is the node that led when it began. */
@@ -164,7 +159,7 @@ export class Rounds implements RunningNemesis {
     }
   }
 
-  /** How long the next fault can be put off and still end within the window. */
+  /** How long the next fault can be put off and still end before the deadline. */
   #slackMs(): number {
     return this.#wait.remainingMs() - this.#scheduled.schedule.forMs;
   }
@@ -174,7 +169,7 @@ export class Rounds implements RunningNemesis {
    * first fault is shortened, so that every nemesis injects at least one.
    */
   async #pause(gapMs: number): Promise<boolean> {
-    if (gapMs > this.#slackMs() && this.#scheduled.roundCount > 0) {
+    if (gapMs > this.#slackMs() && this.#scheduled.turnCount > 0) {
       return false;
     }
     await this.#wait.sleep(Math.max(0, Math.min(gapMs, this.#slackMs())));
@@ -182,18 +177,18 @@ export class Rounds implements RunningNemesis {
   }
 
   /**
-   * Waits until shortly after some node takes a step of this kind. Resolves to that node's name, or
-   * to undefined on timeout.
+   * Waits until shortly after some node reports a trigger of this kind. Resolves to that node's
+   * name, or to undefined on timeout.
    */
-  async #awaitStep(kind: StepKind, round: number): Promise<string | undefined> {
-    // One catch-up is reported as three steps: the leader sends a snapshot, the follower receives
-    // it, and the follower resumes from it. Skip zero to two of these reports at random, so that a
-    // fault can strike at any of the three points.
+  async #awaitTrigger(kind: TriggerKind, turn: number): Promise<string | undefined> {
+    // One catch-up is reported as three triggers: the leader sends a snapshot, the follower
+    // receives it, and the follower resumes from it. Skip zero to two of these reports at random,
+    // so that a fault can strike at any of the three points.
     const skipCount = kind === 'catch-up' ? this.#random.integer(0, 2) : 0;
     const timeoutMs =
-      round === 1 ? Math.min(firstStepTimeoutMs * this.#ports.cluster.timeScale, this.#slackMs()) : this.#slackMs();
-    const node = await this.#wait.forStep(kind, timeoutMs, skipCount);
-    await this.#wait.sleep(triggerDelayMs(this.#random, maxStepDelayMs));
+      turn === 1 ? Math.min(firstTriggerTimeoutMs * this.#ports.cluster.timeScale, this.#slackMs()) : this.#slackMs();
+    const node = await this.#wait.forTrigger(kind, timeoutMs, skipCount);
+    await this.#wait.sleep(triggerDelayMs(this.#random, maxTriggerDelayMs));
     return node ?? undefined;
   }
 }
@@ -215,12 +210,12 @@ export async function chooseQuorumPreserving(
   nemesis: Nemesis,
   cluster: Cluster,
   first: string | undefined,
-  round: number,
+  turn: number,
   victim?: string,
 ): Promise<ChosenFault> {
   let fallback: ChosenFault | undefined;
   for (let attempt = 1; ; attempt++) {
-    const chosen = await nemesis.choose(cluster, first, round);
+    const chosen = await nemesis.choose(cluster, first, turn);
     const { leavesQuorum, hit, hub } = chosen.fault;
     // Skip a partition whose `hub`, the node that all others still reach, is a dependency such as a
     // database. A service's nodes may talk only to it, so the partition might drop no packets.

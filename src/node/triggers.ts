@@ -1,33 +1,37 @@
 import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { State } from '../raft/protocol/state.ts';
-import type { DenseStepKind, TriggerStep } from '../system/observer.ts';
+import type { DenseTriggerKind, Trigger } from '../system/observer.ts';
 import { overwrittenEntries } from './monitors/rare-states.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
 /**
- * Returns an observer that calls `onStep` on each protocol event that a nemesis can use as a fault
- * trigger. Forwards all events to the wrapped observer, `trace`.
+ * Returns an observer that calls `onTrigger` on each protocol event that a nemesis can use as a
+ * fault trigger. Forwards all events to the wrapped observer, `trace`.
  *
  * The trigger `catch-up` covers every stage of bringing a follower up to date with a snapshot:
  * sending it, receiving it and installing it.
  */
-export function withStepListener(node: string, trace: NodeObserver, onStep: (step: TriggerStep) => void): NodeObserver {
+export function withTriggerListener(
+  node: string,
+  trace: NodeObserver,
+  onTrigger: (trigger: Trigger) => void,
+): NodeObserver {
   return {
     ...trace,
     onStep: (before, after, events, effects) => {
       trace.onStep(before, after, events, effects);
-      const kind = stepBetween(before, after);
+      const kind = triggerBetween(before, after);
       if (kind !== null) {
-        onStep({ kind, node, commitIndex: after.commitIndex });
+        onTrigger({ kind, node, commitIndex: after.commitIndex });
       }
       if (kind === 'install') {
-        onStep({ kind: 'catch-up', node });
+        onTrigger({ kind: 'catch-up', node });
       }
     },
     onMessage: (event, from, to, message, id) => {
       trace.onMessage(event, from, to, message, id);
       if (message.kind === 'install-snapshot' && event !== 'drop') {
-        onStep({ kind: 'catch-up', node });
+        onTrigger({ kind: 'catch-up', node });
       }
     },
   };
@@ -36,11 +40,8 @@ export function withStepListener(node: string, trace: NodeObserver, onStep: (ste
 /**
  * Classifies a protocol step as an event that can trigger a fault, or returns null. A node takes
  * snapshots only of committed entries, so a snapshot beyond its commit index must be the leader's.
- *
- * `DenseStepKind` lists all triggers. It is named after the schedule `every=dense`, which uses
- * them.
  */
-function stepBetween(before: State, after: State): DenseStepKind | null {
+function triggerBetween(before: State, after: State): DenseTriggerKind | null {
   if (after.snapshot !== before.snapshot) {
     const isFromLeader = after.logStart.index > before.commitIndex;
     return isFromLeader ? 'install' : 'snapshot';

@@ -6,14 +6,14 @@ import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { getNemesisKind } from '../../src/nemesis/spec.ts';
-import { waitForStep } from '../../src/nemesis/steps.ts';
-import { type StepKind, stepKinds, type TriggerStep } from '../../src/system/observer.ts';
+import { waitForTrigger } from '../../src/nemesis/triggers.ts';
+import { type Trigger, type TriggerKind, triggerKinds } from '../../src/system/observer.ts';
 import { callNode, untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
 import { runNemeses } from './run-nemeses.ts';
 import { withOverrides } from './with-overrides.ts';
 
-it.each(stepKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
+it.each(triggerKinds)('faults with every=%s hit the node that has just taken such a step', async (kind) => {
   const cluster = createSimulation(
     specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '20' } }, 2),
     {
@@ -21,9 +21,9 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
     },
   );
   const { clock } = cluster;
-  const steps: (TriggerStep & { readonly atNs: number })[] = [];
+  const triggers: (Trigger & { readonly atNs: number })[] = [];
   const faults: { readonly node: string; readonly atNs: number }[] = [];
-  cluster.inspector.onStep((step) => void steps.push({ ...step, atNs: clock.nowNs() }));
+  cluster.inspector.onTrigger((trigger) => void triggers.push({ ...trigger, atNs: clock.nowNs() }));
   const record: FaultDeps['record'] = ({ type, f, value }) => {
     const { hit: [node = ''] = [] } = value as { readonly hit?: readonly string[] };
     if (type === 'invoke' && f === 'start-kill') {
@@ -57,13 +57,15 @@ it.each(stepKinds)('faults with every=%s hit the node that has just taken such a
   expect(faults.length).toBeGreaterThan(2);
   // The first fault does not wait for long, because others may depend on it.
   for (const { node, atNs } of faults.slice(1)) {
-    const before = steps.filter((step) => step.kind === kind && step.node === node && step.atNs <= atNs).at(-1);
+    const before = triggers
+      .filter((trigger) => trigger.kind === kind && trigger.node === node && trigger.atNs <= atNs)
+      .at(-1);
     expect((atNs - (before?.atNs ?? 0)) / 1e6).toBeLessThan(25);
   }
 });
 
-/** Causes a step of each kind. */
-const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown>>> = {
+/** Causes a trigger of each kind. */
+const causes: Readonly<Record<TriggerKind, (cluster: SimCluster) => Promise<unknown>>> = {
   // An election that succeeds may be over between two polls, so no majority is left.
   candidacy: async (cluster) => {
     const leader = (await cluster.view.leader()) ?? '';
@@ -92,15 +94,15 @@ const causes: Readonly<Record<StepKind, (cluster: SimCluster) => Promise<unknown
       .inject('members'),
 };
 
-it.each(stepKinds)('a %s step is detected by polling if the cluster does not report steps', async (kind) => {
+it.each(triggerKinds)('a %s step is detected by polling if the cluster does not report steps', async (kind) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
   const unwatched = withOverrides(cluster, { inspector: null });
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');
-    const idleResult = await waitForStep(unwatched, kind, cancellableSleep(cluster.clock), 500);
-    const detected = waitForStep(unwatched, kind, cancellableSleep(cluster.clock), 20_000);
+    const idleResult = await waitForTrigger(unwatched, kind, cancellableSleep(cluster.clock), 500);
+    const detected = waitForTrigger(unwatched, kind, cancellableSleep(cluster.clock), 20_000);
     await sleep(cluster.clock, 50);
     await causes[kind](cluster);
     return [idleResult, await detected];

@@ -11,20 +11,16 @@ import { formatList } from '../../checker/verdict.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
-import type { ExplanationStep, Stall, StallCause } from '../../system/explanation.ts';
+import type { DiagramRow, Stall, StallCause } from '../../system/explanation.ts';
 
 const maxErrorLength = 120;
 
 /**
- * Returns the cause of a stall as a *step*, which here means one entry in the report's explanation
+ * Returns the cause of a stall as a *row*, which here means one entry in the report's explanation
  * of an anomaly. Returns null if no cause is known. `traced` is the cause that the nodes' traces
  * show, if any.
  */
-export function stallStep(
-  stall: Stall,
-  history: readonly Operation[],
-  traced: StallCause | null,
-): ExplanationStep | null {
+export function stallRow(stall: Stall, history: readonly Operation[], traced: StallCause | null): DiagramRow | null {
   const past = history.filter(({ time = 0 }) => time <= stall.untilNs);
   const direct = describeFailedAction(past) ?? (traced?.isConclusive ? traced : describeLastCrash(stall, past));
   const causes = direct === null ? [traced ?? describeStatuses(stall, past), describeErrors(stall, past)] : [direct];
@@ -33,7 +29,7 @@ export function stallStep(
     return null;
   }
   const text = known.map((cause) => cause.text).join('; ');
-  // Priority 1 is the highest. `isCited` marks the step that the anomaly is about.
+  // Priority 1 is the highest. `isCited` marks the row that the anomaly is about.
   return { timeNs: stall.untilNs, kind: 'event', nodes: known[0].nodes, text, priority: 1, isCited: true };
 }
 

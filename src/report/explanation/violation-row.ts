@@ -1,22 +1,22 @@
-// Turns violations of Raft's invariants into steps (rows) of the sequence diagram. The earliest
-// violation is taken as the cause of a failed run, even if the report lists another anomaly first,
-// such as a lost write.
+// Turns violations of Raft's invariants into rows of the sequence diagram. The earliest violation
+// is taken as the cause of a failed run, even if the report lists another anomaly first, such as a
+// lost write.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { ExplanationStep } from '../../system/explanation.ts';
+import type { DiagramRow } from '../../system/explanation.ts';
 
-export function violationStep({ sentence, nodes }: Omit<RuleViolation, 'rule'>, timeNs: number): ExplanationStep {
+export function violationRow({ sentence, nodes }: Omit<RuleViolation, 'rule'>, timeNs: number): DiagramRow {
   const text = `Raft invariant violated: ${sentence}`;
   return { timeNs, kind: 'event', nodes: nodes.slice(0, 1), text, priority: 1, isCited: true, isViolation: true };
 }
 
 /**
- * Returns the step for a run's earliest violation, if any. Ignores the rule `stalled`, because a
- * lack of progress is only a symptom. stall-step.ts finds its cause.
+ * Returns the row for a run's earliest violation, if any. Ignores the rule `stalled`, because a
+ * lack of progress is only a symptom. stall-row.ts finds its cause.
  */
-export function earliestViolationStep(history: readonly Operation[]): ExplanationStep | undefined {
+export function earliestViolationRow(history: readonly Operation[]): DiagramRow | undefined {
   const events = eventsOf(history, 'broken-rule').filter(({ value }) => value.rule !== 'stalled');
   // Violations that were found in the nodes' traces have a `timeNs`. Clock skew can put those times
   // in the wrong order, whereas the order in the history is corrected for it. So of these
@@ -24,6 +24,6 @@ export function earliestViolationStep(history: readonly Operation[]): Explanatio
   const firstInTraces = events.find(({ value }) => value.timeNs !== undefined);
   return events
     .filter((event) => event === firstInTraces || event.value.timeNs === undefined)
-    .map(({ time = 0, value }) => violationStep(value, value.timeNs ?? time))
+    .map(({ time = 0, value }) => violationRow(value, value.timeNs ?? time))
     .sort((a, b) => a.timeNs - b.timeNs)[0];
 }
