@@ -2,8 +2,7 @@
 // summary, the findings and the statistics. One more checker always runs, `sanity`, so that a
 // history in which nothing was tested is never valid.
 //
-// An *anomaly* is one violation, such as a lost write. A *finding* groups the anomalies that have
-// one cause. An `Overview` holds a history's faults and operation counts.
+// An `Overview` holds a history's faults and operation counts.
 
 import { recordOf } from '../base/value-checks.ts';
 import { hasOnly } from '../history/fault-events.ts';

@@ -1,10 +1,8 @@
 // One bug usually causes many anomalies of several kinds: a leader that loses its log gives `lost`
 // writes, `split-brain` positions and a violation of `leader-completeness`. This file groups them
-// into one *finding*, named after the kind that users notice, here `lost`.
+// into one finding, named after the kind that users notice, here `lost`.
 //
-// The *mark* of an anomaly is the one operation at which a timeline shows it. Only the first few
-// anomalies of each kind are *listed*, that is, described in full. Of the others, only the count
-// and the marks are known.
+// Of anomalies that are not listed, only the count and the marks are known.
 
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';

@@ -78,9 +78,7 @@ export class Overview {
 
   /** The timestamp of each operation, by index. */
   readonly times = new TimeList();
-  /**
-   * The times from which outages are found. A request is *served* if it succeeds or is declined.
-   */
+  /** The times from which outages are found. */
   readonly requests: RequestTimes = {
     began: new TimeList(),
     ended: new TimeList(),

@@ -1,6 +1,6 @@
 // What checkers return. An *anomaly* is one violation, with the operations that prove it. A
 // `CheckerResult` is one checker's verdict with its anomalies. `Results` combines all checkers of a
-// history, and groups anomalies with one cause into *findings*.
+// history, and groups anomalies with one cause into findings.
 //
 // A verdict is true only if everything was checked. A checker that cannot decide says `unknown`.
 //
@@ -128,7 +128,7 @@ export interface FaultRecord {
         readonly error?: string | null | undefined;
         /**
          * The fault to inject during the action, such as `kill`. `reached` says whether the node
-         * reached the *breakpoint*, the file operation or log line at which that fault was planned.
+         * reached the breakpoint at which that fault was planned.
          */
         readonly fault?: string | undefined;
         readonly reached: boolean;

@@ -1,5 +1,4 @@
-// The options of `raft-chaos model`: which model to check, and how to search its states. The
-// *scope* of the Raft model is the set of bounds on it, such as the number of nodes.
+// The options of `raft-chaos model`: which model to check, and how to search its states.
 
 import { availableParallelism, freemem } from 'node:os';
 import type { Command } from 'commander';

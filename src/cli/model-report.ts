@@ -1,8 +1,7 @@
 // The output of `raft-chaos model check`, as text and as JSON.
 //
 // A search has one *finding* per property, with the path to its example or counterexample if one
-// was discovered. A property's outcome is `open` if an incomplete search found no such path. A
-// *fingerprint* is the hash that identifies a state.
+// was discovered. A property's outcome is `open` if an incomplete search found no such path.
 
 import { unreachable } from '../base/assert.ts';
 import type { Model } from '../model/model.ts';

@@ -1,5 +1,5 @@
-// The flags that set the *scope* of the Raft model: how many nodes it has, and how much may happen
-// to them. `model check` and `model explore` share them.
+// The flags that set the scope of the Raft model: how many nodes it has, and how much may happen to
+// them. `model check` and `model explore` share them.
 
 import { Command, Option } from 'commander';
 import { UsageError } from '../base/errors.ts';

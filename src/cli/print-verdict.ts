@@ -1,5 +1,4 @@
-// Prints the results of a run or of a checked history. Problems are listed as *findings*: groups of
-// anomalies that have one cause.
+// Prints the results of a run or of a checked history.
 
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
@@ -146,9 +145,9 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
 }
 
 /**
- * Returns notes with an example of a finding, the Raft rule that was violated, and the faults or
- * hard cases (*episodes*) that coincided with it. `cause` has already been printed, so notes that
- * would repeat it are left out.
+ * Returns notes with an example of a finding, the Raft rule that was violated, and the episodes
+ * that coincided with it. `cause` has already been printed, so notes that would repeat it are left
+ * out.
  */
 function describeFinding(results: Results, finding: Finding, cause: string | undefined): Note[] {
   const { anomalies, faults } = results;

@@ -14,8 +14,8 @@ export type EndedEpisode = Pick<Episode, 'startNs' | 'kind' | 'title' | 'outcome
 export const maxHoldNs = 30e9;
 
 /**
- * Finds the *episodes* (faults and hard cases) in a growing history, for progress output. Each
- * episode is returned once, after it has ended.
+ * Finds the episodes in a growing history, for progress output. Each episode is returned once,
+ * after it has ended.
  */
 export class EpisodeFeed {
   /**

@@ -1,4 +1,4 @@
-// Decides whether a run has reproduced an earlier failure, which is identified by its *signature*
+// Decides whether a run has reproduced an earlier failure, which is identified by its signature
 // (see signature.ts), such as `crash: Error: no row # at db.load`. A crash's signature ends in a
 // stack frame, which `withoutFrame` removes. The absence of that signature proves little, because
 // another failure may have ended the run first, or the run may have no verdict.

@@ -9,9 +9,8 @@
 //
 // Signatures need no traces, because the runs of a swarm have none.
 //
-// An *anomaly* is one problem that a checker reports, and a *finding* groups the anomalies that
-// have one cause. A *family* is a set of related kinds of anomaly, such as `loss`. A *violation*
-// breaks one of Raft's rules inside the nodes, whereas a *wrong result* is visible to clients.
+// A *violation* breaks one of Raft's rules inside the nodes, whereas a *wrong result* is visible to
+// clients.
 
 import { parse } from 'node:path';
 import { addToList } from '../base/multimap.ts';

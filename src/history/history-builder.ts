@@ -147,8 +147,7 @@ export class HistoryBuilder {
 
     // `translateSeek` converts the way in which Jepsen's Kafka workload rewinds a consumer.
     const normalized = translateSeek(this.#renamer.apply(fields));
-    // A *native* record is already in raft-chaos's own format. As an optimization, it is neither
-    // searched for unknown fields nor copied.
+    // As an optimization, a native record is neither searched for unknown fields nor copied.
     const isNative =
       normalized['index'] === this.#count && !isRecord(normalized['value']) && isNativeOperation(normalized);
     if (!isNative) {

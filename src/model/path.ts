@@ -2,9 +2,8 @@
 // not states or actions. A path is rebuilt by *replay*: from the initial state, try each action
 // until one leads to the next fingerprint.
 //
-// A *fingerprint* is a 64-bit hash of a state. An `eventually` property must hold somewhere on each
-// path, and is *pending* until it has held. The search stores a state under its *key*, which
-// combines the fingerprint with the pending properties. If none is pending, the two are equal.
+// The search stores a state under its *key*, which combines the fingerprint with the pending
+// properties. If none is pending, the two are equal.
 
 import { assert, present } from '../base/assert.ts';
 import { allBits, eventuallyBits, pendingProperties } from './expander.ts';

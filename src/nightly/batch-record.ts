@@ -2,9 +2,8 @@
 // runs of one test: either a single run or a swarm. Both get the same kind of record, so that
 // triage.ts need not tell them apart.
 //
-// A *test* is one combination of options. A run is *inconclusive* if it is neither valid nor
-// invalid. A run's *signatures* identify its failures, so that equal failures can be grouped. An
-// inconclusive run has a signature only if a node crashed during startup.
+// A run is *inconclusive* if it is neither valid nor invalid. An inconclusive run has a signature
+// only if a node crashed during startup.
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';

@@ -8,7 +8,7 @@
 // system and its signature, a description that is the same in all runs that fail in that way. A
 // failure is fixed once its retests (reruns of the seeds that showed it) and enough similar runs
 // (other seeds with the same workload and kinds of faults) have passed. Its `proof` counts those
-// similar runs. A *batch* is a group of runs of one test.
+// similar runs.
 //
 // An unfixed failure that the `accept` option lists has the state `accepted`, and does not fail the
 // CI job. A regression always fails the job, because its entry in `accept` may be left over from

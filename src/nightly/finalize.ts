@@ -1,9 +1,7 @@
-// Turns the stored results of a nightly run into a verdict and a report. Also updates the *ledger*,
-// the file that tracks failures from night to night. Each output file is replaced atomically.
+// Turns the stored results of a nightly run into a verdict and a report. Also updates the ledger.
+// Each output file is replaced atomically.
 //
-// The stored results are a *manifest*, with the options and the planned tests, and one record for
-// each *batch*, a group of runs of one test. A nightly run may be split into *shards*, which run on
-// different machines and are merged afterwards.
+// The stored results are a manifest, and one record for each batch.
 
 import { join } from 'node:path';
 import { exitStatusOf } from '../api/status.ts';

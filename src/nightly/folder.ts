@@ -2,8 +2,7 @@
 // written first. The result of each batch (a group of runs of one test) is appended as one line
 // when the batch ends. So a crash loses only the batches in progress.
 //
-// A nightly run may be split into *shards*, which run on different machines. Each shard has such a
-// folder, and the folders are merged afterwards.
+// Each shard has such a folder, and the folders are merged afterwards.
 
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,4 @@
-// Follows up on the failures of a nightly run. Each test is run in *batches* of one or more runs. A
-// *signature* identifies a failure across runs. To *shrink* a run is to search for a smaller run
+// Follows up on the failures of a nightly run. To *shrink* a run is to search for a smaller run
 // with the same failure.
 
 import { join, relative, sep } from 'node:path';

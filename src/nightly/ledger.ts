@@ -2,8 +2,8 @@
 // next. The file may come from a CI cache or a download, so it is untrusted. It is validated, and
 // stores failed runs as options, never as shell commands.
 //
-// A *night* is one nightly run. A *signature* identifies the same failure across runs. The schemas
-// below mirror `LedgerEntry` and `PastNightly` in nightly-record.ts.
+// A *night* is one nightly run. The schemas below mirror `LedgerEntry` and `PastNightly` in
+// nightly-record.ts.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,6 +15,7 @@ import { makeDirectories } from '../controller/store/run-folder.ts';
 import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
 import { failureStates, type LedgerEntry, type PastNightly } from './nightly-record.ts';
 
+/** What is remembered from night to night. */
 export interface Ledger {
   /** The nightly runs, oldest first. */
   readonly nights: readonly PastNightly[];

@@ -2,8 +2,7 @@
 // the pods of a Kubernetes Job take these from the manifest, and do not plan again.
 //
 // A *test* is a set of run options, which is usually run with many seeds. A *retest* repeats one
-// seed that failed on an earlier night; its field `failure` names that failure. The *ledger*
-// (ledger.ts) is the file that remembers earlier nights and their failures. `obstacles` are
+// seed that failed on an earlier night; its field `failure` names that failure. `obstacles` are
 // sentences that explain why planned tests cannot run.
 
 import { availableParallelism, totalmem } from 'node:os';

@@ -1,4 +1,4 @@
-// A nightly run executes *tests* (sets of run options) with many seeds until its time budget ends:
+// A nightly run executes tests with many seeds until its time budget ends:
 //
 // 1. It plans its tests (manifest.ts, plan.ts), and creates or reopens its folder (folder.ts).
 // 2. It executes batches: runs of one test that share a process (scheduler.ts, execute.ts).
@@ -6,9 +6,8 @@
 // 4. It groups the failures (triage.ts), and writes its report (finalize.ts, report/). It also does
 //    so at the start and after each batch, so that even SIGKILL leaves a report.
 //
-// A nightly run's whole state is stored: the batch records, and the *manifest*, which has its seed,
-// budget and tests. So it can be resumed after a crash, or be split into shards that run on several
-// machines and are merged.
+// A nightly run's whole state is stored: the batch records and the manifest. So it can be resumed
+// after a crash, or be split into shards that run on several machines and are merged.
 
 import { isDeepStrictEqual } from 'node:util';
 import { loggerOf } from '../api/progress.ts';

@@ -70,6 +70,7 @@ export interface Batch {
   readonly variant?: Variant;
 }
 
+/** The part of a nightly run that one machine executes. The shards are merged afterwards. */
 export interface Shard {
   /** This shard's number, from 1 to `count`. */
   readonly number: number;

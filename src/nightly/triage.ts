@@ -6,12 +6,10 @@
 // test, or missing a shard or the seeds of a swarm.
 //
 // Terms:
-// - A *test* is one combination of options. It is *planned*, unless it was added to reproduce a
-//   failure of an earlier night. Its *variants* are the pairs of workload and scenario that it ran.
-// - A *shard* is the part of a nightly run that one machine executes.
+// - A test is *planned*, unless it was added to reproduce a failure of an earlier night. Its
+//   *variants* are the pairs of workload and scenario that it ran.
 // - An *inconclusive* run has no verdict. It is *excused*, and not counted, if it is tolerated
 //   because its faults merely had no effect.
-// - A *signature* identifies the same failure across runs.
 
 import { formatCount, plural } from '../base/format.ts';
 import { addToSet } from '../base/multimap.ts';

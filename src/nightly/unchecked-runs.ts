@@ -1,9 +1,5 @@
 // Handles special cases of runs without a verdict in a nightly run. The general rule, in triage.ts,
 // is that a test has a verdict if most of its runs do.
-//
-// A *test* is a set of options that is run with many seeds, in groups of runs called *batches*. A
-// run is *checked* if its verdict is valid or invalid, and otherwise *inconclusive*. The *ledger*
-// is the record of earlier nights.
 
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';

@@ -40,9 +40,8 @@ const createMonitor: NonNullable<HookedObserver['createMonitor']> = (onViolation
 
 /**
  * Creates the observer for the built-in Raft node. It checks Raft's invariants and explains traces.
- * It also records which *rare states* a run has reached: unusual situations in which bugs are
- * likely to hide. A `HookedObserver` has extra hooks through which a simulation sees inside the
- * nodes.
+ * It also records which rare states a run has reached. A `HookedObserver` has extra hooks through
+ * which a simulation sees inside the nodes.
  */
 export function raftObserver(): HookedObserver {
   return {

@@ -3,9 +3,6 @@
 // draws from its own fork of the generator, so that changing one choice does not shift the others'
 // random numbers.
 //
-// A run is *dense* if it has a nemesis with `every=dense`, which injects many short faults that
-// protocol events trigger.
-//
 // The *application* is what a node runs on top of the Raft library: a state machine in `memory` or
 // on `disk`, one that also runs `leader`-only jobs or takes `backups`, or a reader of `deliveries`
 // without a state machine. *Padding* is random bytes that make a client's message larger.

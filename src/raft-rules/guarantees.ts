@@ -2,10 +2,6 @@
 // facts to these functions, which return a violation or null. Where the fact is a boolean, the
 // monitor has already made the decision, and the function only describes the violation. `rule` is a
 // broad category, which several checks share.
-//
-// A *message* is what a caller broadcasts, and its *position* is its place in the delivery order,
-// from 1. A caller may send messages in a *session*, which gives them sequence numbers so that
-// duplicates can be recognized. A *definite* failure promises that the message is never delivered.
 
 import { formatList } from '../checker/verdict.ts';
 import type { Verdict } from './invariants.ts';

@@ -225,10 +225,6 @@ export function checkPosition(option: string, position: number, min = 1): void {
   check(isIntegerAtLeast(position, min), option, position, `Pass an integer of at least ${min}.`);
 }
 
-/**
- * Validates a *stamp*, which identifies a message by its client session and sequence number, so
- * that a resent message is delivered only once.
- */
 export function resolveStamp(stamp: SessionStamp): SessionStamp {
   checkKeys('the stamp', stamp, ['session', 'sequence', 'acknowledged', 'after']);
   const { session, sequence, acknowledged, after } = stamp;

@@ -6,7 +6,9 @@ import { Waiters } from './requests/waiters.ts';
 
 export interface DeliveredMessage {
   /**
-   * The message's position, which is the same on all nodes. Positions start at 1 and have no gaps.
+   * The message's number in the order of delivery, which is the same on all nodes. Positions start
+   * at 1 and have no gaps. Unlike a log index, they do not count no-ops, configurations or
+   * duplicates.
    */
   readonly position: number;
   /** The message's bytes, copied into a new buffer. The receiver may keep or modify them. */

@@ -1,13 +1,9 @@
-// The boundary between the library and the user's application. A message's *position* is its number
-// in the order of delivery, starting at 1. A message that is sent in a *session* may be retried, so
-// its result is stored (see session-results.ts).
+// The boundary between the library and the user's application. A message that is sent in a session
+// may be retried, so its result is stored (see session-results.ts).
 //
 // A state machine may keep its state in its own storage, such as a database. After a restart, that
 // storage can be ahead of the node, which delivers the log again from its last snapshot. Messages
 // up to the *stored position* are then not applied a second time.
-//
-// The boolean argument of `RaftError` and `throwIfAborted` says whether the failure is *definite*:
-// the request has not taken effect, and never will.
 
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { decodePlainData } from './codec/plain-data.ts';

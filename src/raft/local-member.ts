@@ -7,9 +7,6 @@
 // Only a graceful stop drains; a failure or an immediate stop goes straight to `stopped`. This file
 // also reports each protocol step to the parts that react to it, such as the pending requests, the
 // metrics and the user's callbacks.
-//
-// The boolean argument of `RaftError` and `stoppedError` says whether the error is *definite*,
-// which means that the request certainly had no effect.
 
 import { asChaosError, ChaosError } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';

@@ -71,7 +71,7 @@ export interface RaftPorts {
   readonly random?: Random | undefined;
   /**
    * The source of the random IDs that identify the node's data directory, each start of the node
-   * (an *incarnation*), and the cluster's log. By default, they are derived from `random` and the
+   * (an incarnation), and the cluster's log. By default, they are derived from `random` and the
    * current time.
    */
   readonly ids?: Pick<Random, 'integer'> | undefined;

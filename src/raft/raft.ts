@@ -8,8 +8,7 @@
 //   RaftDriver      feeds events to the protocol, and performs its effects (driver/)
 //   step            the Raft protocol, a pure function (protocol/)
 //
-// Committed messages come back through `LocalApplication`. An *index* counts all log entries; a
-// *position* counts only the messages that are delivered to the application.
+// Committed messages come back through `LocalApplication`.
 
 import { present } from '../base/assert.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';

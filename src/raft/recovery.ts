@@ -9,7 +9,7 @@
 // of a node. So an interrupted copy is never taken for a complete one.
 //
 // The *boot record* names a directory's *owner*: its node and cluster, or `backupOwner` for a
-// backup. The *manifest* lists a backup's files, so that damage to them is noticed.
+// backup.
 
 import { assert } from '../base/assert.ts';
 import { type Callback, ChaosError, failure, success } from '../base/errors.ts';

@@ -2,8 +2,7 @@
 // up. `results.json` has the full reason of every check.
 //
 // A *hard case* is a scripted sequence of faults that aims at one difficult situation, and is
-// *reached* if that situation came about. An *episode* is a hard case or a single fault. A *gap* is
-// something that the run did not test.
+// *reached* if that situation came about. A *gap* is something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';

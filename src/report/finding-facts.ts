@@ -13,8 +13,8 @@ const maxSentenceLength = 600;
 
 /**
  * Returns the labeled lines that `summary.md` and `junit.xml` show below a finding's title. A
- * *finding* is a group of anomalies with one cause. Its `kind` is that of the anomaly that users
- * notice, such as `lost`. `explanation` is what the nodes' traces reveal about the cause.
+ * finding's `kind` is that of the anomaly that users notice, such as `lost`. `explanation` is what
+ * the nodes' traces reveal about the cause.
  */
 export function findingFacts(
   { results, operations }: AnalyzedHistory,

@@ -8,9 +8,8 @@ import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
 
 /**
- * The verdict as JUnit XML, with one test case for the run and one for each checker. A failed case
- * describes its *findings*, which are groups of anomalies with one cause. `explanations` holds what
- * the traces reveal about each finding, in the same order.
+ * The verdict as JUnit XML, with one test case for the run and one for each checker. `explanations`
+ * holds what the traces reveal about each finding, in the same order.
  */
 export function renderJunit(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;

@@ -15,8 +15,8 @@ const maxFindings = 10;
 const maxFaults = 30;
 
 /**
- * Renders the verdict as Markdown, short enough for a CI step summary. A *finding* is a group of
- * related anomalies, and `explanations[i]` tells what led to finding `i`.
+ * Renders the verdict as Markdown, short enough for a CI step summary. `explanations[i]` tells what
+ * led to finding `i`.
  */
 export function renderSummary(run: RunData, explanations: readonly Explanation[] = []): string {
   const { test, results } = run;

@@ -2,8 +2,7 @@
 // checks each field alone, and this file finds conflicts between fields. All problems are reported
 // at once, so the functions here cannot assume that a field has the right type.
 //
-// A dependency may be a *stub*, which stands in for an outside service and is named after its host,
-// or a *worker*, a background program. A worker with `intervalMs` is a cron job.
+// A worker with `intervalMs` is a cron job.
 //
 // `existingNodes` is a phrase such as "Compose containers" if the system runs on nodes that the
 // harness does not start. Otherwise it is null.

@@ -8,10 +8,9 @@ export function isOutsideHost(name: string): boolean {
 }
 
 /**
- * Returns the names of the *stubs*: the dependencies that stand in for outside HTTP services. A
- * database such as `postgres()`, recognized by having `simulate` but no `program`, is never a stub,
- * even if its name is a host name. A system whose nodes already run in Compose or Kubernetes has no
- * stubs.
+ * Returns the names of the stubs. A database such as `postgres()`, recognized by having `simulate`
+ * but no `program`, is never a stub, even if its name is a host name. A system whose nodes already
+ * run in Compose or Kubernetes has no stubs.
  */
 export function stubsOf(system: SystemDefinition): readonly string[] {
   if (existingNodesOf(system) !== null) {

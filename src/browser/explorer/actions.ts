@@ -1,6 +1,5 @@
 // Draws the list of next actions in the explorer, the page on which a user steps through a model's
-// states. Here an *action* is a transition of the model, such as delivering a message. Its
-// `lifeline` is the index of the node at which it happens.
+// states. An action's `lifeline` is the index of the node at which it happens.
 
 import { plural } from '../../base/format.ts';
 import type { ActionSummary, StateResponse } from '../../model/explorer/api.ts';

@@ -1,8 +1,8 @@
 // The script of `raft-chaos model explore`, in which the user walks through a model step by step.
 //
-// The URL's fragment holds the path to the current state, as a list of state hashes
-// (*fingerprints*). Every control only changes that fragment; the page then fetches the state from
-// the server, and draws it. So links and the back button work.
+// The URL's fragment holds the path to the current state, as a list of fingerprints. Every control
+// only changes that fragment; the page then fetches the state from the server, and draws it. So
+// links and the back button work.
 
 import type { ModelResponse, SearchResponse, StateResponse } from '../../model/explorer/api.ts';
 import { byId, focusedIndex } from '../dom.ts';

@@ -1,7 +1,5 @@
 // The sequence diagram of a run's report: decides which rows to show for the selected moment, and
-// lets the user move the time cursor through them. diagram-drawing.ts draws the rows. The whole
-// page shares one *selection*: the cursor's time (`at`), a time `range`, and the id of an anomaly
-// or operation (`item`).
+// lets the user move the time cursor through them. diagram-drawing.ts draws the rows.
 //
 // A *view* is a list of rows: either the explanation of one anomaly, or the rows of the whole
 // run, optionally with routine ones such as heartbeats. At most `pageSize` rows are drawn at a

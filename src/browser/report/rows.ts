@@ -1,8 +1,5 @@
 // Filters the rows of the Operations and Logs panels. The filters are kept in the URL's fragment,
 // as in `operations.node=n2`: a control writes its value there, and the panel is drawn from there.
-//
-// All panels of the report share one *selection*: a time range (`range`), a time cursor (`at`), and
-// an `item`, such as the operation `op417` or the anomaly `A1`.
 
 import { formatCount, plural } from '../../base/format.ts';
 import type { PanelData, Row } from '../../report/rows/row.ts';

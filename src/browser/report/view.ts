@@ -1,6 +1,5 @@
-// The time cursor and the zoom of a run's report. The charts and the *lanes*, the horizontal rows
-// of the timeline, all show the selected range at the same scale. Times are in seconds since the
-// start of the run.
+// The time cursor and the zoom of a run's report. The charts and the lanes all show the selected
+// range at the same scale. Times are in seconds since the start of the run.
 //
 // The page's selection consists of that `range`, the cursor's time `at`, and an `item`: an anomaly
 // such as `A1`, a fault such as `F2`, or an operation such as `op417`. `data.ticks` are the marks

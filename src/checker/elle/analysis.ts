@@ -1,11 +1,10 @@
 // What the checker needs to know about a history, whether its keys hold lists or registers
 // (`Analysis`), and the helpers with which both kinds name transactions in reports.
 //
-// Transactions, keys, written values (*versions*) and single reads or writes (micro-operations, or
-// *mops*) are each numbered from 0, and are passed around as those numbers. `none` stands for no
-// number. `Transactions` holds arrays that they index: `owners[mop]` is a mop's transaction, for
-// example. A *position* counts the operations that the checker has read, and `indices` maps it to
-// the operation's index in the history.
+// Transactions, keys, versions and mops are passed around as their numbers in `Transactions`.
+// `none` stands for no number. `Transactions` holds arrays that they index: `owners[mop]` is a
+// mop's transaction, for example. A *position* counts the operations that the checker has read, and
+// `indices` maps it to the operation's index in the history.
 
 import type { Anomaly } from '../verdict.ts';
 import type { EdgeKindName, GraphBuilder, Subgraph } from './cycles/graph.ts';

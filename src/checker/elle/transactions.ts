@@ -67,8 +67,8 @@ export interface Transactions {
    */
   readonly starts: Int32Array;
   /**
-   * For each micro-operation (*mop*, as in Elle), `owners` holds its transaction, `writes` holds 1
-   * if it is a write, and `keys` holds its key.
+   * For each micro-operation (mop, as in Elle), `owners` holds its transaction, `writes` holds 1 if
+   * it is a write, and `keys` holds its key.
    */
   readonly owners: Int32Array;
   readonly writes: Int32Array;

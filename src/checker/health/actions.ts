@@ -1,6 +1,6 @@
 // Reads the outcomes of operator actions, such as snapshots and membership changes, from a history.
 // A failed action is no anomaly, but it tests nothing. A fault can be injected *inside* an action,
-// when the node reaches a *breakpoint* such as a certain system call.
+// when the node reaches a breakpoint.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';

@@ -1,7 +1,6 @@
-// The liveness check during faults. A *healthy window* is a period in which the active faults did
-// not change and a majority of the nodes was healthy. Each such window is searched for a long gap
-// between responses. A gap alone proves nothing, because clients may have been idle: several
-// attempts must also have failed in it.
+// The liveness check during faults. Each healthy window is searched for a long gap between
+// responses. A gap alone proves nothing, because clients may have been idle: several attempts must
+// also have failed in it.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
@@ -38,9 +37,8 @@ interface Attempt {
   /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
   /**
-   * `declined` is a normal refusal, such as a failed compare-and-set. An operation is *served* if
-   * it `succeeded` or was `declined`. `failed` covers other errors and timeouts, and `unsent` means
-   * that the harness could not send the operation.
+   * `declined` is a normal refusal, such as a failed compare-and-set. `failed` covers other errors
+   * and timeouts, and `unsent` means that the harness could not send the operation.
    */
   readonly outcome: CallOutcome;
   readonly error: Operation['error'];

@@ -1,6 +1,5 @@
 // Helpers of the invariant checkers for selecting calls, comparing and printing values, and
-// arithmetic that stays exact for 64-bit integers and decimal amounts. A *call* (`Pair`) is an
-// invocation together with its completion.
+// arithmetic that stays exact for 64-bit integers and decimal amounts.
 
 import { UsageError } from '../../base/errors.ts';
 import { stringify } from '../../base/stringify.ts';

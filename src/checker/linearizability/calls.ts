@@ -1,6 +1,6 @@
 // Prepares a history for the linearizability search. Each invocation is paired with its completion,
-// and the model translates the pair into a *call*. The calls are then grouped by object, such as a
-// register. The calls on one object, with the model and the initial state, form a *problem*.
+// and the model translates the pair into a call. The calls are then grouped by object, such as a
+// register.
 
 import { UsageError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';

@@ -1,10 +1,10 @@
 // The entry point of the linearizability checker, and the list of built-in models.
 //
-// A check splits the history into independent *parts*, usually one per key (`calls.ts`), and
-// decides whether each is linearizable (`decide.ts`). A part that is not linearizable is reduced to
-// a *witness*, a few calls that prove the violation (`witness.ts`). One of them is the *unplaced*
-// call, which fits nowhere in the order. The witness is then put into words (`explain.ts`). Last,
-// `versions.ts` checks the versions and fencing tokens that calls returned.
+// A check splits the history into independent parts, usually one per key (`calls.ts`), and decides
+// whether each is linearizable (`decide.ts`). A part that is not linearizable is reduced to a
+// witness (`witness.ts`). One of them is the *unplaced* call, which fits nowhere in the order. The
+// witness is then put into words (`explain.ts`). Last, `versions.ts` checks the versions and
+// fencing tokens that calls returned.
 
 import { unknownNameError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';

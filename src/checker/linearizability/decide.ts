@@ -1,6 +1,5 @@
-// Chooses and runs the algorithms that decide linearizability. A *problem* consists of a model, its
-// initial state, and the calls to put in order. A *part* is the share of a history that concerns
-// one object, such as one key. A model's *fast path* is an algorithm specialized for its data type.
+// Chooses and runs the algorithms that decide linearizability. A model's *fast path* is an
+// algorithm specialized for its data type.
 
 import { type Budget, withDeadline, withinBudget, withPollLimit } from '../budget.ts';
 import type { ObjectCalls } from './calls.ts';

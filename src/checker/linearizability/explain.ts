@@ -1,9 +1,7 @@
 // Describes the result of a linearizability check: why some calls are not linearizable, or how far
 // an unfinished search got.
 //
-// A *part* holds all of a history's calls on one object, such as a register. A *witness* is a
-// minimized counterexample. Its *unplaced* call is the one that no order explains, and its
-// *required* calls are those that certainly took effect. A call has three numbers here:
+// A call has three numbers here:
 //
 // - Its *index* is its position in the witness.
 // - Its *id* is its position among all calls on the object (`witness.ids[index]`).

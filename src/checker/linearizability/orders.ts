@@ -1,8 +1,6 @@
 // Enumerates all legal orders of the few calls in a counterexample, so that a report can show the
 // longest orders and the states that were possible. The search that decides the verdict cannot
 // provide these, because it skips most orders.
-//
-// A call is *required* if it certainly took effect, and *optional* if it may not have.
 
 import { type Budget, withDeadline, withinBudget } from '../budget.ts';
 import type { Call, Problem } from './model.ts';

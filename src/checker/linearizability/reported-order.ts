@@ -1,5 +1,5 @@
 // Builds the order of calls that a report shows for a linearizability violation. It is the longest
-// legal order of the calls in the *witness* (the minimized counterexample), followed by the *stuck*
+// legal order of the calls in the witness (the minimized counterexample), followed by the stuck
 // calls, which must come next but are illegal there. For a stale read, the order may be "write of
 // 1, write of 2", and "read of 1" is stuck. The witness lists stuck calls as `blocked`, and its
 // `unplaced` call is the one that no order explains.

@@ -3,10 +3,9 @@ import type { Problem } from './model.ts';
 
 /**
  * Verifies a linearization, given in `order` as a list of indexes into `calls`. It must contain
- * every *required* call, which is one that is known to have taken effect. No call may take effect
- * twice, each must take effect between its invocation and its completion, and the model must allow
- * the order. Returns the first violation, or null if there is none. Throws BudgetExceeded when time
- * runs out.
+ * every required call. No call may take effect twice, each must take effect between its invocation
+ * and its completion, and the model must allow the order. Returns the first violation, or null if
+ * there is none. Throws BudgetExceeded when time runs out.
  */
 export function verifyLinearization(
   { model, initial, calls }: Problem,

@@ -3,8 +3,7 @@
 // and the versions that calls returned.
 //
 // A version is represented by its *rank*, its position among the sorted versions of its key. A
-// *restart* is a delete after which the key's versions may start again from the beginning. A call
-// is *optional* if it may not have taken effect.
+// *restart* is a delete after which the key's versions may start again from the beginning.
 
 import type { SequentialModel, VersionRole } from './model.ts';
 

@@ -8,9 +8,9 @@
 // 2. If the scan finds nothing, search for a linearization of each key, with a model whose state
 //    includes the version (`versioned-model.ts`).
 //
-// A *part* holds the calls on one key. A call's *role* says how it relates to the version: a
-// `write` or the `grant` of a lock creates one, a `read` returns the current one, a `miss` is a
-// read that found no value, and a `delete` removes the key. Times are indexes in the history.
+// A call's *role* says how it relates to the version: a `write` or the `grant` of a lock creates
+// one, a `read` returns the current one, a `miss` is a read that found no value, and a `delete`
+// removes the key. Times are indexes in the history.
 
 import { plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -147,8 +147,8 @@ function withVersionsInState(
  * If the search gives up, returns the reason.
  *
  * A short search comes first. If it gets stuck, the calls around that point are examined for a
- * *witness*: a small set of calls that no order explains. The expensive full search runs only if
- * there is no such witness, and no other key has an anomaly.
+ * witness. The expensive full search runs only if there is no such witness, and no other key has an
+ * anomaly.
  */
 function searchPart(
   part: ObjectCalls,

@@ -73,9 +73,8 @@ interface ShrinkOracle {
 }
 
 /**
- * Shrinks a counterexample (also called a *witness*) using delta debugging (Zeller). Drops reads,
- * makes required calls optional and drops optional calls, as long as the calls still have no legal
- * order.
+ * Shrinks a witness using delta debugging (Zeller). Drops reads, makes required calls optional and
+ * drops optional calls, as long as the calls still have no legal order.
  */
 export function shrinkWitness(
   model: SequentialModel,

@@ -1,4 +1,4 @@
-// Shrinks a history that is not linearizable to a *witness*: a counterexample of a few calls.
+// Shrinks a history that is not linearizable to a witness.
 //
 // For example, among thousands of calls on a register, a read returns 1 after a write of 2 has
 // completed. Everything after that read is cut off, and then everything before that write. The
@@ -7,9 +7,9 @@
 // Every cut is tried with a short search, and kept only if the calls still have no valid order. So
 // running out of budget makes a witness longer, but never wrong.
 //
-// A *call* is an invocation with its completion. Calls are *explained* if they have a valid order,
-// that is, a linearization. A *contradiction* is a set of calls that has none. A parameter named
-// `explained` says how many calls, in completion order, are already known to be explained.
+// Calls are *explained* if they have a valid order, that is, a linearization. A *contradiction* is
+// a set of calls that has none. A parameter named `explained` says how many calls, in completion
+// order, are already known to be explained.
 
 import { present } from '../../base/assert.ts';
 import { binarySearch } from '../../base/binary-search.ts';

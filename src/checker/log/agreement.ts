@@ -4,9 +4,7 @@
 // ends before that position (a *shortfall*). An `Absence` is the range of positions in either case.
 //
 // A *reader* is a consumer, a watcher, or a node that delivers broadcasts. A *member* is the node
-// whose copy of the log is read. A *witness* is the response that an anomaly cites as evidence. A
-// *claim* is a response's statement that an entry is at a certain position, and a *hole* is a
-// position without an entry.
+// whose copy of the log is read.
 
 import { formatCount } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';

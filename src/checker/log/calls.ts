@@ -1,5 +1,5 @@
 // Helpers for the checkers of ordered logs, such as the log of broadcast messages. They read a
-// history in one pass, and validate its operations. A *call* is an invocation with its completion.
+// history in one pass, and validate its operations.
 
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';

@@ -9,7 +9,7 @@
 //   commits after B begins. But a consumer had polled A's record before B began.
 //
 // An `Entry` is a record. Its `invoked` is the history index at which its send began, and its
-// `delivery` is a poll that returned it. A *witness* is such a poll's completion.
+// `delivery` is a poll that returned it. A witness is such a poll's completion.
 
 import { abbreviate } from '../verdict.ts';
 import { type Entry, quote } from './log.ts';

@@ -13,15 +13,15 @@ const noMark: Mark = { position: -1, index: -1 };
  * The highest position that responses have shown, as a function of time. This is all that the
  * checker needs to remember about real time.
  *
- * If the responses #4, #6 and #9 show the positions 2, 1 and 5, the mark rises in two
- * micro-operations: to 2 at #4, and to 5 at #9. A write that is invoked at #7 must then get a
- * position above `before(7)`, which is 2.
+ * If the responses #4, #6 and #9 show the positions 2, 1 and 5, the mark rises twice: to 2 at #4,
+ * and to 5 at #9. A write that is invoked at #7 must then get a position above `before(7)`, which
+ * is 2.
  */
 export class HighWaterMark {
   /** The highest position so far, or -1. */
   position = noMark.position;
-  // The history index and the position of each micro-operation, in ascending order. Two arrays take
-  // less memory than millions of objects.
+  // The history index and the position of each rise, in ascending order. Two arrays take less
+  // memory than millions of objects.
   readonly #indices: number[] = [];
   readonly #positions: number[] = [];
 
@@ -36,16 +36,16 @@ export class HighWaterMark {
 
   /** The highest position shown before a history index. Both fields are -1 if there is none. */
   before(index: number): Mark {
-    const next = binarySearch(0, this.#indices.length, (microOp) => this.#indices[microOp]! >= index);
-    return next === 0 ? noMark : this.#microOp(next - 1);
+    const next = binarySearch(0, this.#indices.length, (rise) => this.#indices[rise]! >= index);
+    return next === 0 ? noMark : this.#rise(next - 1);
   }
 
   /** The first response that showed at least this position. There must be one. */
   firstReaching(position: number): Mark {
-    return this.#microOp(binarySearch(0, this.#positions.length, (microOp) => this.#positions[microOp]! >= position));
+    return this.#rise(binarySearch(0, this.#positions.length, (rise) => this.#positions[rise]! >= position));
   }
 
-  #microOp(microOp: number): Mark {
-    return { position: this.#positions[microOp]!, index: this.#indices[microOp]! };
+  #rise(rise: number): Mark {
+    return { position: this.#positions[rise]!, index: this.#indices[rise]! };
   }
 }

@@ -3,8 +3,7 @@
 // key is the offset that it must poll next. A consumer that subscribes keeps no cursors between
 // polls, because a rebalance may move them.
 //
-// A *final* poll is one at the end of the run that has read its partitions to their ends. A
-// *witness* is a response that an anomaly can cite as evidence.
+// A *final* poll is one at the end of the run that has read its partitions to their ends.
 
 import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';

@@ -5,9 +5,6 @@
 // - Total order: all responses agree on the entry at each position.
 // - Real-time order: an entry comes after every position that was reached before it was sent.
 //
-// A *claim* is a response's statement that an entry is at a position: an acknowledgement to the
-// writer, or a delivery to a reader.
-//
 // An entry's `position` comes from the first claim about it, and `claimsOf(entry)` returns its
 // claims at that position. `log.conflicts` holds, by position, the claims that contradict an
 // earlier claim. The fields `index`, `invoked` and `failed` are history indices, and `none` marks a

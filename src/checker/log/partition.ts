@@ -22,10 +22,9 @@ interface Range {
 }
 
 /**
- * One partition of a Kafka-like system: the log of one key, and the consumers that read it. A
- * consumer's *cursor* is the offset that it must poll next, and a *witness* is the response that an
- * anomaly cites as evidence. An `Entry` holds what is known about one record: `position` is its
- * offset, and `invoked` is the history index at which it was sent.
+ * One partition of a Kafka-like system: the log of one key, and the consumers that read it. An
+ * `Entry` holds what is known about one record: `position` is its offset, and `invoked` is the
+ * history index at which it was sent.
  */
 export class Partition {
   readonly key: string;

@@ -5,9 +5,6 @@
 // A watcher receives one event for each changed key under its prefix, so each event must be traced
 // back to its update. A put is identified at once by its unique value. Deletes have no value, so
 // they are matched by revision once the whole history has been read.
-//
-// A *witness* is a response that an anomaly can cite as evidence. A *claim* is a witness's
-// statement that an update has a certain revision.
 
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';

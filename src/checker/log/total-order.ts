@@ -4,8 +4,7 @@
 // reader of the log.
 //
 // `broadcast` submits a message once, whereas `send` may be retried with the same message.
-// `read-end` returns the log's last position. A *witness* is a response that an anomaly can cite,
-// and a *high-water mark* is the highest position that responses have shown so far.
+// `read-end` returns the log's last position.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';

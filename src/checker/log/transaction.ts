@@ -3,10 +3,8 @@
 // docs/concepts/checkers.md.
 //
 // Each key is a partition with a log of its own. An `Entry` holds what is known about one record:
-// `position` is its offset, or `none` if unknown, and `delivery` is a poll that returned it. A
-// *witness* is a response that an anomaly can cite, and a *claim* is a witness's statement that a
-// record has some offset. The *high-water mark* is the highest offset that responses had shown by
-// some point. Points in time, such as `invoked` and `committed`, are indexes into the history.
+// `position` is its offset, or `none` if unknown, and `delivery` is a poll that returned it. Points
+// in time, such as `invoked` and `committed`, are indexes into the history.
 
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';

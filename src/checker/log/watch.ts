@@ -5,11 +5,8 @@
 // receive. A *watch from now* names no start revision, so its start must be inferred from the
 // updates that began after it was opened.
 //
-// In the shared model, an *entry* is an update, and its *position* is its revision. A *reader* is a
-// watcher, and a *member* is the node that it reads from. A reader lacks an entry if it moved past
-// that revision without an event (a *skip*), or if its final read ended too early (a *shortfall*).
-// A *witness* is the response that an anomaly cites as evidence. The fields `invoked`,
-// `acknowledged` and `failed` are history indices, or `none` (-1).
+// In the shared model, an *entry* is an update, and its *position* is its revision. A reader is a
+// watcher. The fields `invoked`, `acknowledged` and `failed` are history indices, or `none` (-1).
 
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';

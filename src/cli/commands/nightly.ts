@@ -1,6 +1,5 @@
-// The `nightly` command and its subcommands. A nightly run can be split into *shards*, which run on
-// separate machines and are merged afterwards. The *ledger* is the file that tracks failures from
-// night to night. A failure is *accepted* if the user has listed it as known.
+// The `nightly` command and its subcommands. A failure is *accepted* if the user has listed it as
+// known.
 
 import { basename, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';

@@ -1,7 +1,7 @@
 // Starts the agent's helper programs, and talks to them.
 //
 // One helper injects disk, power and clock faults. For these, the node's program starts under the
-// *launcher*, a wrapper that has the kernel redirect the program's system calls to that helper.
+// launcher.
 //
 // For a user's Docker Compose service, that helper runs in an extra container, because it must live
 // as long as the service does, whereas agents come and go. In this file, *sidecar* means that extra

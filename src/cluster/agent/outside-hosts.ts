@@ -1,6 +1,6 @@
-// Handles a program's calls to hosts outside the cluster, such as a payment API. A *stub* is a
-// container that stands in for such a host. The stub's agent runs a proxy in front of it, which
-// injects HTTP errors. Agents also run a DNS server, which records lookups of hosts without a stub.
+// Handles a program's calls to hosts outside the cluster, such as a payment API, for which stubs
+// stand in. The stub's agent runs a proxy in front of it, which injects HTTP errors. Agents also
+// run a DNS server, which records lookups of hosts without a stub.
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';

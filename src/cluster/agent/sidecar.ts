@@ -2,11 +2,11 @@
 // Compose service. This container is not an agent. Agents come and go, whereas this one is part of
 // the user's Compose project (see `compose-override.ts`), and owns the service's PID namespace.
 //
-// The service's program starts under the *launcher*, an entrypoint wrapper that redirects its
-// system calls to a *helper* process, which can delay or fail them. The helper must therefore run
-// for as long as the program does. It must also survive a power cut, to roll back the killed
-// program's unsynced writes. So the helper runs here, and agents send it requests through a socket.
-// When the last agent disconnects, for whatever reason, all disk faults are undone.
+// The service's program starts under the launcher, an entrypoint wrapper that redirects its system
+// calls to a helper process, which can delay or fail them. The helper must therefore run for as
+// long as the program does. It must also survive a power cut, to roll back the killed program's
+// unsynced writes. So the helper runs here, and agents send it requests through a socket. When the
+// last agent disconnects, for whatever reason, all disk faults are undone.
 
 import { rmSync } from 'node:fs';
 import { createServer } from 'node:net';

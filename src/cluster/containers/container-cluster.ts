@@ -4,9 +4,8 @@
 // `pod.process`. Note that `pod.link` is not a link between nodes, but the harness's connection to
 // the pod's agent.
 //
-// A *pod* is a node with its *agent*, the sidecar container that injects faults. The *plan* tells
-// the system the names and addresses of all nodes. The *watchdog* is a separate process that
-// removes the cluster if the controller dies.
+// The *plan* tells the system the names and addresses of all nodes. The *watchdog* is a separate
+// process that removes the cluster if the controller dies.
 //
 // `stop` may be called at any moment, also during `start`. That is why the steps of a start call
 // `throwIfStopped`.
@@ -93,7 +92,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   readonly timeScale = 1;
   readonly partitions: Required<PartitionFaults>;
   readonly network: Required<NetworkFaults>;
-  /** Injects errors into *stubs*, the dependencies that stand in for outside HTTP services. */
+  /** Injects errors into stubs. */
   readonly stubs: StubFaults = {
     inject: async (fault, stub, error) => {
       await this.getPod(stub).link.request('injectHttpError', { fault, error });

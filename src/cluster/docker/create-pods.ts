@@ -1,10 +1,9 @@
 // Creates the network and the containers of a cluster. A pod's agent starts first, and is made
 // ready for faults before the node's own container joins its namespaces.
 //
-// The *plan* lists the names and addresses of all nodes and dependencies. A *stub* is a dependency
-// that stands in for an outside service. Some faults, such as disk errors, work by intercepting a
-// node's system calls. For those, the *launcher* wraps the node's program, and has its calls sent
-// to a *helper* process of the agent (launcher.ts).
+// The *plan* lists the names and addresses of all nodes and dependencies. Some faults, such as disk
+// errors, work by intercepting a node's system calls. For those, the launcher wraps the node's
+// program, and has its calls sent to a helper process of the agent (launcher.ts).
 
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';

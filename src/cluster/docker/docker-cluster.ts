@@ -1,6 +1,4 @@
-// The Docker side of `ContainerCluster`. Each node is a *pod*: its own container, and an *agent*
-// that injects faults and takes requests over an `AgentLink`. The pods come about in one of two
-// ways:
+// The Docker side of `ContainerCluster`. The pods come about in one of two ways:
 //
 // - `#create` makes a network and new containers, which are removed at the end.
 // - `#attachTo` adds agents to the running *services* of a Compose project, which are restored at
@@ -179,9 +177,8 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     this.podSet.throwIfStopped();
 
     const images = await podImages(docker, this.options);
-    // Disk and clock faults need the *launcher*, a wrapper around a node's program that lets the
-    // agent intercept its system calls. Check that Compose services already run under the launcher,
-    // and that it can run in the image to which nodes will be upgraded.
+    // Disk and clock faults need the launcher. Check that Compose services already run under the
+    // launcher, and that it can run in the image to which nodes will be upgraded.
     if (services !== null && this.disks !== null) {
       await requireLauncher(docker, services, images.agent, clusterLabels(this.options.runId, this.plan.id));
     }

@@ -5,8 +5,7 @@
 // last exit is known (`exitClassified`), because restarting resets the evidence.
 //
 // A node is paused by SIGSTOP or by the cgroup *freezer* (`docker pause`), and to *thaw* it means
-// to unfreeze it. Its *agent* is the container beside it that sends signals and simulates power
-// cuts.
+// to unfreeze it.
 //
 // Public operations run one at a time, in a queue. Private methods must be called from within a
 // queued operation.

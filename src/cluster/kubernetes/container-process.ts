@@ -27,9 +27,8 @@ const maxSearchedLines = 20_000;
  * A node's process in a Kubernetes pod. The harness can end it, but the kubelet decides when it
  * starts again.
  *
- * The pod has two agents. The *process agent* sends signals, and dies with the node's container.
- * The *network agent* lives as long as the pod. A pod is *owned* if the harness deployed it, and
- * otherwise belongs to the user.
+ * The pod has two agents. A pod is *owned* if the harness deployed it, and otherwise belongs to the
+ * user.
  */
 export class ContainerProcess implements PodProcess {
   readonly isPowerOff = false;

@@ -1,7 +1,4 @@
-// Implements breakpoints (../breakpoints.ts) for simulated nodes. An *event* is a file operation or
-// a line of output, as text such as `sync /data/wal` or `log elected`.
-//
-// A *breakpoint* lets a nemesis inject a fault just before or just after a chosen event.
+// Implements breakpoints (../breakpoints.ts) for simulated nodes.
 
 import type { Breakpoint, Breakpoints, Watch } from '../breakpoints.ts';
 

@@ -6,8 +6,7 @@
 // expected effect of a fault, the end of a cron job, or something that the simulator does not
 // support (an *obstacle*).
 //
-// A *cron job* is a program with `intervalMs`, which runs to completion again and again. *True
-// time* is the simulation's clock, which clock faults do not affect.
+// A *cron job* is a program with `intervalMs`, which runs to completion again and again.
 
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';

@@ -1,9 +1,6 @@
 // Starts the programs of a simulated cluster in order, and waits until they are ready.
 //
-// An *obstacle* is a feature that a program uses but the simulator does not support, such as a
-// native add-on. Any obstacle makes the startup fail. A *suspect* is a possible obstacle, which is
-// mentioned only if the startup fails. A *worker* is a background program under test, such as a
-// queue consumer.
+// Any obstacle makes the startup fail.
 
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';

@@ -324,8 +324,8 @@ function checkFaultsInjected(spec: RunSpec, history: readonly Operation[]): Chec
   if (spec.script === null && missedCount > 0 && isMissDecisive) {
     return { valid: 'unknown', reason: missed, anomalies: [] };
   }
-  // A *strike* is a fault in the middle of an action. It is injected when the node reaches a
-  // breakpoint, such as a certain file operation or log line.
+  // A strike is injected when the node reaches a breakpoint, such as a certain file operation or
+  // log line.
   const needsStrike = spec.nemeses.some(({ name, options }) => name === action.name && demandsStrikes(options));
   if (spec.script === null && needsStrike && !faults.some((fault) => fault.action?.reached)) {
     return {

@@ -3,9 +3,7 @@
 // number is never used again after an unknown outcome. The checkers rely on both.
 //
 // A *worker* corresponds to a Jepsen worker thread, and opens a `Client` for each node that it
-// uses. Workloads and scripts refer to a worker by its index, which they call the client number. A
-// *script* lists the operations of an earlier run with their times, for replay and shrinking. A
-// *burst* is a group of operations that start at the same instant, to provoke races.
+// uses. Workloads and scripts refer to a worker by its index, which they call the client number.
 
 import { assert, present } from '../../base/assert.ts';
 import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';

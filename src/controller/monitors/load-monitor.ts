@@ -1,6 +1,5 @@
 // Measures how overloaded the machine that runs the test is. An overloaded machine *stalls* the
-// nodes and the controller, which runs the clients. Such time counts as *lost*: the system is not
-// expected to make progress in it.
+// nodes and the controller, which runs the clients. Such time counts as lost.
 
 import { type CancellableSleep, cancellableSleep, type Deadline } from '../../base/ports/clock.ts';
 import { type DelayTolerance, stalledFraction } from '../../checker/health/machine.ts';

@@ -1,6 +1,6 @@
 // The plans of two kinds of scenarios, each with a fixed list of hard cases. In the first kind, a
-// deposed leader is *repaired*: its successor replaces its outdated log, by sending entries or a
-// snapshot (nemesis/paced/repair-cases.ts). The second kind changes the size of the cluster.
+// deposed leader is repaired (nemesis/paced/repair-cases.ts). The second kind changes the size of
+// the cluster.
 //
 // `given` holds the options that the user set.
 

@@ -34,7 +34,7 @@ export function featuresOf(spec: NemesisSpec, system: SystemDefinition, userNeme
 
 /**
  * Returns the nemeses that need no missing feature. The `action` nemesis normally injects faults in
- * the middle of an operator's actions. It is kept without these faults (*strikes*), unless its
+ * the middle of an operator's actions. It is kept without these faults (strikes), unless its
  * options explicitly ask for them.
  */
 export function availableFaults(

@@ -6,10 +6,9 @@ import { hashPlain } from '../plain-hash.ts';
 import { decodePlain, encodePlain } from '../plain-values.ts';
 
 /**
- * Stores the *parts* (components) that make up the model checker's states. A part is one node's
- * local state, an in-flight message, or a *history*, which here means the facts about the past that
- * properties need. Each part is stored once under a one-based ID, and a state is a list of these
- * IDs (Holzmann's collapse compression in SPIN).
+ * Stores the *parts* (components) that make up the model checker's states. A part is a node's local
+ * state, a message in flight, or the history. Each is stored once under a one-based ID, and a state
+ * is a list of these IDs (Holzmann's collapse compression in SPIN).
  *
  * All threads share the store and its IDs. Reads are lock-free. Inserts take a lock, but they are
  * rare because states outnumber parts by thousands to one.

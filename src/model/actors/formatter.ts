@@ -4,12 +4,7 @@ import type { InFlightMessage, StateView } from '../state-view.ts';
 import type { ActorSystem, SystemView } from './actor.ts';
 import type { ActorAction, ActorTransitions, Envelope } from './transitions.ts';
 
-/**
- * Produces human-readable descriptions of the model checker's states and actions. Here an *actor*
- * is a node of the model, and an *action* is a transition between states, such as a delivery or a
- * crash. An *envelope* is a message with its sender and receiver. The *history* is the part of a
- * state that remembers past events for the invariants.
- */
+/** Produces human-readable descriptions of the model checker's states and actions. */
 export class SystemFormatter<Local, Message, Input, History> {
   readonly #system: ActorSystem<Local, Message, Input, History>;
   readonly #transitions: ActorTransitions<Local, Message, Input, History>;

@@ -1,9 +1,6 @@
 // The explorer is a web page for stepping through a model's states. This file defines the JSON that
 // its server (`server.ts`) sends to the page. The server keeps no sessions: the page names a state
-// by the *fingerprints* (hashes) of the states along the path to it.
-//
-// Here an *action* is a transition of the model. A *lifeline* is a participant in the sequence
-// diagram, such as a node. The model's *boundary* is the limit that keeps its state space finite.
+// by the fingerprints (hashes) of the states along the path to it.
 
 import type { DiagramStep, Expectation } from '../model.ts';
 import type { DisplayState } from './display-state.ts';

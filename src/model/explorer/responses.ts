@@ -1,8 +1,4 @@
 // Builds the responses for the model explorer, a web page on which a user steps through a model.
-//
-// An *action* here is a transition of the model, and a *fingerprint* is the hash of a state. A
-// *lifeline* is one actor's column in a sequence diagram. The model's *boundary* is the limit
-// beyond which the model checker does not search.
 
 import { ChaosError } from '../../base/errors.ts';
 import type { DiagramStep, Model, Property } from '../model.ts';

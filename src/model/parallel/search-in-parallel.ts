@@ -5,7 +5,6 @@
 // them uses it. So when it is full, no more tasks are handed out. Once the running ones have
 // replied, the set grows, and the search continues.
 //
-// The *frontier* holds the states that have yet to be *expanded*, which generates their successors.
 // A *level* is all states at one depth, and `completeDepth` is the depth up to which no state was
 // missed. A *discovery* is a state that ends an example or a counterexample of a property. The
 // strategy `simulation` takes random walks through the model, and is unrelated to the simulator.

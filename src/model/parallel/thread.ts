@@ -1,10 +1,9 @@
 // The entry point of a search thread. Each thread has its own copy of the model and shares the
 // visited set with the other threads. It does one task at a time, and replies to each.
 //
-// To *expand* a state is to generate its successors. The *frontier* holds the states that are not
-// expanded yet, and passes between threads in *blocks* of shared memory. The visited set consists
-// of shared *segments*. When it is full, the main thread grows it and sends the new segments. A
-// *walk* is a random path through the model.
+// To *expand* a state is to generate its successors. The frontier passes between threads in blocks
+// of shared memory. The visited set consists of shared *segments*. When it is full, the main thread
+// grows it and sends the new segments. A *walk* is a random path through the model.
 
 import { parentPort, workerData } from 'node:worker_threads';
 import { present, unreachable } from '../../base/assert.ts';

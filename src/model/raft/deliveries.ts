@@ -1,9 +1,6 @@
 // The state machine (the *application*) of a node in the Raft model. It remembers the messages
 // delivered to it, and the first thing that was wrong with a delivery, which the property
 // "Delivered In Order" reports.
-//
-// A message's *position* is its place in the order of delivery, starting at 1. Unlike a log index,
-// it counts only the entries that hold messages.
 
 import type { Delivery } from '../../raft/protocol/events.ts';
 import type { RequestReply, SnapshotMeta } from '../../raft/protocol/messages.ts';

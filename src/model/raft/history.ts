@@ -6,9 +6,6 @@
 //
 // The history is part of every state. Its sets are therefore kept sorted, so that the same facts in
 // another order do not make a new state.
-//
-// An *index* counts log entries, and a *position* counts delivered messages. Both start at 1. The
-// *scope* holds the model's settings, such as its kind of network and its membership changes.
 
 import { unreachable } from '../../base/assert.ts';
 import { checkElectionSafety } from '../../checker/protocol.ts';

@@ -14,8 +14,8 @@ export type RaftInput =
 
 /**
  * Each kind of request has its own range of request IDs, which starts at the given number.
- * `stamped` is a broadcast in a client session, which carries a *stamp* (the session ID and a
- * sequence number). `retry` is the second attempt at such a broadcast.
+ * `stamped` is a broadcast in a client session, which carries a stamp. `retry` is the second
+ * attempt at such a broadcast.
  *
  * A message's payload is a single byte, called its *number*. It equals the ID of the original
  * request, so the requests 30 and 50 both send message number 30.

@@ -3,11 +3,6 @@
 // completes a disk write, and calls `finish` for the new state and the *commands*, which tell the
 // model checker to send messages and set timers, for example.
 //
-// The *scope* holds the model's bounds, such as the maximum term (see scope.ts).
-//
-// The model's *history* is not a history of client operations. It is a part of the model's state
-// that remembers past facts, such as elections and commits, so that properties can refer to them.
-//
 // `State` is a node's protocol state. `RaftLocal` is the whole node, including its disk.
 
 import { AssertionError, assert, present, unreachable } from '../../base/assert.ts';

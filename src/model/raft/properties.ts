@@ -2,8 +2,8 @@
 //
 // - `always`: a condition on the nodes, which must hold in every state.
 // - `neverViolated`: a rule about the past, which history.ts checks as events happen.
-// - `sometimes`: a situation that some node must reach, or else the model's bounds (its *scope*)
-//   are too small to test it.
+// - `sometimes`: a situation that some node must reach, or else the model's scope is too small to
+//   test it.
 //
 // `history` is not a Jepsen history here. It is the part of the model's state that remembers the
 // past, such as each term's leader and the committed entries. `local` is one node's own state.

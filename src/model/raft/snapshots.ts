@@ -2,8 +2,6 @@
 // *application*) with the state that the committed entries imply (committed.ts).
 //
 // A *message* here is a value that a client has broadcast, which the model represents as a number.
-// Not every log entry delivers a message, so a *position* counts only the delivered messages,
-// whereas an index counts all entries.
 
 import type { LogStart } from '../../raft/protocol/state.ts';
 import type { ActorView, SystemView } from '../actors/actor.ts';

@@ -47,6 +47,7 @@ const targetSchema = v.object({
 });
 
 export type ActionTarget = v.InferOutput<typeof targetSchema>;
+/** A fault in the middle of an action, injected when a node reaches a breakpoint. */
 type Strike = v.InferOutput<typeof strikeSchema>;
 
 const minTimeoutMs = 10_000;

@@ -1,6 +1,6 @@
 // The `action` nemesis runs an operator's action, such as a compaction, on one node. The action's
 // first execution is a *rehearsal*, which records the file operations and log lines that the action
-// causes on that node and on one other, the *peer*. These events are the action's *points*. Later
+// causes on that node and on one other, the *peer*. These events are the action's points. Later
 // executions set a breakpoint at one of the points, and inject a fault there. Such a fault is
 // called a *strike*.
 

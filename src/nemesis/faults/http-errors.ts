@@ -1,4 +1,3 @@
-// A *stub* is a dependency that stands in for an outside HTTP service, such as a payment provider.
 // This nemesis makes stubs answer with an error status, either without handling the request
 // (`before`) or after they have handled it (`after`).
 

@@ -1,5 +1,5 @@
 // The steps that the hard cases in repair-cases.ts share. `context.leader` is the node that led
-// when the case began. It is deposed, and then *repaired*: its successor brings its log up to date.
+// when the case began. It is deposed, and then repaired.
 //
 // The load is stopped between the steps. Further writes would trigger another snapshot, and
 // installing that snapshot would overwrite the repaired node's state, and so hide most bugs in the

@@ -1,6 +1,6 @@
 // Injects paced faults, in a sequence of turns. A turn begins when the nodes have caught up, and
-// belongs to one nemesis. That nemesis either *plays* a hard case, which means running its script,
-// or injects a *plain fault*: an unscripted fault that lasts until the cluster has reacted. Now and
+// belongs to one nemesis. That nemesis either plays a hard case, which means running its script, or
+// injects a plain fault: an unscripted fault that lasts until the cluster has reacted. Now and
 // then, a plain fault is held for several seconds, as a *long fault*.
 //
 // Turns never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
@@ -48,8 +48,8 @@ export interface PaceSettings {
   /** Whether the system claims to survive a kill of all nodes at once. */
   readonly mayKillAll: boolean;
   /**
-   * How long the cluster took to replace a lost leader in the *failover test*, which runs before
-   * this scheduler if the system states no election timeout.
+   * How long the cluster took to replace a lost leader in the failover test, which runs before this
+   * scheduler if the system states no election timeout.
    */
   readonly measuredFailoverMs: number | undefined;
   /** Undefined if the system does not state it. Measured failover times are then used instead. */

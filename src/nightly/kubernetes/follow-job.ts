@@ -1,6 +1,6 @@
-// Follows a Kubernetes Job by polling. Each of the Job's pods executes one *shard*, a part of a
-// nightly run, and prints its results to its log. A log vanishes with its pod or machine, so each
-// log is read as soon as its pod has ended. "Pod" and "node" have their Kubernetes meanings here.
+// Follows a Kubernetes Job by polling. Each of the Job's pods executes one shard, and prints its
+// results to its log. A log vanishes with its pod or machine, so each log is read as soon as its
+// pod has ended. "Pod" and "node" have their Kubernetes meanings here.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';

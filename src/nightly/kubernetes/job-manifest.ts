@@ -1,5 +1,5 @@
-// Builds the Kubernetes Job that spreads a nightly run over several machines. A *shard* is one
-// share of the runs. In this file, "pod" and "node" have their Kubernetes meanings.
+// Builds the Kubernetes Job that spreads a nightly run over several machines. In this file, "pod"
+// and "node" have their Kubernetes meanings.
 
 /** An Indexed Job in which each pod executes one shard. */
 export interface JobSpec {

@@ -1,7 +1,6 @@
 // Spreads the simulated runs of a nightly run over the pods of a Kubernetes Job. prepare-job.ts
-// plans the tests on this machine. Each pod executes one *shard*, its share of the runs
-// (run-shard.ts), and prints its results to its log (shard-log.ts). This file creates the Job, and
-// merges what the logs hold.
+// plans the tests on this machine. Each pod executes one shard (run-shard.ts), and prints its
+// results to its log (shard-log.ts). This file creates the Job, and merges what the logs hold.
 
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -1,6 +1,5 @@
-// The part of a Kubernetes Job that runs inside each pod, as `raft-chaos nightly shard`. A *shard*
-// is one pod's share of a nightly run. The pod prints its results to its log, from which the
-// process that started the Job reads them.
+// The part of a Kubernetes Job that runs inside each pod, as `raft-chaos nightly shard`. A shard's
+// pod prints its results to its log, from which the process that started the Job reads them.
 //
 // A *manifest* in this file describes a nightly run and its tests. It is not a Kubernetes manifest.
 

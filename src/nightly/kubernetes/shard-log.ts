@@ -5,9 +5,6 @@
 //   raft-chaos-shard <{ manifest, batches }>
 //
 // Each document is JSON, compressed with Brotli and encoded in Base64.
-//
-// A *shard* is the part of a nightly run that one pod executes. The `manifest` is the plan of the
-// nightly run, and each *batch* holds the results of a group of runs of one test.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';

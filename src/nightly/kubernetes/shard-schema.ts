@@ -1,6 +1,6 @@
-// On Kubernetes, a nightly run is split into *shards*, each of which runs in its own pod. These
-// schemas validate the results that such a pod reports. The pod runs the tested code, so its output
-// is untrusted: paths must stay in their folder, and commands must be safe to paste into a shell.
+// On Kubernetes, each shard runs in its own pod. These schemas validate the results that such a pod
+// reports. The pod runs the tested code, so its output is untrusted: paths must stay in their
+// folder, and commands must be safe to paste into a shell.
 
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';

@@ -1,5 +1,4 @@
-// Formats failures and runs for all outputs of a nightly run. A *signature* identifies a failure
-// across runs, and a `LedgerEntry` is what is remembered about a failure from night to night.
+// Formats failures and runs for all outputs of a nightly run.
 
 import { shellQuote } from '../../base/escape.ts';
 import { formatCount, truncateText } from '../../base/format.ts';

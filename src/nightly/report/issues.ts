@@ -3,8 +3,8 @@
 // ledger entries. The copy links the issue to its failures, records the last state that was posted
 // for each, and serves as a backup if the ledger is lost.
 //
-// A failure's *signature* identifies it across runs. A failure fails the CI job until it is fixed,
-// or until the user *accepts* it in the configuration.
+// A failure fails the CI job until it is fixed, or until the user *accepts* it in the
+// configuration.
 
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';

@@ -1,11 +1,9 @@
 // Checks what the Raft library hands to the application: payloads, results, backups and the log ID.
-// leadership-monitor.ts checks the library's notifications about leaders. A message's *position* is
-// its number in the order of delivery. The *log ID* is a random number that identifies the
-// cluster's log.
+// leadership-monitor.ts checks the library's notifications about leaders. The *log ID* is a random
+// number that identifies the cluster's log.
 //
-// A *session* lets a client retry a message without having it applied twice. The replicated session
-// table keeps each message until the client acknowledges its result, and a retry must return that
-// same result.
+// The replicated session table keeps each message until the client acknowledges its result, and a
+// retry must return that same result.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';

@@ -7,8 +7,8 @@
 //   leader       like `memory`, but a job that runs only on the leader broadcasts (leader-job.ts)
 //   backups      like `memory`, and it takes and restores backups (restore-drill.ts)
 //
-// `disk` and `deliveries` also save that data in a `StoredState`, the node's own database. A
-// *position* numbers the delivered messages from 1. A *page* is one chunk of a streamed snapshot.
+// `disk` and `deliveries` also save that data in a `StoredState`, the node's own database. A *page*
+// is one chunk of a streamed snapshot.
 
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';

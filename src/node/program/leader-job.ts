@@ -10,9 +10,9 @@ import { directAccess, type StateAccess } from './state-access.ts';
 type Sender = Pick<Leadership<ChangeResult>, 'apply' | 'broadcast'>;
 
 /**
- * Returns a way to serve clients that also tests `Raft.whileLeading`. That method runs a callback,
- * the *job*, whenever this node becomes the leader. The job gets a `Leadership` object, whose
- * `broadcast` and `apply` fail with `deposed` once another leader has taken over.
+ * Returns a way to serve clients that also tests `Raft.whileLeading`. The job, that method's
+ * callback, gets a `Leadership` object, whose `broadcast` and `apply` fail with `deposed` once
+ * another leader has taken over.
  *
  * The clients' messages are sent through that object if there is one. The code is deliberately
  * careless, to test the library: the job is slow to finish, and an outdated `Leadership` stays in

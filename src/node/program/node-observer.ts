@@ -1,6 +1,5 @@
 // The hooks through which a simulation's monitors (src/node/monitors) watch a built-in node, and
-// the wrappers that call them. A node in a container has no observer. A message's *position* is its
-// number in the order of delivery.
+// the wrappers that call them. A node in a container has no observer.
 
 import type { Network } from '../../base/ports/network.ts';
 import type { MembershipListener } from '../../probe/context.ts';

@@ -2,7 +2,6 @@
 // that goes in or the state and effects that come out. bugs.ts lists them with the other bugs.
 //
 // An effect's `afterWrite` is the disk write that must be durable first; with 0 it waits for none.
-// A *position* counts only delivered messages, whereas an *index* counts all log entries.
 
 import { finalConfiguration, isJoint, latestConfiguration, votersOf } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event, Step, Transition } from '../../raft/protocol/events.ts';

@@ -2,9 +2,8 @@
 // implementations. Each application in applications.ts chooses an implementation.
 //
 // `broadcast` resolves to a message's position among the delivered messages, and `apply` also to
-// the state machine's result. A *session* lets a message be retried without being delivered twice.
-// A *stamp* identifies a message within its session. The `observer` is told what the Raft library
-// returns, so that the harness can check it.
+// the state machine's result. The `observer` is told what the Raft library returns, so that the
+// harness can check it.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../../raft/errors.ts';

@@ -1,6 +1,5 @@
 // Lets the built-in node act like an application that keeps its state in its own database, apart
-// from the Raft log. A *message* is a command that Raft has delivered, and its *position* is its
-// number in the order of delivery.
+// from the Raft log.
 
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';

@@ -4,9 +4,9 @@
 //
 // An explanation has room for few rows. So each has a `priority`, from 1 (essential, such as a
 // second vote in a term) to 6 (routine, such as a heartbeat), and repetitive ones share a
-// `groupKey`, so that only the first and last of a series are shown. Messages about *cited* entries
-// (`cited.primary`), those that the anomaly is about, rank higher. So does a *false ack*, an
-// acknowledgement of entries that the follower has not stored.
+// `groupKey`, so that only the first and last of a series are shown. Messages about cited entries
+// (`cited.primary`) rank higher. So does a *false ack*, an acknowledgement of entries that the
+// follower has not stored.
 //
 // A traced message's `index` is null if it refers to no entry. That counts as index 0, the place
 // before the first entry.

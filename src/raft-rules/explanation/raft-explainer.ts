@@ -5,15 +5,12 @@
 //
 // A `violation` in this file is such a clause, or the empty string. *Cited* entries are the log
 // entries that the anomaly is about (cited-entries.ts). The *primary* ones among them are named by
-// the anomaly or written by its operations, and are explained in more detail. A *stall* is a period
-// in which the cluster, or a node, makes no progress.
+// the anomaly or written by its operations, and are explained in more detail.
 //
-// Each sentence is emitted as a *row* of the explanation, which is unrelated to a row of the
-// protocol. A row's `priority`, from 1 (essential) to 6 (routine), decides whether the report has
-// room for it.
+// Each sentence is emitted as a row of the explanation. A row's `priority`, from 1 (essential) to 6
+// (routine), decides whether the report has room for it.
 //
-// The *view* is the state of all nodes, as reconstructed from the events so far. The *focus* is the
-// anomaly to explain, with its operations.
+// The *view* is the state of all nodes, as reconstructed from the events so far.
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Pair } from '../../history/operation.ts';

@@ -6,9 +6,8 @@ import type { ClusterView, NodeView } from './cluster-view.ts';
 type LogPosition = Pick<NodeView, 'last' | 'commit'>;
 
 /**
- * Collects what the nodes did during a *stall*, a period in which the cluster or a node made no
- * progress. Only the second half is recorded. By then the nodes have finished reacting to the last
- * fault, and only repeat what keeps them stuck.
+ * Collects what the nodes did during a stall. Only the second half is recorded. By then the nodes
+ * have finished reacting to the last fault, and only repeat what keeps them stuck.
  */
 export class StallActivity {
   /** The nodes' states, as reconstructed from their traces so far. */

@@ -1,5 +1,5 @@
-// Explains a *stall*: a period in which, according to a checker, a Raft cluster or one of its nodes
-// made no progress. The explanation does not affect the verdict.
+// Explains a stall of a Raft cluster or of one of its nodes. The explanation does not affect the
+// verdict.
 //
 // Progress takes five steps: a leader is elected, it appends entries, followers store them, the
 // leader commits them, and every node applies them. The cause is the step that does not happen.

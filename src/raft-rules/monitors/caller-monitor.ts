@@ -6,12 +6,10 @@
 // - no request is forgotten without a response;
 // - a node compacts only what its application has saved, and stops if the application fails.
 //
-// A *position* numbers the delivered messages from 1, whereas an *index* numbers all log entries. A
-// message is recognized by its *fingerprint*, a hash of its payload, or by its *stamp*, a session
-// ID and sequence number. An *incarnation* is the life of a node from one start to the next.
+// A message is recognized by a hash of its payload, its fingerprint, or by its stamp.
 //
 // A *session message* is a message with a stamp. Its caller may retry it, but it must be delivered
-// only once. A *definite* failure promises the caller that the request will never take effect.
+// only once.
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';

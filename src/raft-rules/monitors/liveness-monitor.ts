@@ -1,6 +1,5 @@
 // Watches the steps of one node. A *step* turns a state (`before`) and some events into a new state
-// (`after`) and effects. An *incarnation* is the life of a node from one start to the next.
-// A *quorum check* is a leader's election timeout, at which it must have heard from a majority.
+// (`after`) and effects.
 //
 // The monitor counts votes and responses itself, and reports a node that fails to act on them, or
 // acts without them.
@@ -262,10 +261,7 @@ export class LivenessMonitor {
     }
   }
 
-  /**
-   * Checks that a leader commits what it can, and counts no response to a future heartbeat.
-   * Heartbeats are numbered in *rounds*, and followers echo the number.
-   */
+  /** Checks that a leader commits what it can, and counts no response to a future heartbeat. */
   #checkLeader(state: State, role: Leader): void {
     const { commitIndex, log, configurations } = state;
     const members = latestConfiguration(state);

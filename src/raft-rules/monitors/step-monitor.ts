@@ -1,8 +1,8 @@
 // Checks each step of a node of the Raft library against the rules that involve no other node.
 //
-// An *incarnation* is the life of a node from one start to the next. A node's writes to disk are
-// numbered, and become durable in that order. By accepting AppendEntries, a node grants the leader
-// a *lease*: a promise not to vote for another node for some time.
+// A node's writes to disk are numbered, and become durable in that order. By accepting
+// AppendEntries, a node grants the leader a *lease*: a promise not to vote for another node for
+// some time.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';

@@ -1,14 +1,13 @@
 // The IDs by which nodes recognize each other's data directories, and their codecs. A changed ID
 // shows that a peer has lost its data. The IDs are stored on disk and exchanged in handshakes;
-// transport/peer-identities.ts explains how they are checked. An *incarnation* is one run of a
-// node's process, from a start to the next stop or crash.
+// transport/peer-identities.ts explains how they are checked.
 
 import type { NodeId } from '../protocol/messages.ts';
 import { type Codec, list, record, text, u53 } from './values.ts';
 
 /**
- * Identifies one incarnation of a node. `count` is its boot count, starting at 1, and `id` is
- * random.
+ * One life of a node's process, from a start to the next stop or crash. `count` is its boot count,
+ * starting at 1, and `id` is random.
  */
 export interface Incarnation {
   readonly count: number;

@@ -19,9 +19,9 @@ const stampNumbers = record<SessionStamp>((field) => ({
 const predecessor = optional(u53);
 
 /**
- * Encodes a message's *stamp*, by which the cluster recognizes a retry within a client session. The
- * stamp is null for a message outside a session. `acknowledged` is the sequence number up to which
- * the client has its responses, and `after` is that of a message that this one must follow.
+ * Encodes a message's stamp. The stamp is null for a message outside a session. `acknowledged` is
+ * the sequence number up to which the client has its responses, and `after` is that of a message
+ * that this one must follow.
  */
 export const stamp = optional<SessionStamp>({
   minBytes: stampNumbers.minBytes + predecessor.minBytes,

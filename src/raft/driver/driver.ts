@@ -8,9 +8,9 @@
 // Steps never nest: an effect's result comes back as an event for a later step. Whatever a step or
 // an effect throws stops the node, and a stopped node performs no more effects.
 //
-// The *application* is the user's state machine. Its *position* is the number of broadcast messages
-// that it has applied, and its *lag* is how far it is behind the committed ones. A *hold* keeps a
-// received snapshot from being replaced on disk while the application may still need it.
+// The *application* is the user's state machine. Its *lag* is how far its position is behind the
+// committed messages. A *hold* keeps a received snapshot from being replaced on disk while the
+// application may still need it.
 
 import { present, unreachable } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';

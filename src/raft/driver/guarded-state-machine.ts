@@ -5,11 +5,7 @@ import type { AnyStateMachine, StoredPosition } from '../config.ts';
 import { isIntegerAtLeast } from '../config-validation.ts';
 import type { DeliveredMessage } from '../deliveries.ts';
 
-/**
- * Calls the user's state machine and annotates its errors with the operation that failed. A
- * message's *position* is its number among the delivered messages. Unlike a log index, it does not
- * count Raft's own entries.
- */
+/** Calls the user's state machine and annotates its errors with the operation that failed. */
 export class GuardedStateMachine<Result> {
   readonly #machine: AnyStateMachine<Result>;
   /**

@@ -6,7 +6,7 @@
 // The exception is a *rollback*: a follower has lost entries that it had acknowledged, for example
 // because its disk was restored from a backup. The leader then resets that follower's progress. The
 // follower may also have forgotten a vote, so its responses are ignored until a majority without it
-// has confirmed the leader. Then it is *readmitted* (see rollback.ts).
+// has confirmed the leader. Then it is readmitted (see rollback.ts).
 //
 // As in etcd, a follower is in one of three modes: `probe` while the leader searches for the point
 // where their logs match, `replicate` while entries are pipelined, and `snapshot`.

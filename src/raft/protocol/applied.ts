@@ -8,7 +8,7 @@
 //   4      message, session 2, sequence 1     a retry: not delivered, answered with position 1
 //   5      message                            delivered at position 2
 //
-// A message in a session carries a *stamp* with the session's ID and a sequence number. The stamp's
+// A message in a session carries a stamp with the session's ID and a sequence number. The stamp's
 // `acknowledged` says up to which sequence number the client has received responses. The client
 // will not retry those messages, so the session can forget them.
 

@@ -2,8 +2,7 @@
 // has the entry before them, so by induction its log matches the leader's up to the last one
 // accepted. It acknowledges only durable entries, and never truncates committed ones.
 //
-// The leader numbers its heartbeat *rounds*. Responses echo the number, so that the leader can tell
-// how recent they are.
+// Responses echo the heartbeat round, so that the leader can tell how recent they are.
 
 import { assert } from '../../base/assert.ts';
 import { commitTo } from './commitment.ts';

@@ -2,8 +2,8 @@
 // the log, and the next is appended only after it is committed. Together with joint consensus, that
 // keeps two disjoint majorities from deciding at once. configuration.ts has an example.
 //
-// Time is measured in *quorum checks*: once per election timeout, the leader checks which members
-// have responded. Section numbers refer to the Raft paper, unless they name Ongaro's dissertation.
+// Time is measured in quorum checks. Section numbers refer to the Raft paper, unless they name
+// Ongaro's dissertation.
 
 import { present } from '../../base/assert.ts';
 import {

@@ -2,8 +2,7 @@
 // and sessions. Section numbers refer to the Raft paper, or where stated to Ongaro's dissertation.
 //
 // The type `Message` is an RPC between nodes. In requests, entries and sessions, a *message* is
-// instead a payload that the application broadcasts. Its *position* is its number in the order of
-// delivery. Unlike a log index, that does not count no-ops, configurations or duplicates.
+// instead a payload that the application broadcasts.
 
 /** The message type for a given kind. */
 export type MessageOf<Kind extends Message['kind']> = Message & { readonly kind: Kind };

@@ -1,7 +1,6 @@
 // Client requests: forwarding them to the leader, appending them to its log, and leadership
 // transfers. A request's *origin* is the node whose client made it, and gets the response. Every
-// rejection in this file is *definite*: the request has not been appended, so the client knows that
-// it had no effect.
+// rejection in this file is definite, because the request has not been appended.
 
 import { isVoter, latestConfiguration, leavingMembers } from './configuration.ts';
 import { becomeCandidate } from './election.ts';

@@ -1,5 +1,5 @@
 // Reverts a node to follower, and responds to the requests that this interrupts. An error is
-// *definite* only if the request can never take effect. Requests that were forwarded to the former
+// definite only if the request can never take effect. Requests that were forwarded to the former
 // leader are *draining*: they wait a little longer for its response.
 
 import { assert } from '../../base/assert.ts';

@@ -265,8 +265,7 @@ function dispatchMessage(
 
 /**
  * Handles the news that all writes up to number `write` are durable. That may win an election,
- * commit entries, or complete the *roll call* of a membership change: the wait for a majority of
- * the future voters to store a given entry.
+ * commit entries, or complete the roll call of a membership change.
  */
 function onPersisted(context: StepContext, write: number): void {
   const { unsynced, durableWrite, lastWrite } = context.state;

@@ -12,8 +12,7 @@ import { type ClusterCondition, membershipCondition } from './goals.ts';
 
 /**
  * Computes the future members from the current ones, sorted by name. Throws a `RaftError` if the
- * change is not possible. The error is *definite* (its third argument is true), which tells the
- * caller that the request certainly had no effect.
+ * change is not possible. The error is definite.
  */
 export type MembershipPlan = (current: Configuration) => Configuration;
 

@@ -1,5 +1,4 @@
-// Runs a user's request from its first attempt to its final outcome. An error is *definite* if the
-// request can never take effect; otherwise its outcome is unknown. retry.ts has the retry policy.
+// Runs a user's request from its first attempt to its final outcome. retry.ts has the retry policy.
 //
 // Each attempt times out after `remainingMs`. It may take `graceMs` longer if the request has
 // succeeded on the leader, and only waits for this node to apply the log.

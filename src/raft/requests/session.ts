@@ -2,10 +2,6 @@
 // sequence number, by which the cluster recognizes a retry. The cluster remembers only the last
 // `maxPendingMessages` numbers, so a session never runs further than that ahead of its oldest
 // unanswered message. send-order.ts keeps the messages in the order of their numbers.
-//
-// A message's *position* is its number in the order in which the cluster delivers messages. An
-// error is *definite* if the message has not been delivered and never will be. The third argument
-// of `RaftError` says so.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { CallOptions } from '../config.ts';

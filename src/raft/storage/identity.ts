@@ -11,7 +11,7 @@ import { decodeFile, encodeFile, identityFile } from './file-format.ts';
  * checksum of the initial members' names (`foundersId`), and how long a node withholds its vote for
  * the sake of the leader's read lease (`leaseGrantMs`).
  *
- * An *incarnation* is one start of a node. Each gets a new random ID.
+ * Each incarnation gets a new random ID.
  */
 export interface StoredIdentity extends SharedSettings {
   /**

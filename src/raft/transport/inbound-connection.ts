@@ -1,7 +1,7 @@
 // The receiving end of a connection between peers; peer-link.ts is the sending end, and frames.ts
-// describes the handshake. The receiver checks the *hello*, the frame in which the sender
-// introduces itself. It then answers pings and passes messages on. A large message arrives in
-// *fragments*, so that urgent frames can come in between, and is reassembled here.
+// describes the handshake. The receiver checks the hello. It then answers pings and passes messages
+// on. A large message arrives in *fragments*, so that urgent frames can come in between, and is
+// reassembled here.
 
 import { ChaosError } from '../../base/errors.ts';
 import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';

@@ -4,8 +4,8 @@ import type { Timing } from '../driver/timers.ts';
 // Limits on peer connections. They keep a faulty or hostile peer from blocking a node or exhausting
 // its memory.
 //
-// Peers exchange *frames*. The first frame on a connection is the *hello*, in which the connecting
-// node identifies itself. That node then sends regular pings, which the peer answers with pongs.
+// Peers exchange *frames*. After its hello, the connecting node sends regular pings, which the peer
+// answers with pongs.
 
 const KiB = 1024;
 const MiB = 1024 * KiB;

@@ -1,6 +1,4 @@
-// A *hello* is the handshake message in which a node introduces itself on a new connection. An
-// *incarnation* is one lifetime of a node's process. For each peer, a node remembers the latest
-// incarnation that it has seen, in the field `start`.
+// For each peer, a node remembers the latest incarnation that it has seen, in the field `start`.
 
 import { type Callback, success } from '../../base/errors.ts';
 import type { Incarnation, KnownCluster, KnownPeer } from '../codec/directories.ts';

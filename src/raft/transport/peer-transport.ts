@@ -9,12 +9,12 @@
 // `#onHello`). These checks enforce one rule: a member that may have lost its votes or entries must
 // never count toward a majority.
 //
-// A *hello* is the first frame on a connection. It carries the ids that reveal such a loss:
+// The hello carries the ids that reveal such a loss:
 // - The *directory id* of the sender's data directory changes if the directory is wiped.
 // - The *incarnation ids* of its latest starts reveal a directory restored from an old copy.
 // - The *log id* tells its cluster's log from the logs of other clusters.
 //
-// A *peer* is another member. A *notice* is a diagnostic message for the operator.
+// A *peer* is another member.
 
 import { assert, present } from '../../base/assert.ts';
 import { asChaosError, type Callback, success } from '../../base/errors.ts';

@@ -1,13 +1,10 @@
-// Tracks which nodes may connect to this node, and where to reach them. A *hello* is the first
-// frame on a connection. A node's address has four sources:
+// Tracks which nodes may connect to this node, and where to reach them. A node's address has four
+// sources:
 //
 //   logged       the latest configuration in the log
 //   configured   this node's `peers` setting
 //   advertised   that node's own hello
 //   relayed      its hello to another member, which has passed the address on
-//
-// An *incarnation* is one start of a node, and its *boot count* is the number of that start. A
-// *notice* is a log message for the operator.
 
 import { parseAddress } from '../../base/ports/network.ts';
 import type { Incarnation, SharedSettings } from '../codec/directories.ts';
@@ -35,7 +32,7 @@ export interface NodeInfo {
   readonly clientAddress: string | null;
 }
 
-/** The first frame on a connection. */
+/** The first frame on a connection, in which the connecting node introduces itself. */
 export interface Hello extends NodeInfo, SharedSettings {
   /** The random id of the sender's data directory. A new id shows that its data was lost. */
   readonly directoryId: number;

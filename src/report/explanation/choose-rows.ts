@@ -1,9 +1,8 @@
 // Reduces the thousands of rows before an anomaly to an explanation that a person can read, and
 // names the row that caused the anomaly.
 //
-// Priority 1 is the most important. A row is *cited* if the anomaly is directly about it. A *wrong
-// row* (`isViolation`) is one that a correct system would not take. The *focus* is the anomaly to
-// explain, with its operations and its time range.
+// Priority 1 is the most important. A *wrong row* (`isViolation`) shows something that a correct
+// system would not do.
 
 import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
@@ -22,7 +21,7 @@ const preVoteWindowNs = 100e6;
  * ties going to the most recent.
  *
  * `violation` is the run's first violation of a Raft invariant. It becomes the cause, unless a node
- * took a wrong row at the same time or earlier.
+ * has a wrong row at the same time or earlier.
  */
 export function chooseRows(allRows: readonly DiagramRow[], focus: AnomalyFocus, violation?: DiagramRow): Explanation {
   const explanation = selectRows(allRows, focus);
@@ -119,8 +118,8 @@ export function withCause({ rows, omitted }: Explanation, cause: DiagramRow): Ex
 }
 
 /**
- * Returns the row that caused the anomaly. That is usually the first one that a correct system
- * would not take, since later ones tend to follow from it.
+ * Returns the row that caused the anomaly. That is usually the first wrong row, since later ones
+ * tend to follow from it.
  */
 function findCause(rows: readonly DiagramRow[], { anomaly, cited }: AnomalyFocus): DiagramRow | undefined {
   if (anomaly.kind === 'node-crash') {

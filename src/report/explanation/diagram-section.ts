@@ -6,10 +6,8 @@ import type { DiagramData, ShownExplanation } from './diagram-data.ts';
 
 /**
  * Renders the controls of the report's sequence diagram, and embeds its data, from which the page's
- * script draws it. The diagram shows *rows*, which here are events on nodes and messages between
- * them. The user chooses either the rows around the timeline's cursor (`runRows`), or those that
- * led to a *finding*, a group of related anomalies. `explanations[i]` has the rows for finding
- * `i`.
+ * script draws it. The user chooses either the rows around the timeline's cursor (`runRows`), or
+ * those that led to a finding. `explanations[i]` has the rows for finding `i`.
  */
 export function diagramSection({ test, results, explanations, runRows }: ReportInput): Html {
   const shown = explanations

@@ -4,10 +4,6 @@
 //
 // There are usually more rows than fit, so choose-rows.ts selects them by priority. Priority 1 is
 // the most important.
-//
-// The *focus* is the anomaly to explain, and the time `untilNs` at which its explanation ends. A
-// row is *cited* if it directly concerns that anomaly, and a *violation* if a node misbehaves in
-// it.
 
 import { truncateText } from '../../base/format.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';

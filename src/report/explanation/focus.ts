@@ -1,10 +1,8 @@
 // The report explains an anomaly with a diagram of what the nodes did, drawn from their traces.
-// Traces are too long to show in full, so this file chooses a *focus*: the client operations and
-// the time range that matter for the diagram.
+// Traces are too long to show in full, so this file chooses a focus: the client operations and the
+// time range that matter for the diagram.
 //
-// An anomaly *cites* the operations that prove it, by their indices in the history. A *finding* is
-// a group of anomalies with one cause. A *stall* is a period in which nodes made no progress. A
-// `Pair` is an invocation with its completion.
+// An anomaly *cites* the operations that prove it, by their indices in the history.
 
 import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';

@@ -9,11 +9,9 @@
 // the file. A later read lacks 7. The disk write is matched to the operation by its time, and by
 // the *words* (runs of letters and digits) that both contain.
 //
-// An anomaly *cites* the operations that prove it. Its *focus* holds the period and the operations
-// that the report shows for it. A `Pair` is an operation's invocation and completion. A *family*
-// groups related kinds of anomalies. These `details` of an anomaly matter here: `element` is the
-// affected element of a set or queue, `missing` says by how much a read fell short, as of a
-// counter, and `id` is a supposedly unique ID that was handed out twice.
+// These `details` of an anomaly matter here: `element` is the affected element of a set or queue,
+// `missing` says by how much a read fell short, as of a counter, and `id` is a supposedly unique ID
+// that was handed out twice.
 
 import { plural } from '../../base/format.ts';
 import { familyOf } from '../../checker/findings.ts';

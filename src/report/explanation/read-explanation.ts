@@ -1,13 +1,11 @@
-// Collects the rows of a run's sequence diagram. A row here is not a row of the Raft protocol,
-// but one row of the diagram, such as a message, an election, a fault or a client's request. There
-// are two kinds of view:
+// Collects the rows of a run's sequence diagram. There are two kinds of view:
 //
 // - An explanation has the rows that led to one anomaly (focus.ts, choose-rows.ts).
 // - The view of the whole run has as many rows as fit in the page (run-rows.ts).
 //
 // Traces can be very large, so they are read once, and each line is fed to all views. A view's
-// *focus* says which operations it is about and when it ends. Its `ViewFeed` interleaves the
-// history's events with the trace lines, and its *builder* turns both into rows.
+// `ViewFeed` interleaves the history's events with the trace lines, and its *builder* turns both
+// into rows.
 
 import { serviceOf } from '../../controller/check/check-service.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';

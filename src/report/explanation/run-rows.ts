@@ -1,8 +1,6 @@
 // Chooses what the report's diagram of the whole run shows. Rows have two *levels*, which are
 // limited separately: *routine* rows are ordinary traffic, such as heartbeats, and all others are
 // *important*.
-//
-// The *focus* holds the operations that the report's anomalies are about.
 
 import { gzipSync } from 'node:zlib';
 import { eventsOf } from '../../history/events.ts';

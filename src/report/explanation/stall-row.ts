@@ -1,7 +1,7 @@
-// Names the cause of a *stall*, a period in which the system makes no progress. It uses the best
-// evidence that a run has: an operator action that failed in the closing phase, then a conclusive
-// cause from the traces, then a crash. If there is none of these, it reports what the traces or
-// else the nodes' statuses suggest, together with the clients' most common error.
+// Names the cause of a stall. It uses the best evidence that a run has: an operator action that
+// failed in the closing phase, then a conclusive cause from the traces, then a crash. If there is
+// none of these, it reports what the traces or else the nodes' statuses suggest, together with the
+// clients' most common error.
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -16,9 +16,8 @@ import type { DiagramRow, Stall, StallCause } from '../../system/explanation.ts'
 const maxErrorLength = 120;
 
 /**
- * Returns the cause of a stall as a *row*, which here means one entry in the report's explanation
- * of an anomaly. Returns null if no cause is known. `traced` is the cause that the nodes' traces
- * show, if any.
+ * Returns the cause of a stall as a row. Returns null if no cause is known. `traced` is the cause
+ * that the nodes' traces show, if any.
  */
 export function stallRow(stall: Stall, history: readonly Operation[], traced: StallCause | null): DiagramRow | null {
   const past = history.filter(({ time = 0 }) => time <= stall.untilNs);

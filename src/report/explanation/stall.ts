@@ -1,9 +1,8 @@
-// A liveness failure has no single wrong row, but a *stall*: a period in which the system makes no
-// progress. This file finds that period, and stall-row.ts finds its cause.
+// A liveness failure has no single wrong event, but a stall. This file finds that period, and
+// stall-row.ts finds its cause.
 //
 // A stall lists two kinds of nodes: `lagging` nodes served clients but lacked data, and `faulted`
-// nodes were not expected to make progress because a fault affected them. A *healthy window* is a
-// period in which a majority was healthy and the active faults did not change.
+// nodes were not expected to make progress because a fault affected them.
 
 import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';

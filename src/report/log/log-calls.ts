@@ -2,9 +2,9 @@
 // them all alike. See "Ordered logs" in docs/concepts/checkers.md.
 //
 // There are three kinds of logs, each with its own checker and its own word for a place in the log:
-// - `total-order` checks broadcast messages, which have *positions*.
+// - `total-order` checks broadcast messages, which have positions.
 // - `log` checks Kafka-style sends and polls, whose records have *offsets*.
-// - `watch` checks etcd-style updates and watches, whose changes have *revisions*.
+// - `watch` checks etcd-style updates and watches, whose changes have revisions.
 
 import { isRecord, ownValue, recordOf } from '../../base/value-checks.ts';
 import { isMarkedFinal } from '../../checker/invariants/values.ts';

@@ -7,9 +7,8 @@
 //   consumer 1, poll #7    "a"
 //   consumer 1, poll #9          ✗ skipped   "c"
 //
-// A cell shows *facts*: what the response says about that position, usually which entry is there. A
-// row is *cited* if the anomaly names its operation as proof; the other rows give context. `unit`
-// is the system's word for a position, such as `offset` or `revision`.
+// A cell shows the facts about its position, usually which entry is there. Rows that are not cited
+// give context. `unit` is the system's word for a position, such as `offset` or `revision`.
 
 import { truncateText } from '../../base/format.ts';
 import { ownValue, recordOf } from '../../base/value-checks.ts';

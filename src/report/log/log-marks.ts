@@ -2,9 +2,6 @@
 // table, with a row for each response and a column for each log position. This file chooses the
 // cells to mark as wrong. It does not check the history again, but relies on the anomaly's kind,
 // its details and the responses that it cites.
-//
-// A row's *facts* are what its response says about each position, for example that a write was
-// acknowledged there, or that the entry there was delivered to a reader.
 
 import { isDeepStrictEqual } from 'node:util';
 import { ownValue, recordOf } from '../../base/value-checks.ts';

@@ -3,10 +3,10 @@
 // the anomaly cites, the previous response of each of their readers (nodes, consumers or watchers),
 // and the responses of a few other readers for comparison.
 //
-// A *fact* is what a response says about one position in a log, such as "offset 4 holds b". Its
-// kind is, among others, `ack` for an acknowledged write, `delivery` for an entry that a reader
-// got, `start` for where a seek or watch begins, `compact` for a compaction, or `compacted` for a
-// watch that a compaction cancelled. A *call* is a successful operation, and a `key` names a log.
+// A fact's kind is, among others, `ack` for an acknowledged write, `delivery` for an entry that a
+// reader got, `start` for where a seek or watch begins, `compact` for a compaction, or `compacted`
+// for a watch that a compaction cancelled. A *call* is a successful operation, and a `key` names a
+// log.
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { getOrCreate } from '../../base/multimap.ts';

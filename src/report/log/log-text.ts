@@ -1,9 +1,9 @@
 // Describes client operations on an ordered log, such as a Kafka partition or the updates that an
 // etcd watch follows, for the report's tables and sequence diagrams.
 //
-// A call's result is parsed into *facts*. Each says something about one position in the log, such
-// as that a write was acknowledged there (`ack`) or that a reader received the entry (`delivery`).
-// The call's `unit` is the system's word for a position, such as `offset` or `revision`.
+// A call's result is parsed into facts. Each says something about one position in the log, such as
+// that a write was acknowledged there (`ack`) or that a reader received the entry (`delivery`). The
+// call's `unit` is the system's word for a position, such as `offset` or `revision`.
 
 import { isDeepStrictEqual } from 'node:util';
 import { formatCount } from '../../base/format.ts';

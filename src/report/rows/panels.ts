@@ -2,9 +2,8 @@
 // their rows as data (embed.ts). The page's script filters and draws the rows
 // (browser/report/rows.ts).
 //
-// An *index* refers to the history, and a *position* to the rows of a panel. A *finding* is a group
-// of anomalies with one cause. A row is *cited* if it is part of an anomaly's proof, and *notable*
-// if a finding involves it. If not all rows fit in the page, those near cited and notable rows are
+// An *index* refers to the history, and a *position* to the rows of a panel. A row is *notable* if
+// a finding involves it. If not all rows fit in the page, those near cited and notable rows are
 // preferred.
 
 import { stripVTControlCharacters } from 'node:util';

@@ -4,7 +4,7 @@
 // it.
 //
 // In the code, a `cause` is the event in the nodes' traces that led to an anomaly, or null if the
-// traces show none. The timeline has a *mark* for each listed anomaly, and a *band* for each fault.
+// traces show none.
 
 import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';

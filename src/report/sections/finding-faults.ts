@@ -1,6 +1,6 @@
-// A *finding* is a group of anomalies with one cause. `finding.faults` lists the faults during or
-// just after which they occurred. If there are none, `finding.nearby` may list faults that were
-// close in time. Both hold indexes into the timeline's `bands`, which has one entry for each fault.
+// `finding.faults` lists the faults during or just after which its anomalies occurred. If there are
+// none, `finding.nearby` may list faults that were close in time. Both hold indexes into the
+// timeline's `bands`, which has one entry for each fault.
 
 import { formatDuration } from '../../base/format.ts';
 import { mayHaveEffect } from '../../checker/health/faults.ts';

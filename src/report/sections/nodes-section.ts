@@ -9,7 +9,7 @@ import { momentLink, type Timeline } from '../timeline/timeline.ts';
 import { findTwoLeaders } from '../timeline/two-leaders.ts';
 
 /**
- * Renders the report's section on the nodes. Each node gets a *lane*: a strip along the time axis
+ * Renders the report's section on the nodes. Each node gets a lane: a strip along the time axis
  * that shows its roles, such as leader, and the faults (`timeline.bands`) that hit it. Most
  * services have no roles. A graph shows which nodes can reach each other at the selected time.
  */

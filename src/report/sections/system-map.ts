@@ -1,6 +1,5 @@
 // Draws the system as an SVG. Each node or dependency is a *box*, and two boxes are joined by a
-// *wire* if one connected to the other. The report's timeline shows each fault as a coloured
-// *band*, and this drawing uses the same colours.
+// *wire* if one connected to the other.
 
 import { addToList, addToSet } from '../../base/multimap.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';

@@ -1,5 +1,4 @@
-// Reduces a node's trace to a bounded number of periods and marks for its *lane*, the node's row on
-// the report's time axis.
+// Reduces a node's trace to a bounded number of periods and marks for its lane.
 //
 // A trace's times come from the node's own clock. In all functions here, adding `offsetNs` converts
 // a time in the trace to a time since the start of the run, and `endNs` is the end of the time

@@ -1,6 +1,6 @@
 // In a `Timeline`, `bands` are the periods of the faults, `ticks` are the times of all anomalies,
 // and `marks` are the anomalies that the report lists individually. `isUnitless` is set for an
-// imported history whose timestamps have an unknown unit. A *lane* is a labelled horizontal strip.
+// imported history whose timestamps have an unknown unit.
 
 import { formatDuration, truncateText } from '../../base/format.ts';
 import { describeEffect } from '../../checker/health/faults.ts';

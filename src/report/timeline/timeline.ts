@@ -1,9 +1,9 @@
 // Places a run's faults and anomalies on the time axis that all views of a report share, and builds
 // the links that move the time cursor to them, such as `#at=12.5&from=11&to=14&item=A1`.
 //
-// A fault is drawn as a *band*. A *finding* is a group of related anomalies, of which the page
-// *lists* only the first few in full. A listed anomaly gets a *mark* that spans its operations, and
-// every anomaly, listed or not, gets a *tick* at one instant.
+// A fault is drawn as a *band*. The page lists only the first few anomalies of a finding in full. A
+// listed anomaly gets a *mark* that spans its operations, and every anomaly, listed or not, gets a
+// *tick* at one instant.
 
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';

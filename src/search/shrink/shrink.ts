@@ -1,6 +1,6 @@
 // Searches for a small run with the same failure, by delta debugging (Zeller and Hildebrandt,
-// 2002). The run is given as a *script*: a fixed list of faults and operations, and an *ending*
-// that says which phases follow them. A *trial* simulates one candidate with one seed.
+// 2002). The run is given as a script: a fixed list of faults and operations, and an ending that
+// says which phases follow them.
 //
 // 1. Find a starting run that fails and is cheap to simulate, such as the last two seconds with a
 //    sixteenth of the operations.

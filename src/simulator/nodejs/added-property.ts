@@ -6,7 +6,7 @@ const { create, hasOwn } = Object;
  * A property that simulated processes add to a built-in object, such as `BigInt.prototype.toJSON`.
  * All processes share that object, but each must see only its own value.
  *
- * Processes run one at a time, in *turns*. Adding and deleting the property in each turn would slow
+ * Processes run one at a time, in turns. Adding and deleting the property in each turn would slow
  * runs down severalfold, because it makes V8 discard optimized code. So an accessor stays in place
  * instead, and reads or writes the running process's value. Between turns, the object has either
  * that accessor or no such property.

@@ -2,8 +2,8 @@
 // all other processes.
 //
 // All processes share one JavaScript realm, because Node's own modules create their arrays and
-// errors in it. They run one at a time: a *turn* is one event of a process, with the microtasks
-// that follow. A process's changes are applied when its turn begins, and undone when it ends.
+// errors in it. They run one at a time, in turns. A process's changes are applied when its turn
+// begins, and undone when it ends.
 //
 // JavaScript does not report assignments, so changes are found by comparing properties before and
 // after a turn. Comparing all built-in objects would be too slow, so only these are compared:

@@ -1,9 +1,8 @@
-// Turns the traces of simulated programs into an anomaly's explanation. The *focus* holds the
-// anomaly, its client operations, and the period to explain, from `fromNs` to `untilNs`.
+// Turns the traces of simulated programs into an anomaly's explanation.
 //
 // Events arrive in the order of time. Each `sent` is paired with its `received`, and each request
-// with its response, into a `Transmission`. A message is *relevant* if it mentions the anomaly's
-// *subject*. The subject is an element, such as one that a set has lost, or else the keys of the
+// with its response, into a `Transmission`. A message is relevant if it mentions the anomaly's
+// subject. The subject is an element, such as one that a set has lost, or else the keys of the
 // operations. At the end, traffic-cause.ts and races.ts look for the request to blame, and
 // stall-explainer.ts for the cause of a stall (a period without progress). subscriptions.ts finds a
 // lost subscription, and shutdown-cause.ts explains a failed shutdown.

@@ -1,6 +1,5 @@
 // The workload for logs with offsets, such as Kafka's partitions. Every client both produces and
-// consumes. A *key* names one log, and a *cursor* is the offset that a consumer reads next in a
-// log. A *micro-operation* is one send or poll, alone or in a transaction.
+// consumes.
 //
 // The checker assumes that each client process in the history has one consumer, but a consumer's
 // cursors belong to its connection to one node. So a client polls only on the node of its last

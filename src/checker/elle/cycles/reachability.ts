@@ -1,8 +1,7 @@
 // Answers many queries of the form "is there a path from this node to that one?" at once. The cycle
 // search uses it to skip the edges that lie on no cycle.
 //
-// A node's *rank* is its position in `topologicalOrder`, so no edge leads to a lower rank. Each
-// source gets one bit, and a single sweep over the ranks passes the bits along the edges. For
+// Each source gets one bit, and a single sweep over the ranks passes the bits along the edges. For
 // example, with the edges A -> C, B -> C and B -> D, and the bits A = 01 and B = 10, the sweep
 // leaves C = 11 and D = 10. So A reaches C, but not D.
 

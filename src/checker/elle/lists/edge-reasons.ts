@@ -1,15 +1,6 @@
 // Puts an edge of a list-append history's dependency graph into words. The graph stores no reasons,
 // so this looks for the read or append that caused the edge. `list-append.ts` has an example.
-//
-// Terms (each of these things is represented by a number):
-// - A *mop* (micro-operation) is one read or append. It is an index into the parallel arrays of
-//   `Transactions`: `keys`, `writes` (1 for an append), `owners` (its transaction) and `operands`
-//   (the version appended or the list read). The mops of transaction `t` begin at `starts[t]`.
-// - A *version* is an appended element. It is *unread* if no read returned it.
-// - A *list* is the result of a read. It is *compatible* if it is a prefix of the longest list read
-//   from its key. A version's *position* is its index in that longest list.
-// - A *chain* stores lists that are prefixes of each other, such as [1] and [1, 2], only once.
-// - A key is *ambiguous* if several transactions may have appended the same element to it.
+// It also defines the terms.
 
 import { txnName, writerOf } from '../analysis.ts';
 import { none } from '../versions.ts';

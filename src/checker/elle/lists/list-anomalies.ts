@@ -1,18 +1,7 @@
 // Finds the anomalies of list-append histories that need no dependency graph, such as a read of an
 // element that a failed transaction appended. The README has a table of their names.
 //
-// These things are represented by numbers, with `none` (-1) for a missing one:
-// - A *mop* (micro-operation) is one read or append. In `Transactions`, `owners[mop]` is its
-//   transaction, `writes[mop]` is 1 for an append, and `operands[mop]` is the version that it
-//   appended or the list that it read.
-// - A *version* is an appended element.
-// - A *list* is the result of a read.
-// - A *chain* is a stored sequence of versions, shared by lists that are prefixes of it. For
-//   example, the lists [1] and [1 2] can both use the chain [1 2 3].
-//
-// A key's *append order* is the longest list read from it. A list is *compatible* if it is a prefix
-// of that order. A key is *ambiguous* if several transactions may have appended the same element to
-// it.
+// `list-append.ts` defines the terms. A key's *append order* is the longest list read from it.
 
 import { beganAfter, isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector, type Update } from '../lost-updates.ts';

@@ -11,13 +11,10 @@
 // works that out for the edges that are reported.
 //
 // Terms (each of these things is represented by a number):
-// - A *mop* (micro-operation) is one read or append. It is an index into the arrays of
-//   `Transactions`: `owners` has its transaction, `keys` its key, `writes` 1 for an append, and
-//   `operands` the version appended or the list read. `starts[t]` is transaction t's first mop.
 // - A *version* is an appended element. It is *unread* if no read returned it.
 // - A *list* is the result of a read. Lists such as [1] and [1 2] share one stored array, a
 //   *chain*, of which each is a prefix. A list is *compatible* if it is a prefix of the longest
-//   list read from its key.
+//   list read from its key. A version's position is its index in that longest list.
 // - A key is *ambiguous* if several transactions may have appended the same element to it.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';

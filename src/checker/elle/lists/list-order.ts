@@ -4,10 +4,8 @@
 // b have the `positions` 0 and 1. The `successors` of the reads [], [a] and [a b] are T1, T2 and
 // `none`. T3 is `unread`: all that is known is that c comes after b.
 //
-// Everything is identified by a number. A *version* is one appended element of a key, and a `mop`
-// (micro-operation) is one read or append in a transaction. A *chain* is a stored list that stands
-// for all reads that returned a prefix of it, so a `read` refers to a chain and a length. A key has
-// several chains only if its reads contradict each other.
+// Everything is identified by a number. A `read` refers to a chain and a length. A key has several
+// chains only if its reads contradict each other.
 
 import { addToSet } from '../../../base/multimap.ts';
 import { writerOf } from '../analysis.ts';

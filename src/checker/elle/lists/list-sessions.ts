@@ -1,7 +1,5 @@
 // Checks session guarantees in list-append histories. The longest list read from a key gives the
-// *order* of that key's appends, and an element's *position* is its index in that list. A *mop* is
-// a micro-operation (one read or append), given as an index into the arrays of
-// `order.transactions`.
+// *order* of that key's appends, and an element's *position* is its index in that list.
 
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';

@@ -8,9 +8,6 @@
 //
 // A `via` edge continues a path without adding a dependency, here to the next operation of the same
 // transaction. A `back` edge leads to the previous operation.
-//
-// *Helper nodes* stand for neither a transaction nor an operation, and exist only to reduce the
-// number of edges.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { getOrCreate } from '../../../base/multimap.ts';
@@ -104,7 +101,7 @@ function* operationsOf(order: ListOrder, transaction: number, unread: UnreadOrde
   const { starts, keys, writes, operands, versions } = transactions;
   for (let mop = starts[transaction]!; mop < starts[transaction + 1]!; mop++) {
     const key = keys[mop]!;
-    // The ID of the appended element (its *version*), or of the list that a read returned.
+    // The ID of the appended element (its version), or of the list that a read returned.
     const operand = operands[mop]!;
     if (isAmbiguous(versions, key)) {
       continue;

@@ -1,6 +1,6 @@
 // Transactions are stored in parallel arrays, indexed by micro-operation (`mop`): a single read or
 // append. For an append, `writes[mop]` is 1, and `operands[mop]` is the ID of the appended element,
-// which is called a *version*.
+// which is called a version.
 
 import { operationIndices, type ReportAnomaly, txnName } from '../analysis.ts';
 import { outcomes } from '../transactions.ts';

@@ -1,6 +1,6 @@
-// Reduces register transactions to the reads and writes that matter for isolation. A *mop*
-// (micro-operation) is the number of one read or write. In `Transactions`, `owners[mop]` is its
-// transaction, and `operands[mop]` is the version that it read or wrote.
+// Reduces register transactions to the reads and writes that matter for isolation. In
+// `Transactions`, `owners[mop]` is a mop's transaction, and `operands[mop]` is the version that it
+// read or wrote.
 
 import { groupInts, type IntGroups } from '../../int-groups.ts';
 import { IntList } from '../../int-list.ts';

@@ -8,9 +8,7 @@
 // knows all earlier ones. Whoever knows one transaction of a chain then knows the chain up to
 // there, so one position for each chain is enough: a vector clock.
 //
-// A *version* is the ID of a written value. A *state* is what a read returned: a version, or a
-// key's initial value, whose writer is `none`. The graph's first nodes are the transactions. Any
-// further nodes only connect them.
+// The graph's first nodes are the transactions. Any further nodes only connect them.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { groupInts, type IntGroups } from '../../int-groups.ts';

@@ -2,9 +2,7 @@
 // a cycle of transactions, with a proof for each edge that was inferred rather than observed.
 //
 // The cycle comes from the *event graph*, in which transaction `t` reads at node `t` and writes at
-// node `t + writeOffset`. The other nodes are *helper nodes*, which keep the graph small: linking m
-// transactions to n others through a helper takes m + n edges. Edges out of a helper have the kind
-// `via`.
+// node `t + writeOffset`. Edges out of a helper have the kind `via`.
 
 import type { CycleStep } from '../cycles/cycle-search.ts';
 import { type Edge, edgeKinds, type Graph, kindNames, shortestPath } from '../cycles/graph.ts';

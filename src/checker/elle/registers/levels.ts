@@ -9,11 +9,10 @@
 // - Search, for the strong levels: guess orders, and backtrack (`order-search.ts`, `#checkPsi`). A
 //   search can run out of budget, which leaves the level undecided.
 //
-// A *version* is a written value, and a *state* is what a read can see: a version, or a key's
-// initial value. `Accesses` lists the states that each transaction read and the versions it wrote.
-// A level's *scope* says which order in time it also respects: none (`data`), that within each
-// process (also called a session), or real time. A *budget* limits a search's time and its units of
-// work (`steps`).
+// `Accesses` lists the states that each transaction read and the versions it wrote. A level's
+// *scope* says which order in time it also respects: none (`data`), that within each process (also
+// called a session), or real time. A *budget* limits a search's time and its units of work
+// (`steps`).
 //
 // Graph edges are named as in Elle: the later transaction reads the earlier one's write (wr),
 // overwrites its write (ww), or overwrites what it read (rw).

@@ -10,9 +10,8 @@
 // - `snapshot`: it writes after it reads, and nobody else writes the same keys in between.
 // - `prefix`: like `snapshot`, but others may write the same keys in between.
 //
-// A *state* is the ID of something that a key can hold: a written value, or the key's initial
-// value. The initial values have the highest IDs. `Choices` is an ascending list of the search's
-// guesses, each given by its index among the added edges.
+// Among states, the initial values have the highest IDs. `Choices` is an ascending list of the
+// search's guesses, each given by its index among the added edges.
 
 import { IntList } from '../../int-list.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';

@@ -11,9 +11,8 @@
 // Read atomic also applies this backwards. R saw B's y, so x = 2 precedes x = 1, and B precedes A:
 // a cycle. Monotonic atomic view allows the history, because R read x before it had seen B.
 //
-// A *state* is a written value (a version) or the initial value of a key. States and transactions
-// are numbered. `accesses.reads` lists the states that were read, and those of transaction t begin
-// at `readStarts[t]`. `writes` and `writeStarts` do the same for versions.
+// States and transactions are numbered. `accesses.reads` lists the states that were read, and those
+// of transaction t begin at `readStarts[t]`. `writes` and `writeStarts` do the same for versions.
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { IntList } from '../../int-list.ts';

@@ -1,10 +1,9 @@
 // Finds the anomalies of register histories that can be detected without knowing the order of
 // writes. The README of `elle/` has a table of their names.
 //
-// A *mop* (micro-operation) is one read or write of a transaction, and a *version* is a value
-// written to a key. Both are represented by numbers (see `transactions.ts`). These arrays are
-// indexed by mop: `owners` has its transaction, `keys` its key, `operands` the version that it read
-// or wrote, and `writes` has 1 for a write.
+// Mops and versions are represented by numbers (see `transactions.ts`). These arrays are indexed by
+// mop: `owners` has its transaction, `keys` its key, `operands` the version that it read or wrote,
+// and `writes` has 1 for a write.
 
 import { beganAfter, isCommitted, operationIndices, type ReportAnomaly, txnName, writerOf } from '../analysis.ts';
 import { describeLostUpdate, LostUpdateDetector } from '../lost-updates.ts';

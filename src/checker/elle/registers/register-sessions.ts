@@ -1,7 +1,5 @@
-// Everything here is referred to by number: transactions, keys, the reads and writes within
-// transactions (micro-operations, or *mops*), and written values (*versions*). `owners[mop]` is a
-// mop's transaction. `operands[mop]` is the version that it read or wrote, or `none` if it read the
-// initial state.
+// `owners[mop]` is a mop's transaction. `operands[mop]` is the version that it read or wrote, or
+// `none` if it read the initial state.
 
 import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';

@@ -2,8 +2,7 @@
 // `mod_revision`. If x = a has revision 17 and x = b has 12, then b was written before a. Without
 // revisions, the checker has to search for an order of the writes that explains all reads.
 //
-// A *version* is a value written to a key, and a *mop* (micro-operation) is one read or write of a
-// transaction. Both are represented by numbers (see `transactions.ts`). `operands[mop]` is the
+// Mops and versions are represented by numbers (see `transactions.ts`). `operands[mop]` is the
 // version that a mop read or wrote, and `owners[mop]` is its transaction. Messages for users say
 // "version" for a revision.
 

@@ -2,11 +2,10 @@
 // are certain, so a cycle proves an anomaly, but a graph without cycles does not prove the history
 // valid. Only `searchOrder` can prove that, by finding a legal order of the transactions.
 //
-// A *mop* (micro-operation) is one read or write, and a *version* is a value written to a key. Both
-// are represented by numbers (`transactions.ts`). A *revision* is a version number that the
-// database itself reported. A transaction *installs* a version if that is its last write to the
-// key; its earlier writes are *intermediate*. The version `none` stands for a key's initial value.
-// In place of a transaction or a mop, `none` means that there is no such thing.
+// Mops and versions are represented by numbers (`transactions.ts`). A transaction *installs* a
+// version if that is its last write to the key; its earlier writes are *intermediate*. The version
+// `none` stands for a key's initial value. In place of a transaction or a mop, `none` means that
+// there is no such thing.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
 import type { Operation } from '../../../history/operation.ts';

@@ -1,7 +1,6 @@
 // The sequential models of a register, against which the linearizability checker tests a history.
-// An *action* is an operation together with its result. The action `cas` is a compare-and-set that
-// succeeded, and `differs` is one that found a value other than `from`. A state is the register's
-// value, encoded by `stringify`.
+// The action `cas` is a compare-and-set that succeeded, and `differs` is one that found a value
+// other than `from`. A state is the register's value, encoded by `stringify`.
 
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';

@@ -1,5 +1,4 @@
-// The sequential model of a set, against which the linearizability checker tests a history. An
-// *action* is an operation together with its result.
+// The sequential model of a set, against which the linearizability checker tests a history.
 
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';

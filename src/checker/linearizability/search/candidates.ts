@@ -1,12 +1,10 @@
 // Chooses the branches of the linearizability search (`search.ts`).
 //
-// A call is *open* if it has been invoked but not yet placed in the order. It is *required* if it
-// must take effect, and *optional* otherwise. An *overwrite* is a call that replaces the whole
-// state. It *hides* a write that is ordered just before it, because no read can see that write.
+// An *overwrite* is a call that replaces the whole state. It *hides* a write that is ordered just
+// before it, because no read can see that write.
 //
-// A call's *action* is its operation and result, such as "write 3". Calls, actions and states are
-// represented by numbers. `config` is the point that the search has reached: its position in the
-// history, the object's state, and the open calls.
+// Calls, actions and states are represented by numbers. `config` is the point that the search has
+// reached: its position in the history, the object's state, and the open calls.
 
 import { IntList } from '../../int-list.ts';
 import type { SequentialModel } from '../model.ts';
@@ -92,7 +90,6 @@ export class Candidates {
     }
 
     const completing = config.timeline.returns[config.position]!;
-    // A *blind* call is a write that is legal in every state.
     const completingNeedsHiding = config.isRequired(completing) && config.isBlind[completing] === 1;
     if (config.canSkip) {
       this.#add(skipCall, config.state);

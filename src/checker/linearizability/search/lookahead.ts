@@ -9,8 +9,7 @@ const noCall = -1;
  * state. For example, if such a read returned [1, 2], then appending 2 to an empty log is a dead
  * end, because [2] can never grow into [1, 2].
  *
- * A call is *open* if it has been invoked but not yet placed in the order, and *required* if it
- * must take effect. Calls are numbered in the order of their invocations.
+ * Calls are numbered in the order of their invocations.
  */
 export class Lookahead {
   /** The calls, and the point that the search has reached in ordering them. */

@@ -1,5 +1,4 @@
-// The visited set of the linearizability search. A *configuration* is a point that the search has
-// reached (see `Memo`). A call is *open* if it has been invoked but not yet placed in the order.
+// The visited set of the linearizability search.
 
 import { mixBits } from '../../../base/mix-bits.ts';
 

@@ -12,9 +12,8 @@
 // backtracks, and applies B before A. In the state [2, 1], C is legal: the order is B, A, C.
 //
 // A *configuration* is a point in the search: the completions passed, the model's state, and the
-// open calls. Its *candidates* are the calls that may be applied next. An *overwrite* is a call
-// that replaces the whole state, such as a write to a register. A call's number, or ID, is its
-// index in `problem.calls`.
+// open calls. Its *candidates* are the calls that may be applied next. A call's number, or ID, is
+// its index in `problem.calls`.
 
 import { type Budget, BudgetExceeded, type BudgetLimit, isBudgetExhausted, withinBudget } from '../../budget.ts';
 import type { Call, CallRef, Problem } from '../model.ts';

@@ -8,10 +8,8 @@
 // The two writes form a segment, whose two orders end in the states 2 and 1. The read is the next
 // segment, and only the order that ended in 1 can be extended by it.
 //
-// A *call* is one client operation, identified by its index in `calls`. It is *open* from its
-// invocation to its completion. It is `required` if it definitely took effect, and otherwise
-// *optional*, as after a timeout. In a result, `explained` counts the calls that are known to have
-// a legal order.
+// A call is identified by its index in `calls`. It is *open* from its invocation to its completion.
+// In a result, `explained` counts the calls that are known to have a legal order.
 
 import { type Budget, isBudgetExhausted, withDeadline, withinBudget } from '../../budget.ts';
 import type { Call, Problem, SequentialModel } from '../model.ts';

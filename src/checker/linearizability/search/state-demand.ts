@@ -7,7 +7,7 @@ import { none, type Transitions } from './transitions.ts';
  * state, and the required calls that are legal only in that state. For example, a write of 3
  * produces the state 3, and a read of 3 needs it.
  *
- * A call is *required* if it is known to have taken effect. Calls and states are given as numbers.
+ * Calls and states are given as numbers.
  */
 export class StateDemand {
   /**

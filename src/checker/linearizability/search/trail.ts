@@ -1,8 +1,7 @@
 import { IntList } from '../../int-list.ts';
 
 /**
- * The kinds of entries in the undo log of the linearizability search. A call is *required* if it
- * must take effect, and *optional* if it need not.
+ * The kinds of entries in the undo log of the linearizability search.
  * - `usedRequired`: a required call took effect.
  * - `usedOptional`: an optional call took effect.
  * - `madeOptional`: a required write became optional, because a concurrent write may have

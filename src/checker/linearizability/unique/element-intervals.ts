@@ -3,8 +3,7 @@
 // and elements are numbered in the order in which their insertions were invoked.
 //
 // The *container* is the queue. A removal is a `remove` if it returned a value, `empty` if it found
-// none, and `take` if its result is unknown. A call is *required* if it must take effect, and
-// *optional* otherwise, as after a timeout. A call's number, or ID, is its index in `calls`.
+// none, and `take` if its result is unknown. A call's number, or ID, is its index in `calls`.
 
 import { addToList } from '../../../base/multimap.ts';
 import type { Call, CallRef, ContainerAction, ContainerProblem, Decision } from '../model.ts';

@@ -5,8 +5,7 @@
 // For example, the reads [a] and [a b] allow only the order: add a, read [a], add b, read [a b].
 // All that is left to check is whether this order respects real time.
 //
-// A *call* is one client operation, and its number is its index in `calls`. A call is `required` if
-// it definitely took effect, and otherwise *optional*, as after a timeout.
+// A call's number is its index in `calls`.
 
 import type { Call } from '../model.ts';
 

@@ -30,8 +30,8 @@ export function decideRegister(
   problem: Problem<string, RegisterAction>,
   checkBudget: BudgetCheck,
 ): Decision<RegisterAction> | null {
-  // A call is *required* if it must take effect. The algorithm assumes that all completed calls
-  // are, which may not hold while a counterexample is being minimized.
+  // The algorithm assumes that all completed calls are required, which may not hold while a
+  // counterexample is being minimized.
   if (!areCompletedCallsRequired(problem.calls)) {
     return null;
   }
