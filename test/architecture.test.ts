@@ -22,6 +22,8 @@ const layers = [
   'cluster',
   'nemesis',
   'workload',
+  'planning',
+  'services',
   'controller',
   'search',
   'report',
@@ -33,7 +35,17 @@ const layers = [
 ];
 
 /** Folders with pure code: no I/O, clocks or randomness. */
-const pure = ['raft/protocol', 'checker', 'raft-rules', 'node/monitors', 'model', 'base/*', 'base/ports', 'history'];
+const pure = [
+  'raft/protocol',
+  'checker',
+  'services/checks',
+  'raft-rules',
+  'node/monitors',
+  'model',
+  'base/*',
+  'base/ports',
+  'history',
+];
 /** Threads and HTTP servers count as side effects. */
 const impure = ['history/source.ts', 'history/file-sink.ts', 'model/parallel/', 'model/explorer/'];
 
@@ -111,7 +123,8 @@ describe('layers', () => {
   });
 
   it('imports the built-in node only through its system definition, and its reader for the traces of other Raft systems', () => {
-    const harness = /^(system|simulator|cluster|nemesis|workload|controller|search|report|api|nightly|cli|browser)\//;
+    const harness =
+      /^(system|simulator|cluster|nemesis|workload|planning|services|controller|search|report|api|nightly|cli|browser)\//;
     // These commands are about the Raft library itself.
     const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
     const imports = files

@@ -12,6 +12,7 @@ import { formatCount, formatDuration, plural } from '../base/format.ts';
 import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
+import { rulesOf } from '../controller/kinds.ts';
 import { groupBySignature, oftenOccursWith } from '../controller/signature.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import { currentFailures, failsJob } from '../nightly/failures.ts';
@@ -173,13 +174,14 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
  * swarm of such a system lists only errors that point to a line of the user's code.
  */
 function swarmErrorNotes({ status, errors, kind }: SwarmResult): Note[] {
+  const rules = rulesOf(kind);
   if (status !== exitStatus.valid) {
-    return errorNotes(describeErrors(errors, kind));
+    return errorNotes(describeErrors(errors, rules));
   }
-  const notable = errors.filter(({ source }) => kind === 'service' || source !== undefined);
+  const notable = errors.filter(({ source }) => !rules.mayFailRequests || source !== undefined);
   return notable.length === 0
     ? []
-    : errorNotes([...describeErrors(notable, kind), 'These errors did not affect the verdict.']);
+    : errorNotes([...describeErrors(notable, rules), 'These errors did not affect the verdict.']);
 }
 
 const maxPrintedStates = 3;

@@ -18,6 +18,7 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
+import { rulesOf } from './kinds.ts';
 import { backgroundTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
 import { hangTimeoutMsOf } from './phases/hangs.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
@@ -49,6 +50,7 @@ export function createSimulation(
     watched,
     timeoutMs,
     opTimeoutMs: options.opTimeoutMs[0],
+    mustRespond: !rulesOf(options.system.kind).mayFailRequests,
     mayBlock: Object.values(workloadOf(options, { workload }).traits ?? {}).some(({ mayBlock }) => mayBlock),
     linkLatency: uniform(link),
     syncLatency: uniform(sync),

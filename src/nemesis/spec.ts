@@ -210,3 +210,21 @@ export function getNemesisKind(name: string, userNemeses?: UserNemeses): Nemesis
   const known = nemesisKinds.map((candidate) => candidate.name);
   throw unknownNameError('unknown-nemesis', 'nemesis', name, known, 'See `raft-chaos list nemeses`.');
 }
+
+/** With the option `files=PATTERN`, the disk nemesis permanently damages the matching files. */
+export function damagesFiles({ name, options }: NemesisSpec): boolean {
+  return name === 'disk' && 'files' in options;
+}
+
+/**
+ * Whether a fault can be injected on the run's platform. Disk, clock and thread faults do not work
+ * on Kubernetes, because they need a process that the harness has started.
+ */
+export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
+  if (!onKubernetes) {
+    return name !== deletePod.name;
+  }
+  const needsOwnProcess = ['power', 'disk', 'clock', 'upgrade'].includes(name) || pausesThread({ name, options });
+  const needsFreezer = name === 'pause' && options['method'] === 'freezer';
+  return !needsOwnProcess && !needsFreezer;
+}

@@ -4,12 +4,12 @@
 // missing ones.
 
 import { getOrCreate } from '../base/multimap.ts';
-import { allowedFaults } from '../controller/scenarios/allowed-faults.ts';
 import { scenarioQueue } from '../controller/scenarios/choice.ts';
 import { type RunRequest, scenarioContext } from '../controller/spec/resolve.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { hardCases } from '../nemesis/paced/agenda.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
+import { allowedFaults } from '../planning/allowed-faults.ts';
 import { type Situation, type SituationCount, situationKey } from '../search/swarm/situations.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import type { BatchRecord } from './batch-record.ts';

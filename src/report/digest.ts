@@ -22,6 +22,7 @@ import {
   type HardCaseRecord,
   type Results,
 } from '../checker/verdict.ts';
+import { rulesOf } from '../controller/kinds.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { outOfTime } from '../history/event-values.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
@@ -71,7 +72,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
   return {
     activity: describeActivity(run, episodes),
     checks: checkLines(run),
-    errors: describeErrors(results.errors, test.options.system.kind),
+    errors: describeErrors(results.errors, rulesOf(test.options.system.kind)),
     warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
     missedCases: describeMissedCases(results),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so

@@ -132,3 +132,9 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
     clients: {},
   };
 }
+
+/**
+ * The default time within which a service must notice that an optional dependency, such as a cache,
+ * has become unavailable or available again.
+ */
+export const optionalFailoverMs = 3000;

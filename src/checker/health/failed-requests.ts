@@ -252,19 +252,20 @@ export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 
  * How many groups of errors are listed. A replicated system gets fewer, because its errors are
  * routine during faults.
  */
-const maxListedErrors = { service: 12, replicated: 3 };
+const maxListedErrors = 12;
+const maxRoutineErrors = 3;
 
 /**
  * Returns a line for each group. 5xx responses come first, because other errors, such as timeouts,
- * are usually direct effects of faults.
+ * are usually direct effects of faults. `mayFailRequests` says that errors are routine.
  */
 export function describeErrors(
   groups: readonly (ErrorGroup & { readonly seed?: number })[] = [],
-  kind: keyof typeof maxListedErrors = 'service',
+  { mayFailRequests } = { mayFailRequests: false },
 ): string[] {
   const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
-  const sorted = (kind === 'replicated' ? mergeVariants(groups) : groups).toSorted((a, b) => rank(a) - rank(b));
-  const lines = sorted.slice(0, maxListedErrors[kind]).map((group) => {
+  const sorted = (mayFailRequests ? mergeVariants(groups) : groups).toSorted((a, b) => rank(a) - rank(b));
+  const lines = sorted.slice(0, mayFailRequests ? maxRoutineErrors : maxListedErrors).map((group) => {
     const { message, example, source, count, afterFinalRestart: late, seed } = group;
     const suffix = example !== undefined && count > 1 ? ', or similar' : '';
     const parts = [

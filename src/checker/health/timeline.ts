@@ -1,17 +1,16 @@
 // Computes when the system had to be available, from the recorded effects of faults. A fault that
 // provably affected nothing is ignored, so it cannot excuse a failure.
 //
-// There are two rules. Every request to a service must be served, unless a *disruption* (a fault or
-// a crash) excuses it. And a system must make some progress in every *healthy window*: the run is
-// split wherever a fault starts or ends, and a piece is a healthy window if its faults together
-// leave a healthy majority. With three nodes:
+// A system must make some progress in every *healthy window*: the run is split wherever a fault
+// starts or ends, and a piece is a healthy window if its faults together leave a healthy majority.
+// With three nodes:
 //
 //   kill n1        [---------------]
 //   pause n2               [---------------]
 //   healthy    yes |  yes  |  no   |  yes  | yes
 
 import { eventsOf, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
-import { type FaultEffect, hasOnly, nodesWith } from '../../history/fault-events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
 import { extractFaults } from './faults.ts';
@@ -100,7 +99,8 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
   });
 }
 
-function excusingFaults(history: readonly Operation[]) {
+/** Returns the faults that can excuse unavailability. */
+export function excusingFaults(history: readonly Operation[]) {
   return noticedFaults(history).filter((fault, _, all) => mayExcuse(fault, all));
 }
 
@@ -225,100 +225,4 @@ export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
 
 export function affectedNodes(faults: readonly FaultRecord[]): Set<string> {
   return new Set(faults.flatMap((fault) => fault.hit ?? []));
-}
-
-/** A fault or a crash. Its end is infinite if it was never healed. */
-export interface Disruption extends Period {
-  /**
-   * - `delay`: a database only delays writes, which breaks nothing.
-   * - `optional-outage`: only optional dependencies are down, paused or cut off.
-   * - `sigterm`: nodes get SIGTERM and keep their addresses. No dependency is affected.
-   * - `fault`: anything else.
-   */
-  readonly kind: 'delay' | 'optional-outage' | 'sigterm' | 'fault';
-  /** Such as `F2 (kill)`. */
-  readonly name: string;
-  readonly description: string;
-  /** Absent if the disruption is a crash. */
-  readonly fault?: FaultRecord;
-  /** Whether a request to a node may fail because of this disruption. */
-  excuses(request: Period & { readonly node: string }): boolean;
-}
-
-export interface Service {
-  /** The nodes that serve clients. */
-  readonly nodes: readonly string[];
-  readonly dependencies: readonly string[];
-  /** The dependencies without which the service must keep working, such as a cache. */
-  readonly optionalDependencies: readonly string[];
-  /** How long the service may take to recover from a disruption, apart from any backoff. */
-  readonly recoveryNs: number;
-  /** How long the service may take to notice that an optional dependency has left or returned. */
-  readonly fallbackNs: number;
-}
-
-/**
- * A crash excuses failures from this long before it was recorded. A process fails requests while it
- * goes down, and Docker reports its exit later still.
- */
-const crashNoticeNs = 10e9;
-
-export function disruptionsOf(history: readonly Operation[], service: Service): Disruption[] {
-  const { dependencies, recoveryNs, fallbackNs } = service;
-  // Nodes can share data through a dependency or a connection. Assume that they do, unless the
-  // history shows that they have neither.
-  const mayShareState = dependencies.length > 0 || lastEvent(history, 'connections')?.value.length !== 0;
-
-  const faults = excusingFaults(history).map((fault): Disruption => {
-    const { nemesis, number, startTime: beginNs, injectedTime = Infinity, endTime: endNs = Infinity } = fault;
-    const kind = kindOf(fault, service);
-    // An optional dependency's outage excuses failures only just after it begins and ends.
-    const transitions = [
-      { beginNs, endNs: injectedTime + fallbackNs },
-      { beginNs: endNs, endNs: endNs + fallbackNs },
-    ];
-    const periods = kind === 'optional-outage' ? transitions : [withBackoff({ beginNs, endNs }, recoveryNs)];
-    // Corrupt data, and expiry times from a wrong clock, remain after healing. So they excuse all
-    // later failures on the affected node, or on every node if the nodes may share data.
-    const damaged = nodesWith(fault, 'damaged', 'skewed');
-    const excuses: Disruption['excuses'] = (request) =>
-      periods.some((period) => overlap(period, request)) ||
-      (beginNs <= request.endNs && damaged.some((node) => mayShareState || node === request.node));
-    const description = `${nemesis} ${fault.description}`;
-    return { kind, name: `F${number} (${nemesis})`, description, fault, beginNs, endNs, excuses };
-  });
-
-  const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value: { node, restart } }): Disruption => {
-    const period = { beginNs: time - crashNoticeNs, endNs: restart === undefined ? Infinity : time };
-    const name = `the crash of ${node}`;
-    const excuses = (request: Period) => overlap(withBackoff(period, recoveryNs), request);
-    return { kind: 'fault', name, description: name, ...period, excuses };
-  });
-  return [...faults, ...crashes];
-}
-
-function kindOf(fault: FaultRecord, { nodes, optionalDependencies }: Service): Disruption['kind'] {
-  const isOptional = (node: string): boolean => optionalDependencies.includes(node);
-  const isOptionalOutage = (effect: FaultEffect): boolean =>
-    effect.kind === 'cut'
-      ? effect.links.every(({ from, to }) => isOptional(from) || isOptional(to))
-      : (effect.kind === 'down' || effect.kind === 'paused') && effect.nodes.every(isOptional);
-  const isSigterm = (effect: FaultEffect): boolean =>
-    'by' in effect && effect.by === 'term' && effect.nodes.every((node) => nodes.includes(node));
-
-  if (hasOnly(fault, ({ kind }) => kind === 'delaying')) {
-    return 'delay';
-  }
-  if (hasOnly(fault, isOptionalOutage)) {
-    return 'optional-outage';
-  }
-  return hasOnly(fault, isSigterm) ? 'sigterm' : 'fault';
-}
-
-/**
- * Extends a fault's period by twice its length, plus `extraNs`, to allow for exponential backoff. A
- * client that triples its delay after each attempt may sleep that long after the fault ends.
- */
-export function withBackoff({ beginNs, endNs }: Period, extraNs = 0): Period {
-  return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
 }

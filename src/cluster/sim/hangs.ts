@@ -3,7 +3,6 @@
 
 import { formatAddress } from '../../base/ports/network.ts';
 import type { MemoryNetwork } from '../../simulator/world/network.ts';
-import { kindOf } from '../../system/kind.ts';
 import type { SimOptions } from './options.ts';
 
 const timeoutsPerDisconnect = 4;
@@ -26,8 +25,8 @@ export function createDisconnectPolicy(mustRespond: () => boolean): () => boolea
  * replicated system may drop a request when its leader changes, and rely on the client to retry.
  * `mayBlock` says that a request may rightly wait forever, for example for a lock.
  */
-export function mustRequestsEnd({ system, mayBlock }: Pick<SimOptions, 'system' | 'mayBlock'>): boolean {
-  return kindOf(system) === 'service' && !mayBlock;
+export function mustRequestsEnd({ mustRespond = false, mayBlock }: SimOptions): boolean {
+  return mustRespond && !mayBlock;
 }
 
 /**

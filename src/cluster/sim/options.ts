@@ -30,6 +30,8 @@ export interface SimOptions extends ClusterOptions {
    * it. By default there is no timeout.
    */
   readonly opTimeoutMs?: number;
+  /** Whether the nodes must answer every request that does not block by design. */
+  readonly mustRespond?: boolean;
   /**
    * Whether a request may legitimately block forever, for example on a lock that is never released.
    */

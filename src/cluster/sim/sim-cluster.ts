@@ -19,7 +19,6 @@ import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, isSupervised, programOf } from '../../system/dependencies.ts';
-import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
 import { stubsOf } from '../../system/stubs.ts';
@@ -385,7 +384,7 @@ export class SimCluster implements Cluster {
    * cannot legitimately block, as on a lock. If they can, a warning says that hangs go unchecked.
    */
   #onRequestTimeout(): boolean {
-    if (this.#options.mayBlock && kindOf(this.system) === 'service') {
+    if (this.#options.mayBlock && this.#options.mustRespond) {
       this.#warnings.add(
         "requests that timed out were not checked for hangs, because this workload's operations may block",
       );

@@ -15,10 +15,10 @@
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { minLateFailures } from '../../checker/health/closing.ts';
-import { mayBeTimeout } from '../../checker/health/errors.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
 import type { ClosingValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
+import { mayBeTimeout } from '../../services/checks/errors.ts';
 import type { ClosingLoad, Pace } from '../clients/clients.ts';
 import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';

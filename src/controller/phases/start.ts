@@ -15,6 +15,7 @@ import { workersOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { maySurvive } from '../../system/scenarios.ts';
 import { interruptedError } from '../harness-failure.ts';
+import { rulesOf } from '../kinds.ts';
 import { watchRoles, watchTriggers } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
@@ -50,9 +51,7 @@ export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
   cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
   cluster.inspector?.onRuleViolation((violation) => recordViolation(run, violation));
-  if (options.system.kind === 'service') {
-    cluster.inspector?.onShutdown((shutdown) => recordEvent(run.record, 'shutdown', shutdown, { node: shutdown.node }));
-  }
+  rulesOf(options.system.kind).watch?.(cluster, run.record);
 
   run.context.onPhase('starting the cluster');
   const metadata = await startNodes(run);

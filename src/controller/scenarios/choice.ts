@@ -5,10 +5,16 @@
 import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
-import { damagesFiles } from '../spec/validate-data-faults.ts';
-import { isApplicable, type Plan, type Scenario, type ScenarioContext, type ScenarioRun } from './scenario.ts';
+import { damagesFiles } from '../../nemesis/spec.ts';
+import {
+  isApplicable,
+  type Plan,
+  type Scenario,
+  type ScenarioContext,
+  type ScenarioRun,
+} from '../../planning/scenario.ts';
 import { systemScenarios } from './system-scenarios.ts';
-import { fallbackNames, findScenario, scenarios } from './table.ts';
+import { fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
 import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
 /** The scenario that a seed selects. */
@@ -26,15 +32,18 @@ export interface NamedPlan extends Plan {
 
 /** Returns the scenarios of the seeds 1, 2 and so on, until they repeat. */
 export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
+  if (context.mode === 'single' && context.backend === 'sim') {
+    return [fallbacks.single];
+  }
   // A swarm also uses the system's own scenarios, which replace built-in ones of the same name.
-  const own = context.mode === 'swarm' ? systemScenarios(context) : [];
-  const byName = new Map([...scenarios, ...own].map((scenario) => [scenario.name, scenario]));
+  const all = context.mode === 'swarm' ? [...swarmScenarios, ...systemScenarios(context)] : seriesScenarios;
+  const byName = new Map(all.map((scenario) => [scenario.name, scenario]));
   const applicable = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
 
   // Interleave the scenarios. Each gets `weight` evenly spaced positions between 0 and 1, shifted
   // by its index. For example, A with weight 2 and B with weight 1 give the queue A, A, B.
   const entries = applicable.flatMap((scenario, index) => {
-    const length = scenario.weight;
+    const length = scenario.weight ?? 1;
     return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / applicable.length) / length }));
   });
   return entries.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
@@ -51,8 +60,7 @@ export function chooseScenario(context: ScenarioContext, seed: number): Scenario
  * plan that mixes file damage with other faults keeps the other faults (see `separateDamage`).
  */
 export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
-  const scenario = present(findScenario(fallbackNames[context.mode]), 'the fallback is a scenario');
-  return { scenario, seed, repetition: 1 };
+  return { scenario: fallbacks[context.mode], seed, repetition: 1 };
 }
 
 /**
@@ -62,12 +70,8 @@ export function chooseFallback(context: ScenarioContext, seed: number): Scenario
 export function planRun({ scenario, seed, repetition }: ScenarioChoice, context: ScenarioContext): NamedPlan {
   const run = { ...context, repetition, random: seededRandom(seed).fork('scenario') };
   const plan = scenario.plan(run);
-  if (plan !== null) {
-    return { ...separateDamage(plan, run), scenario: scenario.name };
-  }
-  const fallback = fallbackNames[context.mode];
-  const fallbackPlan = present(findScenario(fallback)?.plan(run), 'the fallback always has a plan');
-  return { ...separateDamage(fallbackPlan, run), scenario: fallback };
+  const fallback = fallbacks[context.mode];
+  return { ...separateDamage(plan ?? fallback.plan(run), run), scenario: (plan ? scenario : fallback).name };
 }
 
 /** Like `planRun`, but omits the faults that need a feature which this machine lacks. */

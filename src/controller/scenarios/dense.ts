@@ -6,10 +6,22 @@
 // `8000 / electionMs` means eight operations per election timeout.
 
 import type { Range } from '../../base/duration.ts';
-import { type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { damagesFiles } from '../spec/validate-data-faults.ts';
-import { allowedFaults, allows, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
-import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
+import { damagesFiles, type NemesisSpec, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import {
+  allowedFaults,
+  allows,
+  isLimitedCrash,
+  isSchedulable,
+  withNemesisOptions,
+} from '../../planning/allowed-faults.ts';
+import {
+  hasSpareReplica,
+  hasStatus,
+  type Plan,
+  type Scenario,
+  type ScenarioContext,
+  type ScenarioRun,
+} from '../../planning/scenario.ts';
 
 /**
  * The alternative options of each nemesis. A run picks one entry at random. Here and in the lists
@@ -83,14 +95,12 @@ function busyPlan(run: ScenarioRun, fault: NemesisSpec): Plan {
  * Returns the fields of a scenario that combines specific faults, to focus on one part of the
  * protocol. Each argument lists alternative nemeses, and a run draws one from each list.
  */
-export function combining(
-  ...choices: readonly (readonly string[])[]
-): Required<Pick<Scenario, 'applies' | 'isDense' | 'plan'>> {
+export function combining(...choices: readonly (readonly string[])[]): Pick<Scenario, 'needs' | 'isDense' | 'plan'> {
   const allowed = (context: ScenarioContext) =>
     choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
   return {
     isDense: true,
-    applies: (context) => allowed(context).every((specs) => specs.length > 0),
+    needs: [hasSpareReplica, hasStatus, (context) => allowed(context).every((specs) => specs.length > 0)],
     plan: (run) => densePlan(run, allowed(run).map(run.random.pick)),
   };
 }
@@ -161,15 +171,6 @@ export function longOutage(run: ScenarioRun): Plan | null {
 function candidates(context: ScenarioContext, kinds: readonly string[]): readonly NemesisSpec[] {
   const allowed = allowedFaults(context).filter((spec) => isSchedulable(spec) && !isLimitedCrash(spec));
   return kinds.flatMap((kind) => allowed.filter(({ name }) => name === kind));
-}
-
-/**
- * Whether a spec lets only some nodes crash, as `kill:target=one` does. A system with this limit
- * may keep its data only in memory. Such crashes must not be dense: they would hit one node after
- * another, with no time to catch up, and so erase every copy of the data.
- */
-export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
-  return (name === 'kill' || name === 'power') && target !== 'all';
 }
 
 export function hasStartTimes({ options }: NemesisSpec): boolean {

@@ -6,8 +6,14 @@
 import { faultVerbs } from '../../nemesis/paced/hard-case.ts';
 import { minPacedMs } from '../../nemesis/schedule.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
-import { allowedFaults, allows } from './allowed-faults.ts';
-import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
+import { allowedFaults, allows } from '../../planning/allowed-faults.ts';
+import {
+  hasSpareReplica,
+  type Plan,
+  type ScenarioContext,
+  type ScenarioRun,
+  type SystemConfig,
+} from '../../planning/scenario.ts';
 
 /** In these hard cases, an old leader rejoins with a log that conflicts or needs a snapshot. */
 export const divergedLogCases = nemesisSpec('partition', {
@@ -15,8 +21,8 @@ export const divergedLogCases = nemesisSpec('partition', {
 });
 
 /** Whether faults can be paced, which needs at least three replicas and a long enough run. */
-export function canPaceFaults(config: Pick<SystemConfig, 'system' | 'nodeCount'>, timeLimitMs = minPacedMs): boolean {
-  return hasSpareReplica(config) && timeLimitMs >= minPacedMs;
+export function canPaceFaults(context: ScenarioContext): boolean {
+  return hasSpareReplica(context) && (context.given.timeLimitMs ?? minPacedMs) >= minPacedMs;
 }
 
 /**
@@ -49,7 +55,7 @@ export function openEndOf(
 }
 
 export function allowsHardCases(context: ScenarioContext): boolean {
-  return canPaceFaults(context, context.given.timeLimitMs) && hardCaseNemeses(context).length > 0;
+  return canPaceFaults(context) && hardCaseNemeses(context).length > 0;
 }
 
 export function hardCases(run: ScenarioRun): Plan {

@@ -5,11 +5,17 @@
 // `given` holds the options that the user set.
 
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import { allows } from '../../planning/allowed-faults.ts';
+import {
+  hasStatus,
+  type Plan,
+  type Scenario,
+  type ScenarioContext,
+  type ScenarioRun,
+} from '../../planning/scenario.ts';
 import { existingNodesOf } from '../../system/image.ts';
-import { allows } from './allowed-faults.ts';
 import { caseNemeses } from './case-nemeses.ts';
 import { canPaceFaults } from './pace.ts';
-import type { Plan, Scenario, ScenarioContext, ScenarioRun } from './scenario.ts';
 
 export const requestCases = ['pending-request'];
 /**
@@ -25,12 +31,13 @@ function nemesesOf(context: ScenarioContext, names: readonly string[]): readonly
 }
 
 /** Returns the fields of a scenario that plays the named cases, if the system defines actions. */
-export function repairs(names: readonly string[]): Pick<Scenario, 'applies' | 'plan'> {
+export function repairs(names: readonly string[]): Pick<Scenario, 'needs' | 'plan'> {
   return {
-    applies: (context) =>
-      context.system.actions !== undefined &&
-      canPaceFaults(context, context.given.timeLimitMs) &&
-      nemesesOf(context, names).length > 0,
+    needs: [
+      hasStatus,
+      canPaceFaults,
+      (context) => context.system.actions !== undefined && nemesesOf(context, names).length > 0,
+    ],
     plan: (run) => ({ nemeses: nemesesOf(run, names), ...loadOf(run, names) }),
   };
 }
@@ -66,7 +73,7 @@ export function mayResize(context: ScenarioContext): boolean {
     given.nodeCount === undefined &&
     existingNodesOf(system) === null &&
     otherNodeCount(context) >= (system.minNodes ?? 1) &&
-    canPaceFaults(context, given.timeLimitMs) &&
+    canPaceFaults(context) &&
     allows(context, 'partition')
   );
 }

@@ -7,21 +7,26 @@
 // nemesis options `at`, `every`, `for`, `from` and `until` are in seconds unless they name a unit.
 
 import { nodeNames } from '../../base/node-names.ts';
-import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
-import { defaultEvery } from '../../nemesis/schedule.ts';
 import { hasSchedule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import {
+  allowedActions,
+  allowedFaults,
+  allows,
+  fitsCluster,
+  plainActions,
+  withNemesisOptions,
+} from '../../planning/allowed-faults.ts';
+import { hasSpareReplica, type Plan, type ScenarioRun } from '../../planning/scenario.ts';
+import { oneShotSchedule, repeatSchedule } from '../../planning/schedules.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
-import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { kindOf } from '../../system/kind.ts';
-import { listedFaults, maySurvive } from '../../system/scenarios.ts';
-import { stubsOf } from '../../system/stubs.ts';
+import { listedFaults } from '../../system/scenarios.ts';
+import { commonRules } from '../kinds.ts';
 import { plainOptions } from '../spec/run-options.ts';
-import { allowedActions, allowedFaults, allows, fitsCluster, withNemesisOptions } from './allowed-faults.ts';
 import { canPaceFaults, divergedLogCases, includesHardCases } from './pace.ts';
-import { hasSpareReplica, type Plan, type ScenarioRun } from './scenario.ts';
 
 /** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
 export const defaultFailoverMs = 15_000;
@@ -33,7 +38,7 @@ export const defaultFailoverMs = 15_000;
 export function fullSpeed(run: ScenarioRun): Plan {
   const { timeLimitMs = 60_000 } = run.given;
   return {
-    nemeses: [...withDependencyFaults([], run, timeLimitMs), ...plainActions(run, 1)],
+    nemeses: [...commonRules.withDependencyFaults([], run, timeLimitMs), ...plainActions(run, 1)],
     substitutes: [],
     timeLimitMs,
     rate: 2000,
@@ -186,17 +191,6 @@ export function interruptedActions(run: ScenarioRun): Plan {
   return { nemeses, timeLimitMs, ...load };
 }
 
-/**
- * By default, the `action` nemesis interrupts its action with a fault, at a moment that the options
- * `before`, `after` and `nth` select. This returns the actions without that fault. They run beside
- * other nemeses, which gives, say, a compaction while a replica is behind.
- */
-export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
-  return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
-    nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(run, everyS, 0.1) }),
-  );
-}
-
 /** Faults, and the time that they need. */
 interface Phase {
   readonly durationMs: number;
@@ -227,12 +221,15 @@ function inPhases(run: ScenarioRun, first: Phase, consensus: Phase | null): Plan
       : firstNemeses;
   return nemeses.length === 0
     ? null
-    : { timeLimitMs, nemeses: [...withDependencyFaults(nemeses, run, timeLimitMs), ...plainActions(run, 4)] };
+    : {
+        timeLimitMs,
+        nemeses: [...commonRules.withDependencyFaults(nemeses, run, timeLimitMs), ...plainActions(run, 4)],
+      };
 }
 
 /** Plans the default mix of the allowed faults: paced if possible, and otherwise on timers. */
 export function standard(run: ScenarioRun): Plan {
-  return canPaceFaults(run, run.given.timeLimitMs) ? pacedStandard(run) : timedStandard(run);
+  return canPaceFaults(run) ? pacedStandard(run) : timedStandard(run);
 }
 
 /** The default and the minimum run time for each kind of fault. */
@@ -243,11 +240,11 @@ const minMsPerKind = 3000;
 function pacedStandard(run: ScenarioRun): Plan {
   const all = standardFaults(run);
   if (run.given.timeLimitMs === undefined && includesHardCases(run, all)) {
-    return { nemeses: withDependencyFaults(all, run, plainOptions.timeLimitMs.default) };
+    return { nemeses: commonRules.withDependencyFaults(all, run, plainOptions.timeLimitMs.default) };
   }
   const { timeLimitMs = Math.max(plainOptions.timeLimitMs.default, all.length * usualMsPerKind) } = run.given;
   return {
-    nemeses: withDependencyFaults(firstFaults(all, timeLimitMs / minMsPerKind), run, timeLimitMs),
+    nemeses: commonRules.withDependencyFaults(firstFaults(all, timeLimitMs / minMsPerKind), run, timeLimitMs),
     timeLimitMs,
   };
 }
@@ -276,7 +273,7 @@ function timedStandard(run: ScenarioRun): Plan {
     }
     return withNemesisOptions(spec, oneShotSchedule(timeLimitMs / usualMs, startS, 2));
   });
-  return { nemeses: withDependencyFaults(scheduled, run, timeLimitMs) };
+  return { nemeses: commonRules.withDependencyFaults(scheduled, run, timeLimitMs) };
 }
 
 function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
@@ -292,70 +289,3 @@ function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
  * disk fault has no effect on a node without power.
  */
 const briefFaultStartS: Readonly<Partial<Record<string, number>>> = { clock: 0.2, disk: 8, power: 26 };
-
-/**
- * Adds faults of a system's dependencies: dropped responses, delays, errors from stubs (stand-ins
- * for outside APIs), and a kill.
- *
- * The order of the result matters, because the first nemesis injects one fault before the others
- * start. Dropped responses normally go first, since other faults could keep requests from reaching
- * the database. But if the system promises a failover time (`failoverMs`), `specs` go first,
- * because that time is measured during the first fault, which must then be their partition.
- * Dependencies that survive a kill are killed right after that first fault, unless `specs` is
- * empty.
- */
-function withDependencyFaults(
-  specs: readonly NemesisSpec[],
-  { system, options }: ScenarioRun,
-  timeLimitMs: number,
-): readonly NemesisSpec[] {
-  const dependencies = [...dependenciesOf(system)];
-  if (dependencies.length === 0) {
-    return specs;
-  }
-  const specIfTolerated = (name: string, faultOptions: NemesisSpec['options']) =>
-    maySurvive(system, options, name) ? [nemesisSpec(name, faultOptions)] : [];
-
-  // Lost responses force retries, which expose most bugs. Slow links make more requests overlap.
-  const nodes = dependencies.map(([name]) => name).join('+');
-  const lostResponses = specIfTolerated('network', { fault: 'drop-responses', nodes });
-  const needsStubErrors = stubsOf(system).length > 0 && !specs.some(({ name }) => name === httpErrors.name);
-
-  // Do not kill the service's background workers, so that they have to cope with the outage.
-  const durable = dependencies
-    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'kill'))
-    .map(([name]) => name);
-  // Times are percentages of the default interval between faults (nemesis/schedule.ts). The kill
-  // fits into the gap between the end of the run's first fault, at 75%, and the start of the other
-  // nemeses, at 100%.
-  const percentOfPeriod = (percent: number): string =>
-    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
-  const kill = { nodes: durable.join('+'), at: percentOfPeriod(85), for: percentOfPeriod(10) };
-
-  return [
-    ...(system.failoverMs === undefined ? [...lostResponses, ...specs] : [...specs, ...lostResponses]),
-    ...specIfTolerated('network', { fault: 'delay', nodes }),
-    ...(needsStubErrors ? specIfTolerated(httpErrors.name, {}) : []),
-    ...(durable.length > 0 && specs.length > 0 ? specIfTolerated('kill', kill) : []),
-  ];
-}
-
-/**
- * The schedule of a repeated fault, in seconds. It is shortened to fit a run that is shorter than
- * one period.
- */
-function repeatSchedule({ given }: ScenarioRun, every: number, duration: number) {
-  const scale = given.timeLimitMs === undefined ? 1 : Math.min(1, given.timeLimitMs / 1000 / every);
-  return { every: roundToMs(every * scale), for: roundToMs(duration * scale) };
-}
-
-/**
- * The schedule of a single fault, in seconds. It is shortened by `scale` if that is less than 1.
- */
-function oneShotSchedule(scale: number, at: number, duration: number) {
-  return { at: roundToMs(at * Math.min(1, scale)), for: roundToMs(duration * Math.min(1, scale)) };
-}
-
-function roundToMs(seconds: number): number {
-  return Math.floor(seconds * 1000) / 1000;
-}

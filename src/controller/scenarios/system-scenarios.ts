@@ -4,13 +4,20 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { allows, fitsCluster } from '../../planning/allowed-faults.ts';
+import {
+  hasSpareReplica,
+  type Plan,
+  type Scenario,
+  type ScenarioContext,
+  type ScenarioRun,
+  type SystemConfig,
+} from '../../planning/scenario.ts';
 import type { ScenarioDefinition } from '../../system/definition.ts';
 import { kindOf } from '../../system/kind.ts';
 import { listedScenarios } from '../../system/scenarios.ts';
-import { allows, fitsCluster } from './allowed-faults.ts';
 import { densePlan, hasStartTimes } from './dense.ts';
-import type { Plan, Scenario, ScenarioContext, ScenarioRun, SystemConfig } from './scenario.ts';
-import { fallbackNames, findScenario } from './table.ts';
+import { fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
 
 /**
  * Returns the system's own scenarios. Throws a UsageError if a name is used twice or is reserved.
@@ -20,7 +27,7 @@ import { fallbackNames, findScenario } from './table.ts';
 export function systemScenarios({ system, options }: SystemConfig): readonly Scenario[] {
   return listedScenarios(system, options).map((definition, index, all) => {
     const { name, weight } = definition;
-    const isReserved = name === fallbackNames.swarm || findScenario(name)?.mode === 'single';
+    const isReserved = [fallbacks.swarm, ...seriesScenarios].some((scenario) => scenario.name === name);
     if (isReserved || all.findIndex((other) => other.name === name) < index) {
       const problem = isReserved ? 'cannot be replaced' : 'is defined twice';
       throw new UsageError('bad-system', `scenarios of ${system.name}: ${name} ${problem}`, {
@@ -33,10 +40,11 @@ export function systemScenarios({ system, options }: SystemConfig): readonly Sce
     return {
       name,
       weight,
-      mode: 'swarm',
-      needs: kindOf(system) === 'replicated' ? ['replicas'] : [],
+      needs: [
+        ...(kindOf(system) === 'replicated' ? [hasSpareReplica] : []),
+        (context) => usableFaults(definition, context) !== null,
+      ],
       isDense: true,
-      applies: (context) => usableFaults(definition, context) !== null,
       systemOptions: () => definition.options ?? {},
       plan: (run) => planScenario(name, run),
     };
@@ -48,7 +56,7 @@ export function systemScenarios({ system, options }: SystemConfig): readonly Sce
  * with the same name, that is, how often seeds select that scenario.
  */
 function reweighted({ name, weight, ...others }: ScenarioDefinition, systemName: string): Scenario {
-  const builtIn = findScenario(name);
+  const builtIn = swarmScenarios.find((scenario) => scenario.name === name);
   if (builtIn === undefined || Object.values(others).some((value) => value !== undefined)) {
     throw new UsageError('bad-system', `scenarios of ${systemName}: ${name} has no faults`, {
       remedy: 'Add `faults`, or give only the name of a built-in scenario and its new weight.',

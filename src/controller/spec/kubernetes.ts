@@ -1,24 +1,9 @@
 import { UsageError } from '../../base/errors.ts';
-import { deletePod } from '../../nemesis/faults/delete-pod.ts';
-import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
-import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
+import { fitsPlatform, formatNemesis } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { isKubernetesPods } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
-
-/**
- * Whether a fault can be injected on the run's platform. Disk, clock and thread faults do not work
- * on Kubernetes, because they need a process that the harness has started.
- */
-export function fitsPlatform({ name, options }: NemesisSpec, onKubernetes = false): boolean {
-  if (!onKubernetes) {
-    return name !== deletePod.name;
-  }
-  const needsOwnProcess = ['power', 'disk', 'clock', 'upgrade'].includes(name) || pausesThread({ name, options });
-  const needsFreezer = name === 'pause' && options['method'] === 'freezer';
-  return !needsOwnProcess && !needsFreezer;
-}
 
 /** Throws a UsageError unless `--kubernetes`, or its absence, suits the system and the nemeses. */
 export function validateKubernetes(spec: RunSpec, system: SystemDefinition): void {

@@ -11,13 +11,14 @@ import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
-import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
 import { nodeNemesisKinds, parseNemesis } from '../../nemesis/spec.ts';
+import { finalPowerCutOf, survivesFullRestart } from '../../planning/allowed-faults.ts';
+import type { ClientCount, ScenarioContext } from '../../planning/scenario.ts';
 import { canBeSimulated, canRunInDocker, suggestBackend } from '../../system/backends.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { Dependency, SystemDefinition } from '../../system/definition.ts';
-import { dependenciesOf, optionalDependenciesOf } from '../../system/dependencies.ts';
+import { dependenciesOf, optionalDependenciesOf, optionalFailoverMs } from '../../system/dependencies.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { kindOf } from '../../system/kind.ts';
 import { observerHooksOf } from '../../system/observer.ts';
@@ -27,7 +28,7 @@ import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
 import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
-import { finalPowerCutOf, survivesFullRestart } from '../scenarios/allowed-faults.ts';
+import { rulesOf } from '../kinds.ts';
 import {
   chooseFallback,
   chooseScenario,
@@ -36,10 +37,9 @@ import {
   scenarioQueue,
 } from '../scenarios/choice.ts';
 import { openEndOf } from '../scenarios/pace.ts';
-import type { Scenario, ScenarioContext } from '../scenarios/scenario.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
-import { type ClientCount, defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
+import { defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import type { RunSpec, SystemSpec } from './run-spec.ts';
 import { revealOptions } from './secret-options.ts';
 import { chooseServers } from './servers.ts';
@@ -173,7 +173,7 @@ function clientCounts(
  * Collects the facts that determine which scenarios apply to a request, and what they plan. Throws
  * a UsageError for an invalid system option.
  */
-export function scenarioContext(request: RunRequest, mode: Scenario['mode']): ScenarioContext {
+export function scenarioContext(request: RunRequest, mode: ScenarioContext['mode']): ScenarioContext {
   const { bug, overrides } = systemOverrides(request);
   return {
     mode,
@@ -191,7 +191,7 @@ export function scenarioContext(request: RunRequest, mode: Scenario['mode']): Sc
  * Returns how many consecutive seeds cover all scenarios of a request. Returns 1 if the user has
  * chosen the faults or a planted bug, so that `randomSeed` may return any seed.
  */
-export function scenarioPeriodOf(request: RunRequest, mode: Scenario['mode']): number {
+export function scenarioPeriodOf(request: RunRequest, mode: ScenarioContext['mode']): number {
   const context = scenarioContext(request, mode);
   return request.nemeses === undefined && context.bug === undefined ? scenarioQueue(context).length : 1;
 }
@@ -332,10 +332,9 @@ function systemSpec(
 
   const timing = definition.tuning?.timing?.(options) ?? null;
 
-  // `failoverMs` limits how long the system may take to serve clients again after a fault. A
-  // Node.js service (one with a `program`) gets no default limit, because it may rely on a single
-  // instance or database. Nor does the default apply to a system that states its own `timing`.
-  const failsOver = kindOf(definition) === 'replicated' || definition.program === undefined;
+  // `failoverMs` limits how long the system may take to serve clients again after a fault. The
+  // default does not apply to a system that states its own `timing`.
+  const failsOver = rulesOf(kindOf(definition)).failsOver(definition);
   const assumedFailoverMs = failsOver && timing === null ? defaultFailoverMs : null;
   const { failoverMs = assumedFailoverMs, expectedErrors = [] } = definition;
 

@@ -7,7 +7,7 @@
 // result (see base/options.ts).
 
 import * as v from 'valibot';
-import { parseDurationRangeUs, type Range } from '../../base/duration.ts';
+import { parseDurationRangeUs } from '../../base/duration.ts';
 import { unknownNameError } from '../../base/errors.ts';
 import {
   choiceType,
@@ -28,6 +28,7 @@ import { type Fields, isRecord } from '../../base/value-checks.ts';
 import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
 import { type FaultInput, parseFault } from '../../nemesis/fault-input.ts';
 import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import type { ClientCount, Latencies } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
@@ -132,9 +133,6 @@ export const systemOptionsType: OptionType<SystemOptionsInput, SystemOptions> = 
   format: (options) => formatPairs(options).join(' '),
 };
 
-/** A number of clients: `10`, or `2n` for two per node. */
-export type ClientCount = { readonly count: number } | { readonly perNode: number };
-
 function clientCountType(min: number): OptionType<number | string, ClientCount> {
   const integer = integerType(min, maxClients);
   return {
@@ -149,9 +147,6 @@ function clientCountType(min: number): OptionType<number | string, ClientCount> 
     format: (clients) => ('count' in clients ? `${clients.count}` : `${clients.perNode}n`),
   };
 }
-
-/** The latencies of simulated links, disk syncs and disk reads. */
-export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 
 /** Typical latencies of a LAN and an SSD. */
 export const defaultLatencyUs: Latencies = { link: [50, 500], sync: [200, 2000], read: [5, 50] };

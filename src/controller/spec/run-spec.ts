@@ -6,12 +6,13 @@ import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { features } from '../../cluster/features.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
+import type { Latencies } from '../../planning/scenario.ts';
 import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { UnavailableFaults } from '../scenarios/unavailable-faults.ts';
 import { type Script, scriptSchema } from '../script.ts';
-import { derivedOptions, type Latencies, maxClients, maxNodes, plainOptions } from './run-options.ts';
+import { derivedOptions, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
 /**
  * Everything that determines a run, as plain data: its options with all defaults resolved. It is

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../../base/errors.ts';
 import { configFiles, envNameOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
 import { type Fields, isRecord } from '../../base/value-checks.ts';
-import { fallbackNames } from '../scenarios/table.ts';
+import { fallbacks } from '../scenarios/table.ts';
 import { commandOf, valuesOfSpec } from './command.ts';
 import { builtInSystems, type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { resolveSpec } from './resolve.ts';
@@ -78,11 +78,11 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
       userNemeses: definitions.userNemeses,
     };
     // The command may leave the choice of faults to the scenario only if that is the one named
-    // `standard` (`fallbackNames.single`). Otherwise it must list the nemeses. It must also list
+    // `standard` (`fallbacks.single.name`). Otherwise it must list the nemeses. It must also list
     // them if this machine could not inject some of the scenario's faults, since another machine
     // would inject those too. Listing the nemeses gives a spec without these two fields.
     const { scenario, unavailableFaults, ...spelledOut } = spec;
-    const isSpelledOut = scenario !== fallbackNames.single || (unavailableFaults && spec.nemeses.length > 0);
+    const isSpelledOut = scenario !== fallbacks.single.name || (unavailableFaults && spec.nemeses.length > 0);
     return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
   } catch (error) {
     if (error instanceof UsageError) {

@@ -3,15 +3,10 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { allowsOneTarget } from '../../nemesis/faults/membership.ts';
-import { formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
+import { damagesFiles, formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
-
-/** With the option `files=PATTERN`, the disk nemesis permanently damages the matching files. */
-export function damagesFiles({ name, options }: NemesisSpec): boolean {
-  return name === 'disk' && 'files' in options;
-}
 
 /** Throws a UsageError if damage to files or a change of members does not fit the run. */
 export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {

@@ -11,7 +11,7 @@ import { parseChoice } from '../../nemesis/options.ts';
 import { hardCases } from '../../nemesis/paced/agenda.ts';
 import { participantsOf } from '../../nemesis/paced/hard-case.ts';
 import { periodOf } from '../../nemesis/schedule.ts';
-import { createNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
+import { createNemesis, damagesFiles, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
@@ -22,7 +22,7 @@ import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
 import { machinesOf, type RunSpec, runFactsOf } from './run-spec.ts';
-import { damagesFiles, validateDataFault } from './validate-data-faults.ts';
+import { validateDataFault } from './validate-data-faults.ts';
 
 /**
  * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing

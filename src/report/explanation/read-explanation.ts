@@ -7,7 +7,7 @@
 // `ViewFeed` interleaves the history's events with the trace lines, and its *builder* turns both
 // into rows.
 
-import { serviceOf } from '../../controller/check/check-service.ts';
+import { rulesOf } from '../../controller/kinds.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { readLostWrites } from '../../controller/store/lost-writes.ts';
@@ -23,7 +23,6 @@ import { chooseRows, withCause, withMissingSync, withStallCause } from './choose
 import { ExplanationBuilder } from './explanation-builder.ts';
 import { chooseFocus, unknownVerdictFocus, wholeRunFocus } from './focus.ts';
 import { findMissingSync, focusOn } from './missing-sync.ts';
-import { optionalOutageRow } from './optional-outage.ts';
 import { repeatedIdRow } from './repeated-id.ts';
 import { RowSampler } from './run-rows.ts';
 import { stallRow } from './stall-row.ts';
@@ -145,11 +144,11 @@ function withInferredCause(
     const row = stallRow(stall, operations, builder.describeStall());
     return row === null ? explanation : withStallCause(explanation, row);
   }
-  const service = serviceOf(test.options);
+  const { kind, dependencies } = test.options.system;
   // Blame a restart only if no cause is known yet. A traced cause, such as the read of a truncated
   // file, is more specific.
-  const repeat = explanation.cause === null ? repeatedIdRow(anomaly, operations, service.dependencies) : null;
-  const row = repeat ?? optionalOutageRow(anomaly, operations, service, builder);
+  const repeat = explanation.cause === null ? repeatedIdRow(anomaly, operations, dependencies) : null;
+  const row = repeat ?? rulesOf(kind).findCause?.(anomaly, operations, test.options, builder) ?? null;
   return row === null ? explanation : withCause(explanation, row);
 }
 

@@ -5,14 +5,14 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import { isSchedulable, survivesFullRestart } from '../../controller/scenarios/allowed-faults.ts';
 import { chooseScenario, type NamedPlan, planRun, type ScenarioChoice } from '../../controller/scenarios/choice.ts';
-import { drawRate } from '../../controller/scenarios/random-faults.ts';
-import { isApplicable, type ScenarioContext } from '../../controller/scenarios/scenario.ts';
 import { type RunRequest, resolveSpec, scenarioContext } from '../../controller/spec/resolve.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
+import { isSchedulable, survivesFullRestart } from '../../planning/allowed-faults.ts';
+import { drawRate } from '../../planning/random-faults.ts';
+import { isApplicable, type ScenarioContext } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { listedFaults } from '../../system/scenarios.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';

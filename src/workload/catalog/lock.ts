@@ -10,6 +10,7 @@ import type { Operation } from '../../history/operation.ts';
 import { type Completion, clientExitedCode, type Invocation, Refused } from '../../system/tested-node.ts';
 import type { LockClient } from '../../system/typed-clients.ts';
 import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { prefixClosed } from '../prefix-closed.ts';
 import { expectSuccess, withoutVersions } from '../versioned-results.ts';
 import type { IdleClient, OperationGenerator, Workload, WorkloadContext, WorkloadRun } from '../workload.ts';
 
@@ -38,7 +39,7 @@ export const lock: Workload<LockClient> = {
   // A system may claim that the fencing tokens of all locks come from one sequence.
   optionalGuarantees: ['global-versions'],
   checkers: {
-    linearizability: (history, { budget, optionalGuarantees = [] }) => {
+    linearizability: prefixClosed((history, { budget, optionalGuarantees = [] }) => {
       const mutex = getModel('mutex');
       const exclusion = checkLinearizability(markAbandonedLocks(withoutVersions(history)), mutex, { budget });
 
@@ -49,7 +50,7 @@ export const lock: Workload<LockClient> = {
       const terminated = terminatedOwners(history);
       const expiring = parts.map((part) => withExpiries(part, terminated));
       return withVersionCheck(exclusion, expiring, optionalGuarantees.includes('global-versions'), budget);
-    },
+    }),
   },
 };
 

@@ -5,6 +5,7 @@ import type { RegisterClient } from '../../system/typed-clients.ts';
 import { readAt } from '../final-reads.ts';
 import { mix } from '../generators.ts';
 import { type KeyRun, keyOptions, perKey } from '../per-key.ts';
+import { prefixClosed } from '../prefix-closed.ts';
 import { expectResult, resultTypes } from '../results.ts';
 import { expectSuccess, isVersioned, VersionedResult, withoutVersions } from '../versioned-results.ts';
 import type { OperationGenerator, Workload } from '../workload.ts';
@@ -51,8 +52,9 @@ export const register: Workload<RegisterClient> = {
   traits: { read: { access: 'read' }, cas: { declines: ['cas-mismatch'] } },
   optionalGuarantees: ['global-versions'],
   checkers: {
-    linearizability: (history, { budget, optionalGuarantees }) =>
+    linearizability: prefixClosed((history, { budget, optionalGuarantees }) =>
       checkRegister(history, { budget, globalVersions: optionalGuarantees?.includes('global-versions') }),
+    ),
   },
 };
 

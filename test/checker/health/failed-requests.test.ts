@@ -35,7 +35,7 @@ it('shows a real example of similar errors, and counts those of the final restar
 
 it('lists three kinds of errors for a replicated system', () => {
   const groups = [...'abcdef'].map((message) => ({ message, count: 1 }));
-  expect(describeErrors(groups, 'replicated').filter((line) => line.includes('×'))).toHaveLength(3);
+  expect(describeErrors(groups, { mayFailRequests: true }).filter((line) => line.includes('×'))).toHaveLength(3);
 });
 
 it('lists errors that differ only in their details as one kind, unless they are those of a service', () => {
@@ -43,8 +43,8 @@ it('lists errors that differ only in their details as one kind, unless they are 
     { message: 'leadership was lost', count: 5 },
     { message: 'leadership was lost; cannot reach #', count: 2 },
   ];
-  expect(describeErrors(groups, 'replicated')).toEqual(['7 × leadership was lost, or similar']);
-  expect(describeErrors(groups, 'service')).toHaveLength(2);
+  expect(describeErrors(groups, { mayFailRequests: true })).toEqual(['7 × leadership was lost, or similar']);
+  expect(describeErrors(groups, { mayFailRequests: false })).toHaveLength(2);
 });
 
 it('shortens a long error between words', () => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { scenarioQueue } from '../../../src/controller/scenarios/choice.ts';
-import { scenarios } from '../../../src/controller/scenarios/table.ts';
+import { seriesScenarios, swarmScenarios } from '../../../src/controller/scenarios/table.ts';
 import { scenarioContext, scenariosNeedingOwnLoad } from '../../../src/controller/spec/resolve.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { drawnSpecOf, nemesesIn, requestOf, type TestRequest } from '../../support/spec.ts';
@@ -26,6 +26,7 @@ const namesIn = (...args: Parameters<typeof swarmOf>) => swarmOf(...args).map(({
 it('documents every scenario, under a name of its own', () => {
   const page = readFileSync(new URL('../../../docs/reference/faults.md', import.meta.url), 'utf8');
   const section = page.split('\n## ').find((text) => text.startsWith('Scenarios'));
+  const scenarios = [...seriesScenarios, ...swarmScenarios];
   const documented = scenarios.map(({ name }) => name).filter((name) => section?.includes(`\`${name}\``));
   expect([...new Set(documented)]).toEqual(scenarios.map(({ name }) => name));
 });

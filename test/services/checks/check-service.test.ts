@@ -1,7 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import type { ServerErrors } from '../../../src/checker/health/failed-requests.ts';
+import {
+  failedRequests,
+  groupErrors,
+  requestsOf,
+  type ServerErrors,
+} from '../../../src/checker/health/failed-requests.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
-import { checkService } from '../../../src/controller/check/check-service.ts';
+import { rulesOf } from '../../../src/controller/kinds.ts';
 import { delayToleranceOf } from '../../../src/controller/monitors/load-monitor.ts';
 import type { FaultEffect } from '../../../src/history/fault-events.ts';
 import type { NewOperation, OperationError } from '../../../src/history/operation.ts';
@@ -61,9 +66,15 @@ function check(calls: readonly Call[], fields: object = {}, serverErrors?: Serve
     .sort((a, b) => a.time - b.time)
     .map((operation, index) => ({ ...operation, index }));
 
-  const checks = checkService(spec, history, new MachineLoad(history, delayToleranceOf(spec)), serverErrors);
-  const anomalies = Object.values(checks.checkers).flatMap((checker) => checker(history).anomalies);
-  return { ...checks, kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
+  const machine = new MachineLoad(history, delayToleranceOf(spec));
+  const requests = requestsOf(history);
+  const failures = failedRequests(requests, serverErrors, (text) => text);
+  const checks = rulesOf(spec.system.kind).check?.(spec, { history, machine, requests, failures }) ?? {
+    results: {},
+    warnings: [],
+  };
+  const anomalies = Object.values(checks.results).flatMap((result) => result?.anomalies ?? []);
+  return { ...checks, errors: groupErrors(failures, -1), kinds: [...new Set(anomalies.map(({ kind }) => kind))] };
 }
 
 const lateWrites = fault({ kind: 'delaying', nodes: ['db'] }, 0, 10);
@@ -124,7 +135,7 @@ describe('an error of a service', () => {
   });
 
   it('is counted by its excuse, and leaves the check untested', () => {
-    const resultOf = (calls: readonly Call[]) => check(calls).checkers['errors']!([]);
+    const resultOf = (calls: readonly Call[]) => check(calls).results['errors']!;
     expect(resultOf([request(0.5, reset), fault(paused, 2, 3), ...errorsFrom(4, 3)])).toMatchObject({
       valid: true,
       untested: true,
@@ -146,8 +157,8 @@ describe('an error of a service', () => {
   });
 
   it('is counted as not checked if its meaning is unknown', () => {
-    const { checkers } = check([request(5, { code: 'client-error', message: 'fetch failed' })]);
-    expect(checkers['errors']!([])).toMatchObject({ valid: true, untested: true, stats: { notChecked: 1 } });
+    const { results } = check([request(5, { code: 'client-error', message: 'fetch failed' })]);
+    expect(results['errors']).toMatchObject({ valid: true, untested: true, stats: { notChecked: 1 } });
   });
 
   it('may be expected, by what the service has logged, and is still listed', () => {
@@ -166,12 +177,12 @@ describe('an error of a service', () => {
   });
 
   it('is only listed in a replicated system, even in one that expects other errors', () => {
-    const { checkers, errors } = check(errorsFrom(5, 1), {
+    const { results, errors } = check(errorsFrom(5, 1), {
       kind: 'replicated',
       dependencies: {},
       expectedErrors: [/busy/],
     });
-    expect(checkers).toEqual({});
+    expect(results).toEqual({});
     expect(errors).toMatchObject([{ count: 1 }]);
   });
 });

@@ -1,14 +1,12 @@
 // Plans the swarm scenarios `mixed`, `heavyLoad` and `calm`. Their faults come on a timer, and may
 // last for several seconds. `run.given` holds the settings that the user has specified.
 
-import type { Random } from '../../base/random.ts';
-import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../../nemesis/spec.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
-import { kindOf } from '../../system/kind.ts';
-import { allowedFaults, isSchedulable, withNemesisOptions } from './allowed-faults.ts';
-import { isLimitedCrash } from './dense.ts';
+import type { Random } from '../base/random.ts';
+import { hasSchedule, type NemesisSpec, nemesisKinds, nemesisSpec } from '../nemesis/spec.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import { kindOf } from '../system/kind.ts';
+import { allowedFaults, isLimitedCrash, isSchedulable, plainActions, withNemesisOptions } from './allowed-faults.ts';
 import { hasSpareReplica, machineCountOf, type Plan, type ScenarioRun } from './scenario.ts';
-import { plainActions } from './single-runs.ts';
 
 /** Plans several kinds of faults, which may overlap. */
 export function mixed(run: ScenarioRun): Plan {

@@ -5,29 +5,24 @@
 //
 // A dependency is *optional* if the service must keep working without it, as with a cache.
 
-import { formatCount, plural } from '../../base/format.ts';
-import type { ServiceRun } from '../../checker/health/errors.ts';
+import { formatCount, plural } from '../base/format.ts';
 import {
   type FailedRequest,
   failedRequests,
   messagePattern,
   type Request,
   requestsOf,
-} from '../../checker/health/failed-requests.ts';
-import {
-  type Disruption,
-  disruptionsOf,
-  overlap,
-  type Service,
-  timeUnderLoad,
-  withBackoff,
-} from '../../checker/health/timeline.ts';
-import { type Anomaly, formatList } from '../../checker/verdict.ts';
-import { isEvent } from '../../history/events.ts';
-import { nodesWith } from '../../history/fault-events.ts';
-import type { Operation } from '../../history/operation.ts';
-import type { DiagramRow } from '../../system/explanation.ts';
-import type { TraceExplainer } from '../../system/observer.ts';
+} from '../checker/health/failed-requests.ts';
+import { overlap, timeUnderLoad } from '../checker/health/timeline.ts';
+import { type Anomaly, formatList } from '../checker/verdict.ts';
+import { isEvent } from '../history/events.ts';
+import { nodesWith } from '../history/fault-events.ts';
+import type { Operation } from '../history/operation.ts';
+import type { DiagramRow } from '../system/explanation.ts';
+import type { TraceExplainer } from '../system/observer.ts';
+import { type Disruption, disruptionsOf, withBackoff } from './checks/disruptions.ts';
+import type { ServiceRun } from './checks/errors.ts';
+import type { ServiceSpec } from './inputs.ts';
 
 /**
  * The significance level: an outage is blamed only if the probability that the failures coincide
@@ -49,7 +44,7 @@ const outageStates = [
 export function optionalOutageRow(
   { kind, operations }: Anomaly,
   history: readonly Operation[],
-  service: Service,
+  spec: ServiceSpec,
   traces: Required<Pick<TraceExplainer, 'describeCall'>>,
 ): DiagramRow | null {
   if (kind !== 'unexplained-timeout' && kind !== 'unexplained-error') {
@@ -58,7 +53,7 @@ export function optionalOutageRow(
   const requests = requestsOf(history);
   const failures = failedRequests(requests, undefined, (text) => text);
   const failure = failures.find(({ completion }) => operations.includes(completion.index));
-  const disruptions = disruptionsOf(history, service);
+  const disruptions = disruptionsOf(history, spec);
   const outages = disruptions.filter(
     (disruption) => disruption.kind === 'optional-outage' && failure !== undefined && overlap(disruption, failure),
   );
@@ -77,7 +72,7 @@ export function optionalOutageRow(
   const missing = outages.flatMap(({ fault = {}, name }) =>
     outageStates.flatMap(([effect, state]) =>
       nodesWith(fault, effect)
-        .filter((dependency) => service.optionalDependencies.includes(dependency))
+        .filter((dependency) => spec.system.optionalDependencies.includes(dependency))
         .map((dependency) => ({ dependency, clause: `${dependency} is ${state} in fault ${name}` })),
     ),
   );

@@ -5,12 +5,18 @@
 // Excuses can be generous, because the recovery check finds whatever still fails after the faults.
 
 import { formatCount, formatElapsed, plural } from '../../base/format.ts';
+import {
+  describeError,
+  type FailedRequest,
+  messagePattern,
+  type Request,
+} from '../../checker/health/failed-requests.ts';
+import type { MachineLoad } from '../../checker/health/machine.ts';
+import { overlap } from '../../checker/health/timeline.ts';
+import { type Anomaly, AnomalyCollector, abbreviate, type CheckerResult, formatList } from '../../checker/verdict.ts';
 import { isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Anomaly, AnomalyCollector, abbreviate, type CheckerResult, formatList } from '../verdict.ts';
-import { describeError, type FailedRequest, messagePattern, type Request } from './failed-requests.ts';
-import type { MachineLoad } from './machine.ts';
-import { type Disruption, overlap, withBackoff } from './timeline.ts';
+import { type Disruption, withBackoff } from './disruptions.ts';
 
 /** A run of a service, as the checks of its errors and shutdowns see it. */
 export interface ServiceRun {
@@ -25,12 +31,6 @@ export interface ServiceRun {
   /** How long the service may take to start, or to recover from a fault. */
   readonly recoveryNs: number;
 }
-
-/**
- * The default time within which a service must notice that an optional dependency, such as a cache,
- * has become unavailable or available again.
- */
-export const optionalFailoverMs = 3000;
 
 /**
  * A service counts as overloaded if a successful request took this fraction of the operation

@@ -3,22 +3,29 @@
 // system lists its claims in the field `survives`, which `listedFaults` reads. Without that field,
 // it gets default claims.
 
-import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import { httpErrors } from '../../nemesis/faults/http-errors.ts';
-import { lateWrites } from '../../nemesis/faults/late-writes.ts';
-import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
-import { leavesTimingOpen } from '../../nemesis/schedule.ts';
-import { fitsClusterSize, type NemesisSpec, nemesisKinds, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
-import { nodeActionsOf } from '../../system/actions.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
-import { upgradeImageOf } from '../../system/image.ts';
-import { observerHooksOf } from '../../system/observer.ts';
-import { listedFaults } from '../../system/scenarios.ts';
-import { stubsOf } from '../../system/stubs.ts';
-import type { SystemOptions } from '../../system/tuning.ts';
-import { fitsPlatform } from '../spec/kubernetes.ts';
-import { damagesFiles } from '../spec/validate-data-faults.ts';
-import { machineCountOf, type ScenarioContext, type SystemConfig } from './scenario.ts';
+import type { PowerCutFiles } from '../base/ports/conditions.ts';
+import { httpErrors } from '../nemesis/faults/http-errors.ts';
+import { lateWrites } from '../nemesis/faults/late-writes.ts';
+import { pausesThread } from '../nemesis/faults/thread-pause.ts';
+import { leavesTimingOpen } from '../nemesis/schedule.ts';
+import {
+  damagesFiles,
+  fitsClusterSize,
+  fitsPlatform,
+  type NemesisSpec,
+  nemesisKinds,
+  nemesisSpec,
+  parseNemesis,
+} from '../nemesis/spec.ts';
+import { nodeActionsOf } from '../system/actions.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import { upgradeImageOf } from '../system/image.ts';
+import { observerHooksOf } from '../system/observer.ts';
+import { listedFaults } from '../system/scenarios.ts';
+import { stubsOf } from '../system/stubs.ts';
+import type { SystemOptions } from '../system/tuning.ts';
+import { machineCountOf, type Need, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
+import { repeatSchedule } from './schedules.ts';
 
 /** The nemeses that a system is expected to survive if its definition lists none. */
 const defaultTolerated = ['partition', 'kill', 'pause'];
@@ -71,6 +78,11 @@ export function allowedActions(context: ScenarioContext): readonly NemesisSpec[]
 /** Whether a scenario may use this kind of fault with whatever options it likes. */
 export function allows(context: ScenarioContext, nemesis: string): boolean {
   return allowedFaults(context).some(({ name, options }) => name === nemesis && Object.keys(options).length === 0);
+}
+
+/** The need of a scenario that chooses all options of this nemesis. */
+export function mayUse(nemesis: string): Need {
+  return (context) => allows(context, nemesis);
 }
 
 /** Whether a scenario may use `pause:method=thread`, and choose all other options freely. */
@@ -169,4 +181,24 @@ function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpe
 /** Returns a copy of a nemesis spec with these options added or overridden. */
 export function withNemesisOptions(spec: NemesisSpec, options: Readonly<Record<string, string | number>>): NemesisSpec {
   return nemesisSpec(spec.name, { ...spec.options, ...options });
+}
+
+/**
+ * Whether a spec lets only some nodes crash, as `kill:target=one` does. A system with this limit
+ * may keep its data only in memory. Such crashes must not be dense: they would hit one node after
+ * another, with no time to catch up, and so erase every copy of the data.
+ */
+export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {
+  return (name === 'kill' || name === 'power') && target !== 'all';
+}
+
+/**
+ * By default, the `action` nemesis interrupts its action with a fault, at a moment that the options
+ * `before`, `after` and `nth` select. This returns the actions without that fault. They run beside
+ * other nemeses, which gives, say, a compaction while a replica is behind.
+ */
+export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
+  return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
+    nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(run, everyS, 0.1) }),
+  );
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { checkHangs, waitWarnings } from '../../../src/checker/health/hangs.ts';
 import type { Operation } from '../../../src/history/operation.ts';
+import { checkHangs } from '../../../src/services/checks/hangs.ts';
 
 type Step = Omit<Operation, 'index'>;
 
@@ -17,7 +17,8 @@ function check(...timeouts: Step[][]) {
   const value = { waitedMs: 60_000, hangs: [{ node: 'n1', request: 'GET /', ageNs: 94.5e9 }] };
   const end: Step = { process: 'nemesis', type: 'info', f: 'hangs', time: 100e9, value };
   const history = [...timeouts.flat(), end].map((operation, index) => ({ ...operation, index }));
-  return { isReported: checkHangs(history, expectedErrors) !== null, warnings: waitWarnings(history, expectedErrors) };
+  const { results, warnings } = checkHangs(history, expectedErrors);
+  return { isReported: results['hangs']?.valid === false, warnings };
 }
 
 it('reports a hang that began before any expected timeout', () => {

@@ -1,31 +1,24 @@
-// Defines what a scenario is, and when it applies to a system. table.ts lists the scenarios.
+// Defines what a scenario is, and when it applies to a system.
+// controller/scenarios/table.ts lists the scenarios.
 
-import type { ValuesOf } from '../../base/options.ts';
-import type { Random } from '../../base/random.ts';
-import type { NemesisSpec } from '../../nemesis/spec.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
-import { dependenciesOf } from '../../system/dependencies.ts';
-import { kindOf } from '../../system/kind.ts';
-import type { BugPreset, SystemOptions } from '../../system/tuning.ts';
-import type { WorkloadOptions } from '../../workload/workload.ts';
-import type { derivedOptions, plainOptions } from '../spec/run-options.ts';
+import type { Range } from '../base/duration.ts';
+import type { Random } from '../base/random.ts';
+import type { NemesisSpec } from '../nemesis/spec.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import { dependenciesOf } from '../system/dependencies.ts';
+import { kindOf } from '../system/kind.ts';
+import type { BugPreset, SystemOptions } from '../system/tuning.ts';
+import type { WorkloadOptions } from '../workload/workload.ts';
 
 /** The purpose of one run: its faults, and the load that suits them. */
 export interface Scenario {
   readonly name: string;
   /** Describes the scenario in one line. Absent if a system has defined the scenario. */
   readonly summary?: string;
-  /**
-   * `swarm` scenarios are for swarms. `single` scenarios are for individual runs, and for repeated
-   * runs in Docker.
-   */
-  readonly mode: 'single' | 'swarm';
-  /** The scenario applies only if all of these `capabilities` (see below) are present. */
-  readonly needs?: readonly (keyof typeof capabilities)[];
-  /** A further condition for the scenario to apply, usually that the run may use its faults. */
-  readonly applies?: (context: ScenarioContext) => boolean;
-  /** How often seeds select this scenario, relative to the others (see choice.ts). */
-  readonly weight: number;
+  /** The scenario applies only if all of these hold. */
+  readonly needs?: readonly Need[];
+  /** How often seeds select this scenario, relative to the others. The default is 1. */
+  readonly weight?: number;
   /** Whether it has many short faults, and so should get a small cluster and short timeouts. */
   readonly isDense?: true;
   /** Returns the system options that this scenario fixes, so that a swarm does not vary them. */
@@ -33,6 +26,9 @@ export interface Scenario {
   /** Plans a run. Returns null if it cannot, in which case a default scenario is used. */
   readonly plan: (run: ScenarioRun) => Plan | null;
 }
+
+/** A condition for a scenario, such as that the run may use its faults. */
+export type Need = (context: ScenarioContext) => boolean;
 
 export interface SystemConfig {
   readonly system: SystemDefinition;
@@ -43,7 +39,8 @@ export interface SystemConfig {
 
 /** The system, and what the user has asked for. */
 export interface ScenarioContext extends SystemConfig {
-  readonly mode: Scenario['mode'];
+  /** `single` stands for an individual run, or one of a series in Docker. */
+  readonly mode: 'single' | 'swarm';
   readonly backend: 'docker' | 'sim';
   /** The planted bug that the user has selected, with the default settings that expose it. */
   readonly bug: BugPreset | undefined;
@@ -66,10 +63,25 @@ export interface ScenarioRun extends ScenarioContext {
   readonly repetition: number;
 }
 
-type Settings = ValuesOf<
-  typeof plainOptions &
-    Pick<typeof derivedOptions, 'concurrency' | 'readers' | 'opTimeoutMs' | 'recoveryTimeoutMs' | 'latencyUs'>
->;
+/** A number of clients: `10`, or `2n` for two per node. */
+export type ClientCount = { readonly count: number } | { readonly perNode: number };
+
+/** The latencies of simulated links, disk syncs and disk reads. */
+export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
+
+/** The options of a run that a scenario may set. docs/reference/options.md describes them. */
+interface Settings {
+  readonly timeLimitMs?: number;
+  readonly rate?: number;
+  readonly burst?: number;
+  readonly concurrency?: ClientCount;
+  readonly readers?: ClientCount;
+  readonly opTimeoutMs?: Range;
+  readonly recoveryTimeoutMs?: number;
+  readonly quietTimeMs?: number;
+  readonly finalRestart?: 'all' | 'none';
+  readonly latencyUs?: Partial<Latencies>;
+}
 
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
@@ -101,13 +113,11 @@ export function hasDependencies({ system }: SystemConfig): boolean {
   return dependenciesOf(system).size > 0;
 }
 
-const capabilities = {
-  replicas: hasSpareReplica,
-  status: ({ system }: ScenarioContext) => system.status !== undefined,
-  dependencies: hasDependencies,
-  docker: ({ backend }: ScenarioContext) => backend === 'docker',
-};
+/** Whether the system reports its nodes' roles. */
+export function hasStatus({ system }: SystemConfig): boolean {
+  return system.status !== undefined;
+}
 
-export function isApplicable({ mode, needs = [], applies }: Scenario, context: ScenarioContext): boolean {
-  return mode === context.mode && needs.every((need) => capabilities[need](context)) && (applies?.(context) ?? true);
+export function isApplicable({ needs = [] }: Scenario, context: ScenarioContext): boolean {
+  return needs.every((need) => need(context));
 }

@@ -6,11 +6,11 @@
 // fault has left one of the node's connections *stalled*, that is, half-open or retransmitting.
 
 import { formatElapsed, plural } from '../../base/format.ts';
+import { describeError, type FailedRequest, messagePattern } from '../../checker/health/failed-requests.ts';
+import { overlap } from '../../checker/health/timeline.ts';
+import { AnomalyCollector, type CheckerResult } from '../../checker/verdict.ts';
 import { eventsOf, type HarnessEvent, isEvent, lastEvent } from '../../history/events.ts';
-import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import type { ServiceRun } from './errors.ts';
-import { describeError, type FailedRequest, messagePattern } from './failed-requests.ts';
-import { overlap } from './timeline.ts';
 
 type Shutdown = ReturnType<typeof toShutdown>;
 

@@ -9,15 +9,27 @@
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
-import { optionalFailoverMs } from '../../checker/health/errors.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
-import { dependenciesOf, isWorker, optionalDependenciesOf, survives } from '../../system/dependencies.ts';
+import { allows } from '../../planning/allowed-faults.ts';
+import { overlappingFaults } from '../../planning/random-faults.ts';
+import {
+  hasDependencies,
+  type Plan,
+  type ScenarioContext,
+  type ScenarioRun,
+  type SystemConfig,
+} from '../../planning/scenario.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import {
+  dependenciesOf,
+  isWorker,
+  optionalDependenciesOf,
+  optionalFailoverMs,
+  survives,
+} from '../../system/dependencies.ts';
 import { maySurvive } from '../../system/scenarios.ts';
-import { allows } from './allowed-faults.ts';
-import { overlappingFaults } from './random-faults.ts';
-import { hasDependencies, type Plan, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 
 const resetRunMs = 10_000;
 /** The reset rates to cycle through. A connection leak shows only after many resets. */
@@ -172,10 +184,10 @@ export function deployment(run: ScenarioRun): Plan {
   };
 }
 
-/** The dependencies other than workers that keep their data through SIGTERM. */
-export function restartableDependencies({ system }: SystemConfig): readonly string[] {
+/** The dependencies other than workers that keep their data through a kill, or through SIGTERM. */
+export function dependenciesSurviving(system: SystemDefinition, fault: 'kill' | 'restart'): readonly string[] {
   return [...dependenciesOf(system)]
-    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, 'restart'))
+    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, fault))
     .map(([name]) => name);
 }
 
@@ -184,7 +196,7 @@ export function restartableDependencies({ system }: SystemConfig): readonly stri
  * never stop.
  */
 export function dependencyRestart(run: ScenarioRun): Plan {
-  const names = restartableDependencies(run);
+  const names = dependenciesSurviving(run.system, 'restart');
   const nodes = run.repetition % 2 === 0 ? names.join('+') : wrappedAt(names, (run.repetition - 1) / 2);
   // A circuit breaker may open at the end of the outage, and stay open for 30 s, which is the
   // default recovery timeout. Allow 5 s more, so that the breaker has time to close.

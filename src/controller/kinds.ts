@@ -1,0 +1,40 @@
+// What a system's `kind` changes about its runs. This is the only file that imports services/, so
+// other code asks these rules instead of asking whether a system is a service.
+
+import type { FailedRequest } from '../checker/health/failed-requests.ts';
+import type { Checks, RecordedRun } from '../checker/health/recorded-run.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { RecordOperation } from '../history/operation.ts';
+import { services } from '../services/services.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import type { SystemKind } from '../system/kind.ts';
+import type { RunSpec } from './spec/run-spec.ts';
+
+interface KindRules {
+  /** Whether a request may fail or stay unanswered without a fault, as during an election. */
+  readonly mayFailRequests: boolean;
+  /** Whether a system that states no `failoverMs` must still serve clients after losing a node. */
+  failsOver(system: SystemDefinition): boolean;
+  /** How many operations the closing phase may start at once. */
+  readonly closingBatchSize: number;
+  /** Whether the load alone could make a correct system fail in this way. */
+  mayComeFromLoad(failure: FailedRequest): boolean;
+  /** Starts to record the events that `check` needs. */
+  watch?(cluster: Cluster, record: RecordOperation): void;
+  /** The checks that only this kind must pass. */
+  check?(spec: RunSpec, run: RecordedRun): Checks;
+  /** Explains an anomaly of those checks for the report. Returns null if it finds no cause. */
+  readonly findCause?: typeof services.rules.findCause;
+}
+
+const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
+  replicated: { mayFailRequests: true, failsOver: () => true, closingBatchSize: Infinity, mayComeFromLoad: () => true },
+  service: services.rules,
+};
+
+export function rulesOf(kind: SystemKind): KindRules {
+  return rulesByKind[kind];
+}
+
+/** The rules for dependencies, which a system of any kind may have. */
+export const { commonRules } = services;

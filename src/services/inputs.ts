@@ -1,0 +1,17 @@
+// What the rules for services need to know of a run. The controller is a higher layer, so these
+// types name the parts of its own that it passes down.
+
+/** The part of a `RunSpec` that services use. Its fields are documented there. */
+export interface ServiceSpec {
+  readonly backend: 'docker' | 'sim';
+  readonly nodes: readonly string[];
+  readonly opTimeoutMs: readonly [short: number, long: number];
+  readonly recoveryTimeoutMs: number;
+  readonly system: {
+    readonly failoverMs: number | null;
+    readonly fallbackMs: number;
+    readonly dependencies: readonly string[];
+    readonly optionalDependencies: readonly string[];
+    readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
+  };
+}

@@ -1,0 +1,37 @@
+// All that the rest of the harness knows of services. Only controller/kinds.ts imports this folder,
+// and it documents the fields.
+
+import type { FailedRequest } from '../checker/health/failed-requests.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { recordEvent } from '../history/events.ts';
+import type { RecordOperation } from '../history/operation.ts';
+import type { SystemDefinition } from '../system/definition.ts';
+import { checkService } from './checks/check-service.ts';
+import { mayBeTimeout } from './checks/errors.ts';
+import { checkHangs } from './checks/hangs.ts';
+import { optionalOutageRow } from './optional-outage.ts';
+import { withDependencyFaults } from './scenarios/dependency-faults.ts';
+import { scenarios } from './scenarios/table.ts';
+
+export const services = {
+  /**
+   * The rules for what surrounds a service: databases, stubs and cron jobs. A replicated system may
+   * have such dependencies too, so these apply to every kind.
+   */
+  commonRules: { scenarios, withDependencyFaults, checkHangs },
+
+  /** The rules for systems of the kind `service`. */
+  rules: {
+    mayFailRequests: false,
+    // A Node.js service may rely on a single instance or database.
+    failsOver: ({ program }: SystemDefinition) => program === undefined,
+    // A batch might overload a service.
+    closingBatchSize: 1,
+    // Load does not make a correct service return an immediate 5xx response, or lose a connection.
+    mayComeFromLoad: (failure: FailedRequest) => failure.kind === 'other' || mayBeTimeout(failure),
+    watch: (cluster: Cluster, record: RecordOperation) =>
+      cluster.inspector?.onShutdown((shutdown) => recordEvent(record, 'shutdown', shutdown, { node: shutdown.node })),
+    check: checkService,
+    findCause: optionalOutageRow,
+  },
+};
