@@ -2,11 +2,11 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { exitStatus } from '../src/api/status.ts';
+import { ruleRows } from '../src/checker/anomaly-kinds.ts';
 import { anomalyNames, sessionAnomalies, snapshotAnomalies } from '../src/checker/elle/anomalies.ts';
 import { consistencyModelNames } from '../src/checker/elle/models.ts';
 import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
-import { protocolRules } from '../src/checker/protocol.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
 import { machineLoad } from '../src/history/event-values.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
@@ -155,7 +155,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
         ...captured(sourceOf('checker/analyze.ts'), /\.\.\.checked, (\w+):/g),
       ],
     ],
-    'Raft invariants': [between('The rules are', '('), protocolRules],
+    'Raft invariants': [between('The rules are', '('), Object.keys(ruleRows)],
   },
   'docs/reference/workloads.md': {
     workloads: [table('| workload |'), namesOf(workloads)],

@@ -22,3 +22,17 @@ export function addToList<Key, Value>(lists: Map<Key, Value[]>, key: Key, value:
 export function addToSet<Key, Value>(sets: Map<Key, Set<Value>>, key: Key, value: Value): void {
   getOrCreate(sets, key, () => new Set<Value>()).add(value);
 }
+
+/** Groups items by a key, like `Map.groupBy`, which Node.js 20 lacks. */
+export function groupBy<Key, Item>(items: Iterable<Item>, keyOf: (item: Item) => Key): Map<Key, Item[]> {
+  const groups = new Map<Key, Item[]>();
+  for (const item of items) {
+    addToList(groups, keyOf(item), item);
+  }
+  return groups;
+}
+
+/** Keeps the first item with each key. */
+export function distinctBy<Item>(items: Iterable<Item>, keyOf: (item: Item) => unknown): Item[] {
+  return [...groupBy(items, keyOf).values()].map((group) => group[0]!);
+}

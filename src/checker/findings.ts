@@ -7,85 +7,17 @@
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
+import { anomalyKind, countAnomalies, type Family } from './anomaly-kinds.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
-import { describeRule, isProtocolRule, protocolRules, violationTitle } from './protocol.ts';
-import { type Anomaly, type AnomalyCollector, countAnomalies, type FaultRecord, type Finding } from './verdict.ts';
-
-const livenessRules = [
-  'stalled',
-  'stuck-request',
-  'spurious-election',
-  'spurious-error',
-  'bounded-resources',
-  'catch-up',
-  'true-status',
-  'handover',
-];
-
-/**
- * A *family* lists the kinds of anomalies that are symptoms of one defect, beginning with the kind
- * that best explains the rest. A kind that is not listed, such as that of a user's invariant, is a
- * family of its own.
- */
-const families: Readonly<Record<string, readonly string[]>> = {
-  loss: ['not-resumed', 'lost', 'vanished', 'torn-transaction'],
-  order: [
-    'split-brain',
-    'inconsistent-offsets',
-    'wrong-ack',
-    'realtime',
-    'nonmonotonic-send',
-    'int-nonmonotonic-send',
-    'fractured-revision',
-    'gap',
-    'poll-skip',
-    'went-back',
-    'nonmonotonic-poll',
-  ],
-  staleness: ['stale-read', 'stale', 'nonlinearizable'],
-  // This is separate from `staleness`: lag does not explain a stale read, because a replica that is
-  // behind must not serve linearizable reads at all.
-  'non-convergence': ['not-converged'],
-  isolation: [
-    'incompatible-order',
-    'cyclic-versions',
-    'G1a',
-    'dirty-update',
-    'G1b',
-    'precommitted-read',
-    'G0',
-    'G1c',
-    'lost-update',
-    'G-cursor',
-    'G-single',
-    'G-nonadjacent',
-    'G2-item',
-    'internal',
-    'fractured-read',
-    'causality-violation',
-    'long-fork',
-  ],
-  sessions: [
-    'read-your-writes',
-    'missing-your-writes',
-    'monotonic-reads',
-    'non-monotonic-reads',
-    'monotonic-writes',
-    'non-monotonic-writes',
-    'writes-follow-reads',
-    'missing-read-write-dependency',
-  ],
-  crash: ['node-crash', 'crash', 'assertion', 'out-of-memory', 'memory-error'],
-  liveness: ['no-recovery', 'no-progress', 'unexplained-timeout', ...livenessRules],
-  protocol: protocolRules,
-};
+import { describeRule, isProtocolRule } from './protocol.ts';
+import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.ts';
 
 /**
  * Maps a family to the families that it can cause. Such a consequence joins the finding of its
  * cause, unless the consequence appeared first.
  */
-const consequences: Readonly<Record<string, readonly string[]>> = {
+const consequences: Readonly<Partial<Record<Family, readonly Family[]>>> = {
   loss: ['order', 'staleness', 'non-convergence', 'isolation', 'sessions'],
   isolation: ['sessions'],
   crash: ['liveness'],
@@ -96,64 +28,6 @@ const consequences: Readonly<Record<string, readonly string[]>> = {
  * are concurrent.
  */
 export const concurrencyNs = 1e9;
-
-/** The rest of a title after its count, for one anomaly and for several. */
-const titles: Readonly<Record<string, readonly [one: string, several: string]>> = {
-  'not-resumed': ['stall outlasted the faults', 'stalls outlasted the faults'],
-  lost: ['write was lost', 'writes were lost'],
-  vanished: ['element was read and then vanished', 'elements were read and then vanished'],
-  duplicated: ['duplicate was found', 'duplicates were found'],
-  'split-brain': ['part of the log differs between nodes', 'parts of the log differ between nodes'],
-  realtime: ['write was ordered before an earlier one', 'writes were ordered before earlier ones'],
-  'failed-but-delivered': ['failed write was delivered', 'failed writes were delivered'],
-  'wrong-ack': ['acknowledgement was wrong', 'acknowledgements were wrong'],
-  gap: ['read skipped a part of the log', 'reads skipped parts of the log'],
-  'went-back': ['read went back in the log', 'reads went back in the log'],
-  'inconsistent-offsets': ['part of the log differs between responses', 'parts of the log differ between responses'],
-  'poll-skip': ['poll skipped records', 'polls skipped records'],
-  'nonmonotonic-poll': ['poll went back in the log', 'polls went back in the log'],
-  'nonmonotonic-send': ['record got too low an offset', 'records got too low an offset'],
-  'int-nonmonotonic-send': [
-    'send was reordered within its transaction',
-    'sends were reordered within their transactions',
-  ],
-  'precommitted-read': ['transaction was read before it committed', 'transactions were read before they committed'],
-  'torn-transaction': ['transaction was committed in part', 'transactions were committed in part'],
-  'fractured-revision': ['revision was delivered in part', 'revisions were delivered in part'],
-  'false-compaction': ['watch was wrongly cancelled as compacted', 'watches were wrongly cancelled as compacted'],
-  'stale-read': ['key had a stale read', 'keys had stale reads'],
-  'stale-version': ['operation returned too low a version', 'operations returned too low a version'],
-  'stale-token': ['fencing token did not increase', 'fencing tokens did not increase'],
-  'thin-air-read': ['key returned a value that nobody wrote', 'keys returned values that nobody wrote'],
-  nonlinearizable: ['key is not linearizable', 'keys are not linearizable'],
-  stale: ['read was stale', 'reads were stale'],
-  'not-converged': ['replica did not converge', 'replicas did not converge'],
-  'lost-update': ['update was overwritten unseen (lost update)', 'updates were overwritten unseen (lost update)'],
-  'incompatible-order': ['read saw an incompatible order', 'reads saw an incompatible order'],
-  oversold: ['item was oversold', 'items were oversold'],
-  'negative-balance': ['read had a negative balance', 'reads had a negative balance'],
-  diverged: ['divergence of replicas', 'divergences of replicas'],
-  'final-check': ['final check failed', 'final checks failed'],
-  hang: ['request or job never ended', 'requests or jobs never ended'],
-  'corrupt-result': ['operation returned corrupt data', 'operations returned corrupt data'],
-  'wrong-total': ['read had a wrong total', 'reads had a wrong total'],
-  'wrong-balance': ['read had wrong balances', 'reads had wrong balances'],
-  'out-of-bounds': ['read returned an impossible count', 'reads returned impossible counts'],
-  G1a: ['read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'],
-  G1b: ['read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'],
-  'unexplained-error': ['request failed, and no fault excuses it', 'requests failed, and no fault excuses them'],
-  'unexplained-timeout': [
-    'request timed out, and no fault excuses it',
-    'requests timed out, and no fault excuses them',
-  ],
-  'dropped-request': ['request was dropped in a graceful shutdown', 'requests were dropped in graceful shutdowns'],
-  'shutdown-timeout': ['graceful shutdown did not end in time', 'graceful shutdowns did not end in time'],
-  'node-crash': ['node crashed', 'node crashes occurred'],
-  'no-progress': [
-    'period had no progress despite a healthy majority',
-    'periods had no progress despite a healthy majority',
-  ],
-};
 
 /**
  * Groups a run's anomalies by cause. `listed` is `Results.anomalies`, and `all` also knows the
@@ -285,13 +159,13 @@ type Groups = Map<string, string[]>;
 function groupByFamily(kinds: readonly string[]): Groups {
   const groups: Groups = new Map();
   for (const kind of kinds) {
-    addToList(groups, familyOf(kind) ?? `only ${kind}`, kind);
+    addToList(groups, anomalyKind(kind).family ?? `only ${kind}`, kind);
   }
 
-  for (const [family, ranking] of Object.entries(families)) {
+  for (const [family, group] of groups) {
     // Violations of Raft's invariants stay in the order in which they happened.
     if (family !== 'protocol') {
-      groups.get(family)?.sort((a, b) => ranking.indexOf(baseKind(a)) - ranking.indexOf(baseKind(b)));
+      group.sort((a, b) => anomalyKind(a).rank - anomalyKind(b).rank);
     }
   }
   return groups;
@@ -319,13 +193,8 @@ function mergeGroup(groups: Groups, { from, into }: { readonly from: string; rea
   groups.delete(from);
 }
 
-/** The name of the family of a kind of anomaly, such as `isolation`. */
-export function familyOf(kind: string): string | undefined {
-  return Object.keys(families).find((name) => families[name]?.includes(baseKind(kind)));
-}
-
 function isIsolation(kind: string): boolean {
-  return familyOf(kind) === 'isolation';
+  return anomalyKind(kind).family === 'isolation';
 }
 
 /**
@@ -335,14 +204,6 @@ function isIsolation(kind: string): boolean {
 export function markKind({ kind, related = {} }: Finding): string {
   return isIsolation(kind) && Object.keys(related).some(isIsolation) ? 'transaction anomaly' : kind;
 }
-
-/** Strips the suffix `-process` or `-realtime`: `G-single-realtime` is a `G-single`. */
-function baseKind(kind: string): string {
-  return kind.replace(/-(process|realtime)$/, '');
-}
-
-/** One read can have many anomalies of these kinds: one for each element, range or partition. */
-const kindsOfReads = ['stale', 'gap', 'poll-skip', 'went-back', 'nonmonotonic-poll'];
 
 /**
  * Returns a finding's title. Its number counts the things that the title names, such as reads or
@@ -364,7 +225,7 @@ function countedTitle(kind: string, { listed, all, overview: { acknowledged } }:
   // log checker instead reports every stale read of a log's last position (`end`), so it needs the
   // title of `stale`, which counts reads.
   const isOfLog = kind === 'stale-read' && examples.some(({ details }) => 'end' in recordOf(details));
-  const marks = kindsOfReads.includes(kind) ? all.marks(kind) : [];
+  const marks = anomalyKind(kind).countsReads ? all.marks(kind) : [];
   const repeatCount = marks.length - new Set(marks).size;
   return titleOf(isOfLog ? 'stale' : kind, count - repeatCount, acknowledged);
 }
@@ -374,24 +235,7 @@ function titleOf(kind: string, count: number, acknowledged: number): string {
     const verb = count === 1 ? 'was' : 'were';
     return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${verb} lost`;
   }
-  if (kind === 'no-recovery') {
-    return 'The system did not recover after the faults were healed';
-  }
-  // This title has no count, because one violation can make every later read of a session an
-  // anomaly.
-  if (familyOf(kind) === 'sessions') {
-    return `A session guarantee was violated (${kind})`;
-  }
-  if (isProtocolRule(kind)) {
-    return violationTitle(kind);
-  }
-  const isCycle = ['G0', 'G1c', 'G2', 'G-'].some((prefix) => kind.startsWith(prefix));
-  if (isCycle) {
-    return `${plural(count, 'cycle')} of transactions (${kind})`;
-  }
-  const title = Object.hasOwn(titles, kind) ? titles[kind] : undefined;
-  const [one, several] = title ?? [`${kind} anomaly`, `${kind} anomalies`];
-  return plural(count, one, several);
+  return anomalyKind(kind).title(count, kind);
 }
 
 /**

@@ -1,4 +1,4 @@
-// The names of Raft's invariants, and the `protocol` checker. The invariants, also called *rules*,
+// Defines Raft's invariants, and the `protocol` checker. The invariants, also called *rules*,
 // are evaluated in src/raft-rules, and each violation is recorded in the history. The checker only
 // reports those records. Two rules, `checkElectionSafety` and `checkDurableVote`, are implemented
 // here, because they also apply to the role and term that any system reports through its `status`
@@ -8,6 +8,7 @@ import { plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
 import { eventsOf, lastEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
+import { anomalyKind, ruleRows } from './anomaly-kinds.ts';
 import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
 
 /**
@@ -69,106 +70,16 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `handover`: a leader that shuts down or whose disk hangs transfers its leadership to a node
  *   that is able to serve requests.
  */
-export type ProtocolRule = (typeof protocolRules)[number];
-
-/**
- * The Raft invariants about the nodes' internal state, as opposed to what their callers observe. A
- * violation of one may be the root cause of a run's other anomalies.
- */
-const nodeRules = [
-  'election-safety',
-  'one-vote',
-  'election-restriction',
-  'vote-majority',
-  'leader-append-only',
-  'leader-completeness',
-  'log-matching',
-  'commit-majority',
-  'commit-term',
-  'state-machine-safety',
-  'follower-progress',
-  'durable-vote',
-  'durable-log',
-  'snapshot',
-  'current-term',
-  'election-timer',
-  'one-change',
-  'spurious-rejection',
-] as const;
-
-export const protocolRules = [
-  ...nodeRules,
-  'fresh-read',
-  'current-leader',
-  'same-delivery',
-  'delivered-once',
-  'premature-ack',
-  'application',
-  'stuck-request',
-  'late-request',
-  'membership-change',
-  'spurious-election',
-  'spurious-error',
-  'stalled',
-  'bounded-resources',
-  'catch-up',
-  'true-status',
-  'handover',
-] as const;
-
-/**
- * A short form of each rule, which is printed beside its name. `ProtocolRule` has the full
- * definitions.
- */
-const ruleSummaries: Readonly<Record<ProtocolRule, string>> = {
-  'election-safety': 'a term must have at most one leader',
-  'one-vote': 'a node must vote only once in a term',
-  'election-restriction': 'a candidate with an older log must get no vote',
-  'vote-majority': 'a leader must have the votes of a majority',
-  'leader-append-only': 'a leader must not remove its own entries',
-  'leader-completeness': 'a leader must have all committed entries',
-  'log-matching': 'logs that share an entry must agree up to it',
-  'commit-majority': 'a majority must store each committed entry',
-  'commit-term': 'a leader must not commit older terms by counting replicas',
-  'state-machine-safety': 'a committed entry must never change or vanish',
-  'follower-progress': 'a follower must have the entries that its leader counts on',
-  'durable-vote': 'the term and the vote must survive a restart',
-  'durable-log': 'stored entries must survive a restart',
-  snapshot: 'a snapshot must match the log that it replaces',
-  'current-term': 'a node must adopt newer terms and ignore older ones',
-  'election-timer': 'the election timer must restart and fire as Raft prescribes',
-  'one-change': 'membership changes must take effect one at a time',
-  'spurious-rejection': 'a node must not reject votes or entries without cause',
-  'fresh-read': 'a read must see all earlier commits',
-  'current-leader': 'a deposed leader must not serve reads',
-  'same-delivery': 'all nodes must apply the same messages',
-  'delivered-once': "a session's messages must be applied once, in order",
-  'premature-ack': 'an acknowledged write must be committed, and a refused one must not be',
-  application: 'a node must keep what its application has not saved',
-  'stuck-request': 'every request must get a response',
-  'late-request': 'a request that has failed must not be sent',
-  'membership-change': 'membership changes must be safe, and reach all nodes',
-  'spurious-election': 'a healthy cluster must keep its leader',
-  'spurious-error': 'a request must not fail without cause',
-  stalled: 'healthy nodes must make progress',
-  'bounded-resources': 'logs and queues must not grow without limit',
-  'catch-up': 'one snapshot must be enough for a follower to catch up',
-  'true-status': "a node's status and metrics must be true",
-  handover: 'a leader that cannot go on must hand over',
-};
+export type ProtocolRule = keyof typeof ruleRows;
 
 /** Returns the name of a rule, followed by what it demands. */
 export function describeRule(rule: string): string {
-  return isProtocolRule(rule) ? `${rule} (${ruleSummaries[rule]})` : rule;
-}
-
-export function violationTitle(rule: string): string {
-  return `A Raft invariant was violated (${rule})${isProtocolRule(rule) ? `: ${ruleSummaries[rule]}` : ''}`;
+  return isProtocolRule(rule) ? `${rule} (${ruleRows[rule].demand})` : rule;
 }
 
 /** Whether an anomaly of this kind is a violation of a Raft invariant. */
 export function isProtocolRule(kind: string): kind is ProtocolRule {
-  return (protocolRules as readonly string[]).includes(kind);
+  return Object.hasOwn(ruleRows, kind);
 }
 
 /**
@@ -181,7 +92,7 @@ export function isProtocolRule(kind: string): kind is ProtocolRule {
  */
 export function sortRootCausesFirst(anomalies: readonly Anomaly[]): readonly Anomaly[] {
   const rank = ({ kind }: Anomaly): number => {
-    if ((nodeRules as readonly string[]).includes(kind)) {
+    if (anomalyKind(kind).isInternal) {
       return 0;
     }
     return isProtocolRule(kind) ? 2 : 1;

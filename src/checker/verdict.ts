@@ -7,9 +7,9 @@
 // To keep results small, only the first few anomalies of each kind are *listed*, that is, described
 // in full. The others are only counted.
 
-import { plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
+import { countAnomalies } from './anomaly-kinds.ts';
 
 /**
  * A verdict: true if everything was checked and found valid, false if there is an anomaly, and
@@ -379,25 +379,6 @@ export function lastOutputLine(output: string): string | null {
   const line = output.split('\n').findLast((candidate) => candidate.trim() !== '');
   const timestampOrPeriod = /^\d{4}-\d\d-\d\d[T ]\S+ |\.$/g;
   return line === undefined ? null : line.trim().replace(timestampOrPeriod, '');
-}
-
-/**
- * Nouns for the kinds of anomalies whose names would be unclear after a number, as in `3 realtime`.
- */
-const anomalyNouns: ReadonlyMap<string, readonly [one: string, several?: string]> = new Map([
-  ['lost', ['lost write']],
-  ['stale-read', ['stale read']],
-  ['realtime', ['write out of real-time order', 'writes out of real-time order']],
-  ['split-brain', ["conflict between nodes' logs", "conflicts between nodes' logs"]],
-  ['wrong-ack', ['wrong acknowledgement']],
-  ['went-back', ['step back by a reader', 'steps back by readers']],
-  ['not-converged', ['failure to catch up', 'failures to catch up']],
-]);
-
-/** Counts the anomalies of one kind, as in `2 duplicated` or `3 stale reads`. */
-export function countAnomalies(kind: string, count: number): string {
-  const [one, several] = anomalyNouns.get(kind) ?? [kind, kind];
-  return plural(count, one, several);
 }
 
 const maxListedPerKind = 10;

@@ -8,14 +8,13 @@
 //   invariant: stalled, or liveness      a lack of progress that no violation or crash explains
 //
 // Signatures need no traces, because the runs of a swarm have none.
-//
-// A *violation* breaks one of Raft's rules inside the nodes, whereas a *wrong result* is visible to
-// clients.
+// `checker/anomaly-kinds.ts` gives each kind of anomaly its category and its family.
 
 import { parse } from 'node:path';
-import { addToList } from '../base/multimap.ts';
-import { concurrencyNs, familyOf } from '../checker/findings.ts';
-import { isProtocolRule, violationTitle } from '../checker/protocol.ts';
+import { addToList, distinctBy } from '../base/multimap.ts';
+import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
+import { concurrencyNs } from '../checker/findings.ts';
+import { isProtocolRule } from '../checker/protocol.ts';
 import { type Anomaly, asSentence, lastOutputLine, type Results } from '../checker/verdict.ts';
 import { eventsOf, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -73,7 +72,7 @@ export function crashSignaturesOf(crashes: readonly Anomaly[]): Signature[] {
 }
 
 function distinct(all: readonly Failure[]): Failure[] {
-  return all.filter(({ signature }, index) => all.findIndex((other) => other.signature.id === signature.id) === index);
+  return distinctBy(all, ({ signature }) => signature.id);
 }
 
 interface InvalidRun {
@@ -90,28 +89,13 @@ function clientOf({ workload: { name, module } }: SignedSpec): string {
   return workloads.find((builtIn) => module === null && builtIn.name === name)?.client ?? name;
 }
 
-type Category = 'rule' | 'result' | 'crash' | 'log' | 'error' | 'hang' | 'shutdown' | 'stall';
-
-const categories = new Map<string, Category>([
-  ['node-crash', 'crash'],
-  ['unexplained-error', 'error'],
-  ['hang', 'hang'],
-  // These two Raft rules count as liveness failures, because violating them only causes delays.
-  ['spurious-rejection', 'stall'],
-  ['election-timer', 'stall'],
-  ['dropped-request', 'shutdown'],
-  ['shutdown-timeout', 'shutdown'],
-]);
-
-/** Classifies an anomaly. An unknown kind, such as a user's invariant, counts as a wrong result. */
+/** A line in a log may have any kind, because users name their own patterns. */
 function categoryOf({ kind }: Anomaly, { checkers }: Results): Category {
-  if (checkers['logs']?.anomalies.some((logged) => logged.kind === kind)) {
-    return 'log';
-  }
-  if (familyOf(kind) === 'liveness') {
-    return 'stall';
-  }
-  return categories.get(kind) ?? (isProtocolRule(kind) ? 'rule' : 'result');
+  return checkers['logs']?.anomalies.some((logged) => logged.kind === kind) ? 'log' : anomalyKind(kind).category;
+}
+
+function familyOrKind({ kind }: Pick<Anomaly, 'kind'>): string {
+  return anomalyKind(kind).family ?? kind;
 }
 
 /** Returns the anomalies of some categories, in the order in which they were proven. */
@@ -136,25 +120,20 @@ function provenNs({ kind, operations }: Anomaly, { history }: InvalidRun): numbe
 
 function toFailure(
   anomaly: Anomaly,
-  {
-    severity,
-    symptom,
-    title,
-    workload = null,
-    source = null,
-  }: Pick<Signature, 'severity' | 'symptom' | 'title'> & Partial<Pick<Signature, 'workload' | 'source'>>,
+  category: Category,
+  symptom: string,
+  title: string,
+  workload: string | null = null,
 ): Failure {
   const id = workload === null ? symptom : `${symptom} in ${workload}`;
+  const severity = severityByCategory[category];
+  const source = category === 'crash' || category === 'error' ? detailOf(anomaly, 'source') : null;
   return { signature: { id, severity, workload, symptom, title, sentence: anomaly.sentence, source }, anomaly };
 }
 
-function ruleFailure(anomaly: Anomaly, severity: Signature['severity']): Failure {
-  const { kind } = anomaly;
-  return toFailure(anomaly, {
-    severity,
-    symptom: `invariant: ${kind}`,
-    title: violationTitle(kind),
-  });
+function ruleFailure(anomaly: Anomaly): Failure {
+  const { category, title } = anomalyKind(anomaly.kind);
+  return toFailure(anomaly, category, `invariant: ${anomaly.kind}`, title(1, anomaly.kind));
 }
 
 /**
@@ -184,24 +163,23 @@ function safetyFailures(run: InvalidRun): Failure[] {
   const consequences = anomaliesIn(run, 'result').filter((each) => !precedesViolation(each));
   const anomaly = anomalies.find((each) => each === violation || consequences.includes(each))!;
   const later = [...consequences, ...anomaliesIn(run, 'rule')];
-  return [...subsume([{ ...ruleFailure(violation, 'safety'), anomaly }], later, run), ...own];
+  return [...subsume([{ ...ruleFailure(violation), anomaly }], later, run), ...own];
 }
 
 /** Sets each failure's `subsumed` to the signatures that `consequences` would have on their own. */
 function subsume(failures: readonly Failure[], consequences: readonly Anomaly[], run: InvalidRun): Failure[] {
-  const kinds = [...new Set(consequences.map(({ kind }) => kind))];
-  const families = kinds.map((kind) => familyOf(kind) ?? kind);
-  const signatures = kinds.flatMap((kind, index) => {
-    const alike = consequences.filter((each) => each.kind === kind);
-    if (isProtocolRule(kind)) {
-      return ruleFailure(alike[0]!, 'safety').signature;
+  // A family of wrong results gets only one signature, but each rule gets its own.
+  const examples = distinctBy(consequences, (each) => (isProtocolRule(each.kind) ? each.kind : familyOrKind(each)));
+  const signatures = examples.flatMap((example) => {
+    if (isProtocolRule(example.kind)) {
+      return ruleFailure(example).signature;
     }
-    // Related kinds of anomaly form a family, which gets only one signature.
-    const family = families[index]!;
-    const isCovered =
-      families.indexOf(family) < index ||
-      failures.some(({ signature, anomaly }) => signature.workload !== null && familyOf(anomaly.kind) === family);
-    return isCovered ? [] : resultFailures(titleOf(alike[0]!, run), alike, run).map(({ signature }) => signature);
+    const alike = consequences.filter(({ kind }) => kind === example.kind);
+    const isCovered = failures.some(
+      ({ signature, anomaly }) =>
+        signature.workload !== null && anomalyKind(anomaly.kind).family === familyOrKind(example),
+    );
+    return isCovered ? [] : resultFailures(titleOf(example, run), alike, run).map(({ signature }) => signature);
   });
   return failures.map(({ signature, anomaly }) => {
     const subsumed = distinctSignatures([signature, ...signatures]).slice(1);
@@ -211,22 +189,18 @@ function subsume(failures: readonly Failure[], consequences: readonly Anomaly[],
 
 /** Keeps the first signature with each id. */
 export function distinctSignatures(signatures: readonly Signature[]): Signature[] {
-  return signatures.filter(({ id }, index) => signatures.findIndex((other) => other.id === id) === index);
+  return distinctBy(signatures, ({ id }) => id);
 }
 
 /** Turns wrong results that clients saw into failures. All `anomalies` must have the same kind. */
 function resultFailures(title: string, anomalies: readonly Anomaly[], run: InvalidRun): Failure[] {
   return anomalies.map((anomaly) => {
-    const { kind } = anomaly;
-    // These checks look at the system's state, whichever workload has produced it, so their ids
-    // omit the workload.
-    if (kind === 'final-check' || kind === 'diverged') {
-      const symptom = [kind, detailOf(anomaly, 'check')].filter(Boolean).join(': ');
-      return toFailure(anomaly, { severity: 'safety', symptom, title });
+    if (anomalyKind(anomaly.kind).isOfState) {
+      return toFailure(anomaly, 'result', withDetail(anomaly.kind, anomaly, 'check'), title);
     }
-    const family = familyOf(kind) ?? kind;
+    const family = familyOrKind(anomaly);
     const symptom = family === 'loss' && needsPowerCut(anomalies, run) ? 'loss after a power cut' : family;
-    return toFailure(anomaly, { severity: 'safety', symptom, title, workload: run.workload });
+    return toFailure(anomaly, 'result', symptom, title, run.workload);
   });
 }
 
@@ -253,7 +227,7 @@ function needsPowerCut(losses: readonly Anomaly[], run: InvalidRun): boolean {
 function crashFailures(run: InvalidRun): Failure[] {
   const crashes = anomaliesIn(run, 'crash');
   const isCrashReport = ({ kind, nodes }: Anomaly): boolean =>
-    familyOf(kind) === 'crash' && crashes.some((crash) => crash.nodes?.[0] === nodes?.[0]);
+    anomalyKind(kind).family === 'crash' && crashes.some((crash) => crash.nodes?.[0] === nodes?.[0]);
   // An error after a crash is attributed to the crash, unless it has a source location, which shows
   // that running code produced it.
   const isOwnError = (error: Anomaly): boolean => detailOf(error, 'source') !== null || !follows(error, crashes, run);
@@ -262,22 +236,13 @@ function crashFailures(run: InvalidRun): Failure[] {
     .filter((line) => !isCrashReport(line))
     .map((line) => {
       const text = lastOutputLine(detailOf(line, 'text') ?? '') ?? '';
-      return toFailure(line, {
-        severity: 'crash',
-        symptom: `${line.kind}: ${mask(text)}`,
-        title: `A node logged: ${text}`,
-      });
+      return toFailure(line, 'log', `${line.kind}: ${mask(text)}`, `A node logged: ${text}`);
     });
   const errors = anomaliesIn(run, 'error')
     .filter(isOwnError)
     .map((error) => {
       const symptom = `error: ${withoutData(detailOf(error, 'error') ?? '')}${frameOf(error)}`;
-      return toFailure(error, {
-        severity: 'crash',
-        symptom,
-        title: titleOf(error, run),
-        source: detailOf(error, 'source'),
-      });
+      return toFailure(error, 'error', symptom, titleOf(error, run));
     });
   return [...crashes.map(crashFailure), ...logged, ...errors];
 }
@@ -288,12 +253,7 @@ function crashFailure(crash: Anomaly): Failure {
   // If the kernel killed the process, use that reason, because the last line of output is
   // unrelated.
   const message = detailOf(crash, 'killedBy') ?? line ?? 'no output';
-  return toFailure(crash, {
-    severity: 'crash',
-    symptom: `crash: ${mask(message)}${frameOf(crash)}`,
-    title: `A node crashed: ${message}`,
-    source: detailOf(crash, 'source'),
-  });
+  return toFailure(crash, 'crash', `crash: ${mask(message)}${frameOf(crash)}`, `A node crashed: ${message}`);
 }
 
 /**
@@ -325,7 +285,7 @@ function withoutData(message: string): string {
 
 function livenessFailures(run: InvalidRun): Failure[] {
   const toLiveness = (anomaly: Anomaly, symptom: string): Failure =>
-    toFailure(anomaly, { severity: 'liveness', symptom, title: titleOf(anomaly, run) });
+    toFailure(anomaly, anomalyKind(anomaly.kind).category, symptom, titleOf(anomaly, run));
 
   // The requests that hang later usually wait for the first.
   const hangs = anomaliesIn(run, 'hang').slice(0, 1);
@@ -338,12 +298,9 @@ function livenessFailures(run: InvalidRun): Failure[] {
   const stalls = anomaliesIn(run, 'stall').filter((stall) => !follows(stall, explanations, run));
   const violation = stalls.find(({ kind }) => isProtocolRule(kind));
   if (violation !== undefined) {
-    return [...failures, ruleFailure(violation, 'liveness')];
+    return [...failures, ruleFailure(violation)];
   }
-  return [
-    ...failures,
-    ...stalls.map((stall) => toLiveness(stall, ['liveness', detailOf(stall, 'action')].filter(Boolean).join(': '))),
-  ];
+  return [...failures, ...stalls.map((stall) => toLiveness(stall, withDetail('liveness', stall, 'action')))];
 }
 
 /**
@@ -367,23 +324,22 @@ function bareVerdicts({ results, workload }: InvalidRun, found: readonly Failure
     )
     .map(([name, { reason }]) => {
       const anomaly = { kind: name, sentence: asSentence(reason), operations: [] };
-      return toFailure(anomaly, {
-        severity: 'safety',
-        symptom: `check: ${name}`,
-        title: `The check ${name} failed`,
-        workload,
-      });
+      return toFailure(anomaly, 'result', `check: ${name}`, `The check ${name} failed`, workload);
     });
 }
 
 function titleOf(anomaly: Anomaly, { results }: InvalidRun): string {
-  const familyOrKind = ({ kind }: Pick<Anomaly, 'kind'>): string => familyOf(kind) ?? kind;
   return results.findings.find((finding) => familyOrKind(finding) === familyOrKind(anomaly))?.title ?? anomaly.sentence;
 }
 
 function detailOf({ details }: Anomaly, name: string): string | null {
   const value = details?.[name];
   return typeof value === 'string' ? value : null;
+}
+
+/** Appends a detail to a symptom, if the anomaly has it. */
+function withDetail(symptom: string, anomaly: Anomaly, name: string): string {
+  return [symptom, detailOf(anomaly, name)].filter(Boolean).join(': ');
 }
 
 const severities: readonly Signature['severity'][] = ['safety', 'crash', 'liveness'];

@@ -8,20 +8,14 @@ import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
+import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
-import {
-  type CheckerResult,
-  checkOutcome,
-  countAnomalies,
-  formatList,
-  type HardCaseRecord,
-  type Results,
-} from '../checker/verdict.ts';
+import { type CheckerResult, checkOutcome, formatList, type HardCaseRecord, type Results } from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { outOfTime } from '../history/event-values.ts';
@@ -167,15 +161,6 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
 }
 
 /**
- * Maps anomaly kinds of the total-order checker to the guarantee that they violate. All other kinds
- * violate the total order itself.
- */
-const violatedGuarantees: ReadonlyMap<string, string> = new Map([
-  ['stale-read', 'linearizability'],
-  ['not-converged', 'convergence'],
-]);
-
-/**
  * Splits the result of the total-order checker into three guarantees: total order, linearizability
  * and convergence. If one is violated, the others are shown as passed only if the order is intact
  * and every node's log was read to its end, in every round of final reads.
@@ -188,7 +173,7 @@ const violatedGuarantees: ReadonlyMap<string, string> = new Map([
 function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
   const { valid, reason, anomalies, unlisted = {}, stats = {}, otherRounds = [] } = check;
   const violations = new Map<string, string[]>();
-  const guaranteeOf = (kind: string): string => violatedGuarantees.get(kind) ?? 'total-order';
+  const guaranteeOf = (kind: string): string => anomalyKind(kind).guarantee ?? 'total-order';
   for (const kind of new Set(anomalies.map((anomaly) => anomaly.kind))) {
     const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
     addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));

@@ -14,7 +14,7 @@
 // that was handed out twice.
 
 import { plural } from '../../base/format.ts';
-import { familyOf } from '../../checker/findings.ts';
+import { anomalyKind } from '../../checker/anomaly-kinds.ts';
 import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { isNumber, type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
@@ -72,7 +72,7 @@ const endOf = ({ completion }: Pair): number => completion?.time ?? Number.POSIT
 export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evidence): MissingSync | null {
   const { focus } = evidence;
   const { kind, details } = focus.anomaly;
-  const isSymptom = symptoms.includes(familyOf(kind) ?? kind) || details?.['missing'] !== undefined;
+  const isSymptom = symptoms.includes(anomalyKind(kind).family ?? kind) || details?.['missing'] !== undefined;
   // A node that has lost a write may hand out the same ID again. But the loss cannot explain why a
   // single read contains a value twice, nor why the cluster stalls.
   const isReadTwice = kind === 'duplicated' && focus.operations.some(({ invocation }) => focus.isRead(invocation));
@@ -178,7 +178,7 @@ function suspectsOf(operation: Pair, lost: readonly StoredLostWrite[], evidence:
   const isBeforeAck = ({ timeNs }: StoredLostWrite) => timeNs <= endOf(operation) + toleranceNs;
   // A write may hold the value in a form that is not recognized: as binary data, or as a derived
   // number such as a sum or the next id. Anomalies about such numbers belong to no family.
-  const mayEncode = ({ isText }: StoredLostWrite) => !isText || familyOf(focus.anomaly.kind) === undefined;
+  const mayEncode = ({ isText }: StoredLostWrite) => !isText || anomalyKind(focus.anomaly.kind).family === undefined;
 
   // A disk write during the operation may belong to it even if the value is not recognized. A write
   // after the acknowledgement must contain both the value and the key.

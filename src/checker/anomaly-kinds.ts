@@ -1,0 +1,415 @@
+// The table of the kinds of anomalies: how each is grouped, identified across runs, and worded.
+//
+// To add a kind, report it from a checker, and give it a row in `rows`. A row lists only what
+// differs from `defaultRow`. A kind without a row, such as that of a user's invariant, gets the
+// defaults.
+
+import { plural } from '../base/format.ts';
+
+/** A set of kinds that are symptoms of one defect, and so form one finding. */
+export type Family =
+  | 'loss'
+  | 'order'
+  | 'staleness'
+  | 'non-convergence'
+  | 'isolation'
+  | 'sessions'
+  | 'crash'
+  | 'liveness'
+  | 'protocol';
+
+/**
+ * The severity of each category. A category says how `controller/signature.ts` identifies an
+ * anomaly across runs.
+ */
+export const severityByCategory = {
+  /** A wrong result that clients saw, identified by its family and the workload. */
+  result: 'safety',
+  /** A violation of one of Raft's safety rules, identified by the rule. */
+  rule: 'safety',
+  /** The exit of a process, identified by its last output. */
+  crash: 'crash',
+  /** A forbidden line in a node's log, identified by its text. */
+  log: 'crash',
+  /** A failed request, identified by its error. */
+  error: 'crash',
+  /** Work that never ended, identified by the request. */
+  hang: 'liveness',
+  /** A shutdown that was not graceful, identified by its kind. */
+  shutdown: 'liveness',
+  /** A lack of progress. It has a signature only if no rule, crash or hang explains it. */
+  stall: 'liveness',
+} as const;
+
+export type Category = keyof typeof severityByCategory;
+
+interface AnomalyKind {
+  /** Without a family, the kind forms a finding of its own. */
+  readonly family?: Family;
+  readonly category: Category;
+  /** Words the headline of a finding, such as `3 reads were stale`. */
+  readonly title: (count: number, kind: string) => string;
+  /** Replaces the kind's name after a number, where it would be unclear, as in `3 realtime`. */
+  readonly noun?: readonly [one: string, several?: string];
+  /** Explains the kind to readers who do not know the term. */
+  readonly description?: string | undefined;
+  /** The description if the anomaly is at a position of an ordered log. */
+  readonly logDescription?: string;
+  /** The guarantee of a broadcast that is violated, if it is not the total order itself. */
+  readonly guarantee?: 'linearizability' | 'convergence';
+  /** Set if the title counts reads, each of which may have an anomaly per element or range. */
+  readonly countsReads?: true;
+  /** Set if the system's state shows it, whatever the workload. Its signature then names none. */
+  readonly isOfState?: true;
+  /** What a rule of Raft demands. `ProtocolRule` has the full definitions. */
+  readonly demand?: string;
+  /** Set for a rule about the nodes' internal state, as opposed to what their callers observe. */
+  readonly isInternal?: true;
+}
+
+type Rows = Readonly<Record<string, Partial<AnomalyKind>>>;
+type Title = AnomalyKind['title'];
+
+const defaultRow: AnomalyKind = {
+  category: 'result',
+  title: (count, kind) => plural(count, `${kind} anomaly`, `${kind} anomalies`),
+};
+
+function counted(one: string, several: string): Title {
+  return (count) => plural(count, one, several);
+}
+
+const cycleTitle: Title = (count, kind) => `${plural(count, 'cycle')} of transactions (${kind})`;
+/** It has no count, because one violation can make every later read of a session an anomaly. */
+const sessionTitle: Title = (_, kind) => `A session guarantee was violated (${kind})`;
+const ruleTitle: Title = (_, kind) => `A Raft invariant was violated (${kind}): ${anomalyKind(kind).demand}`;
+
+/** Within a family, the kind that best explains the others comes first, and names the finding. */
+const rows: Rows = {
+  'not-resumed': { family: 'loss', title: counted('stall outlasted the faults', 'stalls outlasted the faults') },
+  lost: {
+    family: 'loss',
+    title: counted('write was lost', 'writes were lost'),
+    noun: ['lost write'],
+    logDescription: 'a write was acknowledged, but readers do not find it in its place in the log',
+  },
+  vanished: {
+    family: 'loss',
+    title: counted('element was read and then vanished', 'elements were read and then vanished'),
+  },
+  'torn-transaction': {
+    family: 'loss',
+    title: counted('transaction was committed in part', 'transactions were committed in part'),
+    logDescription: 'a transaction committed, but one of its records is not in the log',
+  },
+
+  'split-brain': {
+    family: 'order',
+    title: counted('part of the log differs between nodes', 'parts of the log differ between nodes'),
+    noun: ["conflict between nodes' logs", "conflicts between nodes' logs"],
+    logDescription: 'two responses have different entries in the same place in the log',
+  },
+  'inconsistent-offsets': {
+    family: 'order',
+    title: counted('part of the log differs between responses', 'parts of the log differ between responses'),
+    logDescription: 'two responses have different records at the same offset',
+  },
+  'wrong-ack': {
+    family: 'order',
+    title: counted('acknowledgement was wrong', 'acknowledgements were wrong'),
+    noun: ['wrong acknowledgement'],
+    logDescription: 'an acknowledgement names the wrong entry, or the wrong place in the log',
+  },
+  realtime: {
+    family: 'order',
+    title: counted('write was ordered before an earlier one', 'writes were ordered before earlier ones'),
+    noun: ['write out of real-time order', 'writes out of real-time order'],
+    logDescription: 'a write got a place that the log had already reached before the write began',
+  },
+  'nonmonotonic-send': {
+    family: 'order',
+    title: counted('record got too low an offset', 'records got too low an offset'),
+    logDescription: 'a record got an offset that the log had already reached before it was sent',
+  },
+  'int-nonmonotonic-send': {
+    family: 'order',
+    title: counted('send was reordered within its transaction', 'sends were reordered within their transactions'),
+    logDescription: 'the records of a transaction are not in the order in which it sent them',
+  },
+  'fractured-revision': {
+    family: 'order',
+    title: counted('revision was delivered in part', 'revisions were delivered in part'),
+    logDescription: 'one response had only some of the events of an atomic update',
+  },
+  gap: {
+    family: 'order',
+    title: counted('read skipped a part of the log', 'reads skipped parts of the log'),
+    logDescription: 'a part of the log was passed over without being delivered',
+    countsReads: true,
+  },
+  'poll-skip': {
+    family: 'order',
+    title: counted('poll skipped records', 'polls skipped records'),
+    logDescription: 'a consumer passed over a record without polling it',
+    countsReads: true,
+  },
+  'went-back': {
+    family: 'order',
+    title: counted('read went back in the log', 'reads went back in the log'),
+    noun: ['step back by a reader', 'steps back by readers'],
+    logDescription: 'a reader returned to a part of the log that it had already passed',
+    countsReads: true,
+  },
+  'nonmonotonic-poll': {
+    family: 'order',
+    title: counted('poll went back in the log', 'polls went back in the log'),
+    logDescription: 'a consumer returned to an offset that it had already passed',
+    countsReads: true,
+  },
+
+  'stale-read': {
+    family: 'staleness',
+    title: counted('key had a stale read', 'keys had stale reads'),
+    noun: ['stale read'],
+    description: 'a read returned a value that had already been overwritten',
+    logDescription: 'a read found the log shorter than it was before the read began',
+    guarantee: 'linearizability',
+  },
+  stale: { family: 'staleness', title: counted('read was stale', 'reads were stale'), countsReads: true },
+  nonlinearizable: {
+    family: 'staleness',
+    title: counted('key is not linearizable', 'keys are not linearizable'),
+    description: 'no order of the operations explains what they returned',
+  },
+
+  // This is separate from `staleness`: lag does not explain a stale read, because a replica that is
+  // behind must not serve linearizable reads at all.
+  'not-converged': {
+    family: 'non-convergence',
+    title: counted('replica did not converge', 'replicas did not converge'),
+    noun: ['failure to catch up', 'failures to catch up'],
+    logDescription: 'a reader had time to catch up, but still lacks the end of the log',
+    guarantee: 'convergence',
+  },
+
+  'incompatible-order': {
+    family: 'isolation',
+    title: counted('read saw an incompatible order', 'reads saw an incompatible order'),
+  },
+  'cyclic-versions': { family: 'isolation' },
+  G1a: {
+    family: 'isolation',
+    title: counted('read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'),
+    description: 'aborted read: a transaction saw the write of one that failed',
+    logDescription: 'aborted read: a consumer polled a record whose send or transaction had definitely failed',
+  },
+  'dirty-update': { family: 'isolation' },
+  G1b: {
+    family: 'isolation',
+    title: counted('read saw an intermediate write (G1b)', 'reads saw intermediate writes (G1b)'),
+    description: 'intermediate read: a transaction saw a write that the writing transaction later overwrote',
+  },
+  'precommitted-read': {
+    family: 'isolation',
+    title: counted('transaction was read before it committed', 'transactions were read before they committed'),
+    logDescription: 'a consumer polled a record of a transaction that was still open',
+  },
+  G0: {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'dirty write: transactions overwrote each other’s writes in different orders',
+  },
+  G1c: {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'circular information flow: transactions saw each other’s writes, so none can have come first',
+    logDescription:
+      'circular information flow: transactions polled each other’s records, so none can have committed first',
+  },
+  'lost-update': {
+    family: 'isolation',
+    title: counted('update was overwritten unseen (lost update)', 'updates were overwritten unseen (lost update)'),
+    description: 'several transactions read the same version and overwrote it, so all but one update is lost',
+  },
+  'G-cursor': { family: 'isolation', title: cycleTitle },
+  'G-single': {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'read skew, or a stale read: a transaction missed a write, though it is ordered after that write',
+  },
+  'G-nonadjacent': {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'a dependency cycle has several read-write anti-dependencies, no two of them adjacent',
+  },
+  'G2-item': {
+    family: 'isolation',
+    title: cycleTitle,
+    description: 'write skew: transactions missed each other’s writes, so none can have come first',
+  },
+  internal: { family: 'isolation', description: 'a transaction did not see what it had itself read or written before' },
+  'fractured-read': { family: 'isolation' },
+  'causality-violation': { family: 'isolation' },
+  'long-fork': { family: 'isolation' },
+
+  'read-your-writes': { family: 'sessions', title: sessionTitle },
+  'missing-your-writes': { family: 'sessions', title: sessionTitle },
+  'monotonic-reads': { family: 'sessions', title: sessionTitle },
+  'non-monotonic-reads': { family: 'sessions', title: sessionTitle },
+  'monotonic-writes': { family: 'sessions', title: sessionTitle },
+  'non-monotonic-writes': { family: 'sessions', title: sessionTitle },
+  'writes-follow-reads': { family: 'sessions', title: sessionTitle },
+  'missing-read-write-dependency': { family: 'sessions', title: sessionTitle },
+
+  'node-crash': { family: 'crash', category: 'crash', title: counted('node crashed', 'node crashes occurred') },
+  crash: { family: 'crash' },
+  assertion: { family: 'crash' },
+  'out-of-memory': { family: 'crash' },
+  'memory-error': { family: 'crash' },
+
+  'no-recovery': {
+    family: 'liveness',
+    category: 'stall',
+    title: () => 'The system did not recover after the faults were healed',
+  },
+  'no-progress': {
+    family: 'liveness',
+    category: 'stall',
+    title: counted(
+      'period had no progress despite a healthy majority',
+      'periods had no progress despite a healthy majority',
+    ),
+  },
+  'unexplained-timeout': {
+    family: 'liveness',
+    category: 'stall',
+    title: counted('request timed out, and no fault excuses it', 'requests timed out, and no fault excuses them'),
+  },
+
+  'unexplained-error': {
+    category: 'error',
+    title: counted('request failed, and no fault excuses it', 'requests failed, and no fault excuses them'),
+  },
+  hang: { category: 'hang', title: counted('request or job never ended', 'requests or jobs never ended') },
+  'dropped-request': {
+    category: 'shutdown',
+    title: counted('request was dropped in a graceful shutdown', 'requests were dropped in graceful shutdowns'),
+  },
+  'shutdown-timeout': {
+    category: 'shutdown',
+    title: counted('graceful shutdown did not end in time', 'graceful shutdowns did not end in time'),
+  },
+  duplicated: {
+    title: counted('duplicate was found', 'duplicates were found'),
+    logDescription: 'one write was delivered twice',
+  },
+  'failed-but-delivered': {
+    title: counted('failed write was delivered', 'failed writes were delivered'),
+    logDescription: 'a reader got an entry although its write had definitely failed',
+  },
+  'false-compaction': {
+    title: counted('watch was wrongly cancelled as compacted', 'watches were wrongly cancelled as compacted'),
+    logDescription: 'a watch was cancelled, although the revisions that it needed had not been compacted',
+  },
+  'stale-version': {
+    title: counted('operation returned too low a version', 'operations returned too low a version'),
+    description: 'a version went back, or a write did not get a new one',
+  },
+  'stale-token': {
+    title: counted('fencing token did not increase', 'fencing tokens did not increase'),
+    description: 'a lock was granted with a token that cannot fence off an earlier holder',
+  },
+  'thin-air-read': {
+    title: counted('key returned a value that nobody wrote', 'keys returned values that nobody wrote'),
+    description: 'a read returned a value that was never written',
+  },
+  oversold: { title: counted('item was oversold', 'items were oversold') },
+  'negative-balance': { title: counted('read had a negative balance', 'reads had a negative balance') },
+  diverged: { title: counted('divergence of replicas', 'divergences of replicas'), isOfState: true },
+  'final-check': { title: counted('final check failed', 'final checks failed'), isOfState: true },
+  'corrupt-result': { title: counted('operation returned corrupt data', 'operations returned corrupt data') },
+  'wrong-total': { title: counted('read had a wrong total', 'reads had a wrong total') },
+  'wrong-balance': { title: counted('read had wrong balances', 'reads had wrong balances') },
+  'out-of-bounds': { title: counted('read returned an impossible count', 'reads returned impossible counts') },
+  'G-monotonic': { title: cycleTitle },
+  'G-update': { title: cycleTitle },
+  'future-read': { description: 'a transaction read one of its own writes before making it' },
+  phantom: { logDescription: 'a reader got an entry that nobody had written, or that it had not asked for' },
+};
+
+const safetyRule = { family: 'protocol', category: 'rule', title: ruleTitle } as const;
+const internalRule = { ...safetyRule, isInternal: true } as const;
+/** An internal rule whose violation only causes delays. */
+const delayRule = { ...internalRule, category: 'stall' } as const;
+const livenessRule = { family: 'liveness', category: 'stall', title: ruleTitle } as const;
+
+/** The rest of the table: Raft's invariants. They stand apart so that their names form a type. */
+export const ruleRows = {
+  'election-safety': { ...internalRule, demand: 'a term must have at most one leader' },
+  'one-vote': { ...internalRule, demand: 'a node must vote only once in a term' },
+  'election-restriction': { ...internalRule, demand: 'a candidate with an older log must get no vote' },
+  'vote-majority': { ...internalRule, demand: 'a leader must have the votes of a majority' },
+  'leader-append-only': { ...internalRule, demand: 'a leader must not remove its own entries' },
+  'leader-completeness': { ...internalRule, demand: 'a leader must have all committed entries' },
+  'log-matching': { ...internalRule, demand: 'logs that share an entry must agree up to it' },
+  'commit-majority': { ...internalRule, demand: 'a majority must store each committed entry' },
+  'commit-term': { ...internalRule, demand: 'a leader must not commit older terms by counting replicas' },
+  'state-machine-safety': { ...internalRule, demand: 'a committed entry must never change or vanish' },
+  'follower-progress': { ...internalRule, demand: 'a follower must have the entries that its leader counts on' },
+  'durable-vote': { ...internalRule, demand: 'the term and the vote must survive a restart' },
+  'durable-log': { ...internalRule, demand: 'stored entries must survive a restart' },
+  snapshot: { ...internalRule, demand: 'a snapshot must match the log that it replaces' },
+  'current-term': { ...internalRule, demand: 'a node must adopt newer terms and ignore older ones' },
+  'one-change': { ...internalRule, demand: 'membership changes must take effect one at a time' },
+  'election-timer': { ...delayRule, demand: 'the election timer must restart and fire as Raft prescribes' },
+  'spurious-rejection': { ...delayRule, demand: 'a node must not reject votes or entries without cause' },
+
+  'fresh-read': { ...safetyRule, demand: 'a read must see all earlier commits' },
+  'current-leader': { ...safetyRule, demand: 'a deposed leader must not serve reads' },
+  'same-delivery': { ...safetyRule, demand: 'all nodes must apply the same messages' },
+  'delivered-once': { ...safetyRule, demand: "a session's messages must be applied once, in order" },
+  'premature-ack': { ...safetyRule, demand: 'an acknowledged write must be committed, and a refused one must not be' },
+  application: { ...safetyRule, demand: 'a node must keep what its application has not saved' },
+  'late-request': { ...safetyRule, demand: 'a request that has failed must not be sent' },
+  'membership-change': { ...safetyRule, demand: 'membership changes must be safe, and reach all nodes' },
+
+  stalled: { ...livenessRule, demand: 'healthy nodes must make progress' },
+  'stuck-request': { ...livenessRule, demand: 'every request must get a response' },
+  'spurious-election': { ...livenessRule, demand: 'a healthy cluster must keep its leader' },
+  'spurious-error': { ...livenessRule, demand: 'a request must not fail without cause' },
+  'bounded-resources': { ...livenessRule, demand: 'logs and queues must not grow without limit' },
+  'catch-up': { ...livenessRule, demand: 'one snapshot must be enough for a follower to catch up' },
+  'true-status': { ...livenessRule, demand: "a node's status and metrics must be true" },
+  handover: { ...livenessRule, demand: 'a leader that cannot go on must hand over' },
+} satisfies Rows;
+
+/** A transaction anomaly has a variant for each further order that it needs: `G1c-realtime`. */
+const scopeDescriptions = {
+  process: 'taking per-process order into account',
+  realtime: 'taking real-time order into account',
+};
+
+interface RankedKind extends AnomalyKind {
+  /** The position of the kind's row in the table. */
+  readonly rank: number;
+}
+
+const table = new Map<string, RankedKind>();
+for (const [rank, [kind, given]] of Object.entries<Rows[string]>({ ...rows, ...ruleRows }).entries()) {
+  const row = { ...defaultRow, ...given, rank };
+  table.set(kind, row);
+  for (const [scope, note] of row.family === 'isolation' ? Object.entries(scopeDescriptions) : []) {
+    table.set(`${kind}-${scope}`, { ...row, description: row.description && `${row.description}; ${note}` });
+  }
+}
+
+/** Returns the row of a kind of anomaly, or the default row if it has none. */
+export function anomalyKind(kind: string): RankedKind {
+  return table.get(kind) ?? { ...defaultRow, rank: table.size };
+}
+
+/** Counts the anomalies of one kind, as in `2 duplicated` or `3 stale reads`. */
+export function countAnomalies(kind: string, count: number): string {
+  const [one, several] = anomalyKind(kind).noun ?? [kind, kind];
+  return plural(count, one, several);
+}
