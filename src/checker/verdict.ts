@@ -381,7 +381,7 @@ export function lastOutputLine(output: string): string | null {
   return line === undefined ? null : line.trim().replace(timestampOrPeriod, '');
 }
 
-const maxListedPerKind = 10;
+export const maxListedPerKind = 10;
 
 /** Collects anomalies, listing the first few of each kind and only counting the rest. */
 export class AnomalyCollector {

@@ -11,7 +11,7 @@
 // `checker/anomaly-kinds.ts` gives each kind of anomaly its category and its family.
 
 import { parse } from 'node:path';
-import { addToList, distinctBy } from '../base/multimap.ts';
+import { distinctBy, groupBy } from '../base/multimap.ts';
 import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
 import { concurrencyNs } from '../checker/findings.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
@@ -360,14 +360,9 @@ interface SignedRun {
 export function groupBySignature<Run extends SignedRun>(
   runs: readonly Run[],
 ): { readonly signature: Signature; readonly runs: readonly Run[] }[] {
-  const groups = new Map<string, Run[]>();
-  for (const run of runs) {
-    for (const { id } of run.signatures) {
-      addToList(groups, id, run);
-    }
-  }
-  return [...groups]
-    .map(([id, group]) => ({ signature: group[0]!.signatures.find((each) => each.id === id)!, runs: group }))
+  const occurrences = runs.flatMap((run) => run.signatures.map((signature) => ({ signature, run })));
+  return [...groupBy(occurrences, ({ signature }) => signature.id).values()]
+    .map((group) => ({ signature: group[0]!.signature, runs: group.map(({ run }) => run) }))
     .sort((a, b) => bySeverity(a.signature, b.signature) || b.runs.length - a.runs.length);
 }
 

@@ -1,4 +1,5 @@
 import { plural } from '../../base/format.ts';
+import { distinctBy } from '../../base/multimap.ts';
 import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -71,40 +72,37 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
     return { valid: true, reason: 'no node crashed', anomalies };
   }
 
-  const nodes = [...new Set(crashes.map(({ value }) => value.node))].sort();
-  const reason = `${plural(crashes.length, 'node crash', 'node crashes')} followed by a restart (${formatList(nodes)})`;
+  const reason = `${plural(crashes.length, 'node crash', 'node crashes')} followed by a restart (${nameNodes(crashes)})`;
   return { valid: true, reason, anomalies, stats: { restarts: crashes.length } };
 }
 
 type Crash = HarnessEvent<'node-crash'>;
+
+function nameNodes(crashes: readonly Crash[]): string {
+  return formatList([...new Set(crashes.map(({ value }) => value.node))].sort());
+}
 
 /**
  * Reports each node's first crash that had no external cause and was not followed by a supervisor's
  * restart. A nemesis may start the node again, but its later crashes usually follow from the first.
  */
 function crashAnomalies(crashes: readonly Crash[], origins: CrashOrigins | undefined): Anomaly[] {
-  const anomalies = new Map<string, Anomaly>();
-  for (const { index, value: crash } of crashes) {
-    const { node, restart, output, cause = 'itself' } = crash;
-    if (restart !== undefined || externalCauseOf(crash) !== null || anomalies.has(node)) {
-      continue;
-    }
-
+  const fatal = crashes.filter(({ value }) => value.restart === undefined && externalCauseOf(value) === null);
+  return distinctBy(fatal, ({ value }) => value.node).map(({ index, value: crash }) => {
+    const { node, output, cause = 'itself' } = crash;
     const ofNode = crashes.map(({ value }) => value).filter((other) => other.node === node);
     const earlier = ofNode.slice(0, ofNode.indexOf(crash));
     const isOfCrash = ({ error }: CrashOrigin, position: number): boolean =>
       error === undefined ? position === earlier.length : output.split('\n').at(-1)!.includes(error);
     const origin = origins?.get(node)?.findLast(isOfCrash) ?? {};
-    const sentence = `${describeCrash(crash)}${describeOrigin(origin)}${describeRestarts(earlier)}`;
-    anomalies.set(node, {
+    return {
       kind: 'node-crash',
-      sentence,
+      sentence: `${describeCrash(crash)}${describeOrigin(origin)}${describeRestarts(earlier)}`,
       operations: [index],
       nodes: [node],
       details: { output, ...origin, ...(cause !== 'itself' && { killedBy: cause }) },
-    });
-  }
-  return [...anomalies.values()];
+    };
+  });
 }
 
 function describeRestarts(crashes: readonly NodeCrashValue[]): string {
@@ -133,16 +131,11 @@ function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]
  * period of a Kubernetes eviction.
  */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
-  if (result.valid !== false) {
+  const killed = eventsOf(history, 'node-crash').find(({ value }) => externalCauseOf(value) !== null);
+  if (result.valid !== false || killed === undefined) {
     return result;
   }
-  const killed = eventsOf(history, 'node-crash')
-    .map(({ value }) => value)
-    .find((crash) => externalCauseOf(crash) !== null);
-  if (killed === undefined) {
-    return result;
-  }
-  const reason = `${result.reason.replace(/\.$/, '')}, but ${killed.node} was killed externally`;
+  const reason = `${killed.value.node} was killed externally, which may explain this: ${result.reason}`;
   return { valid: 'unknown', reason, anomalies: [], stats: result.stats ?? {} };
 }
 
@@ -164,16 +157,13 @@ function followsFault(history: readonly Operation[], timeNs: number): boolean {
  * not invalidate a run, but may be bugs.
  */
 export function restartWarnings(history: readonly Operation[]): readonly string[] {
-  const crashes = eventsOf(history, 'node-crash')
-    .map(({ value }) => value)
-    .filter(({ restart }) => restart !== undefined);
+  const crashes = eventsOf(history, 'node-crash').filter(({ value }) => value.restart !== undefined);
   const last = crashes.at(-1);
   if (last === undefined) {
     return [];
   }
-  const nodes = formatList([...new Set(crashes.map(({ node }) => node))].sort());
   const count = plural(crashes.length, 'crash', 'crashes');
-  return [`${count} of ${nodes}, each followed by a restart. ${describeCrash(last)}`];
+  return [`${count} of ${nameNodes(crashes)}, each followed by a restart. ${describeCrash(last.value)}`];
 }
 
 /**

@@ -1,4 +1,5 @@
 import { plural } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { CheckerResult } from '../verdict.ts';
@@ -8,17 +9,12 @@ import type { CheckerResult } from '../verdict.ts';
  * during faults, so these errors are not anomalies, but they are still worth reporting.
  */
 export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
-  const counts = new Map<string, number>();
   const errors = eventsOf(history, 'driver-error');
-  for (const { value } of errors) {
-    const { code } = value;
-    counts.set(code, (counts.get(code) ?? 0) + 1);
-  }
-  if (counts.size === 0) {
+  if (errors.length === 0) {
     return null;
   }
-  const codes = [...counts]
-    .map(([code, count]) => `${count} ${code === 'unknown' ? 'without a code' : code}`)
+  const codes = [...groupBy(errors, ({ value }) => value.code)]
+    .map(([code, alike]) => `${alike.length} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
   const reason = `drivers raised ${plural(errors.length, 'error')} outside of operations (${codes})`;
   return { valid: true, reason, anomalies: [], stats: { errors: errors.length } };

@@ -1,7 +1,7 @@
 // Says what a run did not test: nodes and leaders that no fault hit, and states that it never
 // reached. None of this changes the verdict. It tells the user how much a valid verdict means.
 
-import { addToSet } from '../../base/multimap.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
@@ -126,15 +126,11 @@ function hitsLeader(fault: FaultRecord, leaderships: readonly Leadership[]): boo
 }
 
 function uncuttableLinks(history: readonly Operation[]): readonly string[] {
-  const nodesByTarget = new Map<string, Set<string>>();
-  for (const { from, to, port, isOutside } of recordedConnections(history)) {
-    if (isOutside) {
-      addToSet(nodesByTarget, `${to}:${port}`, from);
-    }
-  }
-  return [...nodesByTarget].map(
-    ([to, nodes]) => `no fault can cut ${formatList([...nodes].sort())} off from ${to}, which is outside the cluster`,
-  );
+  const outside = recordedConnections(history).filter(({ isOutside }) => isOutside);
+  return [...groupBy(outside, ({ to, port }) => `${to}:${port}`)].map(([to, links]) => {
+    const nodes = formatList([...new Set(links.map(({ from }) => from))].sort());
+    return `no fault can cut ${nodes} off from ${to}, which is outside the cluster`;
+  });
 }
 
 /**

@@ -5,7 +5,7 @@
 
 import { plural } from '../../base/format.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, maxListedPerKind } from '../verdict.ts';
 
 /** A node's output or log file. */
 export interface NodeLog {
@@ -71,7 +71,6 @@ export const suspiciousPatterns: readonly LogPattern[] = [
 ];
 
 const maxLineLength = 300;
-const maxListedPerKind = 10;
 
 /**
  * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. In

@@ -82,23 +82,26 @@ export class MachineLoad {
       return null;
     }
 
-    const loads = this.#busy.map(({ load }) => load);
     const { nodesMs, controllerMs, slowThresholdMs = Number.POSITIVE_INFINITY, remedy } = this.#tolerance;
     const limitOf = (host: string): number => Math.min(host === 'controller' ? controllerMs : nodesMs, slowThresholdMs);
-    const worst = (template: string, select: (load: Delays) => DelaysByHost): string[] =>
-      describeWorstDelay(template, loads.map(select), limitOf);
+    // Describes the longest delay of one kind, if it exceeded its limit.
+    const worst = (kind: keyof Delays, describe: (delay: string) => string): string[] =>
+      this.#busy
+        .flatMap(({ load }) => Object.entries(load[kind]))
+        .filter(([host, delayMs]) => delayMs > limitOf(host))
+        .sort(([, a], [, b]) => b - a)
+        .slice(0, 1)
+        .map(([host, delayMs]) => `${describe(`${(delayMs / 1000).toFixed(1)} s`)} (${host})`);
     const delays = [
-      ...worst('timers were up to %s late', (load) => load.timersLateMs),
-      ...worst('nodes waited for a CPU for up to %s', (load) => load.processorWaitMs),
-      ...worst('small writes to the disk took up to %s', (load) => load.diskWriteMs),
+      ...worst('timersLateMs', (delay) => `timers were up to ${delay} late`),
+      ...worst('processorWaitMs', (delay) => `nodes waited for a CPU for up to ${delay}`),
+      ...worst('diskWriteMs', (delay) => `small writes to the disk took up to ${delay}`),
     ];
 
     const seconds = Math.ceil(this.stalledNs() / 1e9);
     return `The machine was too busy for ${seconds} s of the run: ${formatList(delays)}. ${remedy}`;
   }
 }
-
-type DelaysByHost = Readonly<Record<string, number>>;
 
 /**
  * Returns the fraction of a measurement interval, from 0 to 1, that counts as lost because the
@@ -114,23 +117,4 @@ export function stalledFraction(load: Delays, tolerance: DelayTolerance): number
     return 1;
   }
   return Math.max(0, 1 - slowThresholdMs / worstMs);
-}
-
-/**
- * Describes the longest delay that exceeded its limit, and names the affected node. Returns an
- * empty list if there is none.
- */
-function describeWorstDelay(
-  template: string,
-  loads: readonly DelaysByHost[],
-  limitOf: (host: string) => number,
-): string[] {
-  const exceeded = loads.flatMap(Object.entries<number>).filter(([host, delayMs]) => delayMs > limitOf(host));
-  const [worst] = exceeded.toSorted(([, a], [, b]) => b - a);
-  if (worst === undefined) {
-    return [];
-  }
-  const [host, delayMs] = worst;
-  const delay = `${(delayMs / 1000).toFixed(1)} s`;
-  return [`${template.replace('%s', delay)} (${host})`];
 }

@@ -46,12 +46,10 @@ const aftermathNs = 2e9;
  */
 export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
   const faultFreeTimesNs = timesNs.filter((timeNs) => !faults.some((fault) => isActiveAt(fault, timeNs)));
-  return faults.flatMap((fault, index) => {
-    const isBlamed =
-      timesNs.some((timeNs) => isActiveAt(fault, timeNs)) ||
-      faultFreeTimesNs.some((timeNs) => isActiveAt(fault, timeNs, aftermathNs));
-    return isBlamed ? [index] : [];
-  });
+  const isBlamed = (fault: FaultRecord): boolean =>
+    timesNs.some((timeNs) => isActiveAt(fault, timeNs)) ||
+    faultFreeTimesNs.some((timeNs) => isActiveAt(fault, timeNs, aftermathNs));
+  return indicesWhere(faults, isBlamed);
 }
 
 /**
@@ -106,9 +104,7 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
 
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
-    const overlapping = faults.flatMap((fault, index) =>
-      fault.startTime < toNs && endOf(fault) > fromNs ? [index] : [],
-    );
+    const overlapping = indicesWhere(faults, (fault) => fault.startTime < toNs && endOf(fault) > fromNs);
     const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs]);
 
     // A wait for the very first result is the system starting, unless a fault explains it.
@@ -149,11 +145,7 @@ function slowPeriods(requests: RequestTimes, servedNs: Float64Array): Period[] {
   return periods;
 }
 
-interface Gap {
-  readonly fromNs: number;
-  readonly toNs: number;
-  /** True if a result ended the gap, and false if the clients stopped first. */
-  readonly hasEnded: boolean;
+interface Gap extends Omit<Period, 'served'> {
   /** The number of results since the previous long gap, or since the clients became busy. */
   readonly servedBefore: number;
 }
@@ -307,43 +299,22 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
     return 'no';
   }
 
-  const threat = findQuorumThreat(faults, fault);
-  if (threat === null) {
+  // The set of active faults grows only when a fault starts, so only those times need checking.
+  const threats = faults
+    .map(({ startTime }) => faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime))
+    .filter((active) => active.length > 1 && active.includes(fault) && !preserveQuorum(active));
+  const hitsHalf = (active: readonly FaultRecord[]) => 2 * affectedNodes(active).size >= (fault.nodeCount ?? Infinity);
+  const certain = threats.find((active) => hitsHalf(active) || active.some(({ leavesQuorum }) => !leavesQuorum));
+  const threat = certain ?? threats.at(-1);
+  if (threat === undefined) {
     return 'yes';
   }
-  const answer = threat.isLost ? 'no' : 'uncertain';
-  return `${answer}, together with ${nameFaults(faults, threat.others)}`;
+  const others = indicesWhere(faults, (other) => other !== fault && threat.includes(other));
+  return `${certain === undefined ? 'uncertain' : 'no'}, together with ${nameFaults(faults, others)}`;
 }
 
-/** Other faults that, together with a given one, may have left no healthy majority. */
-interface QuorumThreat {
-  readonly others: readonly number[];
-  /** Whether the majority was certainly lost. */
-  readonly isLost: boolean;
-}
-
-/** Returns the first certain loss of the majority during a fault, or else the last possible one. */
-function findQuorumThreat(faults: readonly FaultRecord[], fault: FaultRecord): QuorumThreat | null {
-  let threat: QuorumThreat | null = null;
-  // The set of active faults grows only when a fault starts, so only those times need checking.
-  for (const { startTime } of faults) {
-    const active = faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime);
-    if (!active.includes(fault) || preserveQuorum(active)) {
-      continue;
-    }
-    const others = active.filter((other) => other !== fault).map((other) => faults.indexOf(other));
-    if (others.length === 0) {
-      continue;
-    }
-
-    const hitsHalf = fault.nodeCount !== undefined && 2 * affectedNodes(active).size >= fault.nodeCount;
-    const isLost = hitsHalf || active.some(({ leavesQuorum }) => !leavesQuorum);
-    threat = { others, isLost };
-    if (isLost) {
-      break;
-    }
-  }
-  return threat;
+function indicesWhere(faults: readonly FaultRecord[], test: (fault: FaultRecord) => boolean): number[] {
+  return faults.flatMap((fault, index) => (test(fault) ? [index] : []));
 }
 
 /** Names faults as all outputs number them, such as `F1 (partition) and F2 (kill)`. */

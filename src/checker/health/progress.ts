@@ -3,6 +3,7 @@
 // also have failed in it.
 
 import { formatElapsed, plural } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
@@ -10,7 +11,7 @@ import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts'
 import { describeRole } from './fault-coverage.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
-import { type HealthyWindow, healthyWindows, loadPauses, withoutPeriods } from './timeline.ts';
+import { type HealthyWindow, healthyWindows, loadPauses, type Period, withoutPeriods } from './timeline.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -74,14 +75,12 @@ export function checkProgress(
   );
   const stats = progressStats(attempts, windows);
 
+  const findOutages = (counted: readonly Attempt[], load?: MachineLoad): Outage[] =>
+    windows.flatMap((window) => longestOutage(window, counted, maxOutageNs, load) ?? []);
+
   const findings = new AnomalyCollector();
-  for (const window of windows) {
-    const outage = longestOutage(window, attempts, maxOutageNs, machine);
-    if (outage !== null) {
-      const anomaly = describeOutage(outage, window);
-      const sentence = `${anomaly.sentence}${describeLastReports(history, outage.endNs)}`;
-      findings.add('no-progress', anomaly.operations[0], () => ({ ...anomaly, sentence }));
-    }
+  for (const outage of findOutages(attempts, machine)) {
+    findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
     const reason = `no progress in ${findings.total} of ${plural(windows.length, 'window')} with a healthy majority`;
@@ -91,14 +90,10 @@ export function checkProgress(
   // Look for outages again, first counting the time lost to machine overload, and then also the
   // operations that were never sent. An outage that appears only now may be the fault of the
   // harness or its machine, so the verdict is unknown rather than false.
+  const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
   const doubt =
-    describeExcusedOutage(windows, attempts, maxOutageNs, 'an overloaded host may be the cause') ??
-    describeExcusedOutage(
-      windows,
-      withUnsent,
-      maxOutageNs,
-      'some operations were never sent, since no client was connected',
-    ) ??
+    excused(findOutages(attempts), 'an overloaded host may be the cause') ??
+    excused(findOutages(withUnsent), 'some operations were never sent, since no client was connected') ??
     describeAlwaysFailing(attempts);
   if (doubt !== null) {
     return { valid: 'unknown', reason: doubt, ...findings.result(), stats };
@@ -118,26 +113,6 @@ function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWi
   };
 }
 
-/**
- * Describes the first outage, followed by `excuse`, or returns null if there is none. Time lost to
- * an overloaded machine counts towards the outage here.
- */
-function describeExcusedOutage(
-  windows: readonly HealthyWindow[],
-  attempts: readonly Attempt[],
-  maxOutageNs: number,
-  excuse: string,
-): string | null {
-  for (const window of windows) {
-    const outage = longestOutage(window, attempts, maxOutageNs);
-    if (outage !== null) {
-      const withoutFullStop = describeOutage(outage, window).sentence.slice(0, -1);
-      return `${withoutFullStop}, but ${excuse}`;
-    }
-  }
-  return null;
-}
-
 /** Says what evidence there is that clients were served during faults. */
 function verdictWithoutOutage(
   history: readonly Operation[],
@@ -148,12 +123,10 @@ function verdictWithoutOutage(
   // "succeeded" then, because the run's other statistics do not count it as a success.
   const verb = attempts.some(({ outcome }) => outcome === 'declined') ? 'got a result' : 'succeeded';
   const inWindows = (count: number) => `in ${plural(count, 'window')} in which faults left a majority healthy`;
+  const describe = (count: number, windows: number) => `${plural(count, 'operation')} ${verb} ${inWindows(windows)}`;
 
   if (answeredInThese > 0) {
-    return {
-      valid: true,
-      reason: `${plural(answeredInThese, 'operation')} ${verb} ${inWindows(healthyWindowsUnderFault)}`,
-    };
+    return { valid: true, reason: describe(answeredInThese, healthyWindowsUnderFault) };
   }
   if (healthyWindowsUnderFault > 0) {
     return { valid: 'unknown', reason: `no operation succeeded ${inWindows(healthyWindowsUnderFault)}` };
@@ -169,7 +142,7 @@ function verdictWithoutOutage(
     return { valid: true, reason, untested: true };
   }
   const total = served.reduce((sum, count) => sum + count, 0);
-  return { valid: true, reason: `${plural(total, 'operation')} ${verb} ${inWindows(served.length)}` };
+  return { valid: true, reason: describe(total, served.length) };
 }
 
 /**
@@ -177,8 +150,7 @@ function verdictWithoutOutage(
  * Kinds with only a few attempts are ignored.
  */
 function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
-  for (const f of new Set(attempts.map(({ invocation }) => invocation.f))) {
-    const ofKind = attempts.filter(({ invocation }) => invocation.f === f);
+  for (const [f, ofKind] of groupBy(attempts, ({ invocation }) => invocation.f)) {
     if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'failed')) {
       continue;
     }
@@ -268,11 +240,10 @@ function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt)
   return isServed(outcome) && beginNs > window.beginNs && endNs < window.endNs;
 }
 
-interface Outage {
+interface Outage extends Period {
+  readonly window: HealthyWindow;
   /** The name of the operation that kept failing. */
   readonly f: string;
-  readonly beginNs: number;
-  readonly endNs: number;
   /** The attempts that healthy nodes did not serve during the outage. */
   readonly denied: readonly Attempt[];
 }
@@ -290,18 +261,17 @@ function longestOutage(
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
   const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
     !isFaulted(window, invocation.node) && !isFaulted(window, hungAt);
-  const isTooLong = ({ beginNs, endNs }: Gap): boolean =>
+  const isTooLong = ({ beginNs, endNs }: Period): boolean =>
     endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs;
 
   const outages: Outage[] = [];
-  for (const f of new Set(within.map(({ invocation }) => invocation.f))) {
-    const ofKind = within.filter(({ invocation }) => invocation.f === f);
+  for (const [f, ofKind] of groupBy(within, ({ invocation }) => invocation.f)) {
     for (const gap of gapsBetweenResponses(window, ofKind).filter(isTooLong)) {
       const denied = ofKind.filter(
         (attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs),
       );
       if (denied.length >= minFailuresPerOutage) {
-        outages.push({ f, ...gap, denied });
+        outages.push({ window, f, ...gap, denied });
       }
     }
   }
@@ -310,13 +280,11 @@ function longestOutage(
   return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a))[0] ?? null;
 }
 
-type Gap = Pick<Outage, 'beginNs' | 'endNs'>;
-
 /**
  * Returns the gaps between consecutive responses in a window. The first gap starts at the beginning
  * of the window, and the last gap extends to its end.
  */
-function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Gap[] {
+function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[]): Period[] {
   const responseTimes = attempts
     .filter(({ outcome, endNs }) => isServed(outcome) && endNs < window.endNs)
     .map(({ endNs }) => endNs)
@@ -333,7 +301,7 @@ function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[
  * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for
  *   longer than one election timeout (a fifth of `maxOutageNs`).
  */
-function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOutageNs: number): boolean {
+function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, maxOutageNs: number): boolean {
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
     return false;
   }
@@ -342,19 +310,27 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Gap, maxOut
   return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isServed(outcome);
 }
 
-function describeOutage({ f, beginNs, endNs, denied }: Outage, { faults }: HealthyWindow) {
-  const nodes = [...new Set(denied.flatMap(({ invocation }) => invocation.node ?? []))].sort();
+function toAnomaly(outage: Outage, history: readonly Operation[]) {
+  const { f, beginNs, endNs, denied } = outage;
+  return {
+    sentence: `${describeOutage(outage)}.${describeLastReports(history, endNs)}`,
+    operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
+    nodes: nodesOf(denied),
+    details: { f, beginNs, endNs, denied: denied.length },
+  };
+}
+
+function nodesOf(attempts: readonly Attempt[]): string[] {
+  return [...new Set(attempts.flatMap(({ invocation }) => invocation.node ?? []))].sort();
+}
+
+function describeOutage({ window: { faults }, f, beginNs, endNs, denied }: Outage): string {
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
   const faultContext =
     faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
   const period = `${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}`;
-  const failures = `${plural(denied.length, 'operation')} at ${formatList(nodes)} ${describeFates(denied)}`;
-  return {
-    sentence: `No ${f} succeeded for ${period}, ${faultContext}: ${failures}.`,
-    operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
-    nodes,
-    details: { f, beginNs, endNs, denied: denied.length },
-  };
+  const failures = `${plural(denied.length, 'operation')} at ${formatList(nodesOf(denied))} ${describeFates(denied)}`;
+  return `No ${f} succeeded for ${period}, ${faultContext}: ${failures}`;
 }
 
 /** Says how the operations of an outage ended. Some may have got a response after the outage. */
@@ -371,11 +347,11 @@ function describeFates(attempts: readonly Attempt[]): string {
  * without terms.
  */
 function describeLastReports(history: readonly Operation[], endNs: number): string {
-  const reports = eventsOf(history, 'node-role').flatMap(({ time = 0, value }) =>
-    time > endNs ? [] : [{ ...value, time }],
-  );
+  const reports = eventsOf(history, 'node-role').filter(({ time = 0 }) => time <= endNs);
   // A later report of a node replaces its earlier one in the map.
-  const last = [...new Map(reports.map((report) => [report.node, report])).values()];
-  const parts = last.map((report) => `${report.node} at ${formatElapsed(report.time)}: ${describeRole(report)}`).sort();
-  return last.some(({ term }) => term !== null) ? ` Status of ${parts.join('; ')}.` : '';
+  const last = [...new Map(reports.map((report) => [report.value.node, report])).values()];
+  const parts = last
+    .map(({ time = 0, value }) => `${value.node} at ${formatElapsed(time)}: ${describeRole(value)}`)
+    .sort();
+  return last.some(({ value }) => value.term !== null) ? ` Status of ${parts.join('; ')}.` : '';
 }

@@ -8,7 +8,7 @@ interface Claim {
   readonly node: string;
   readonly term: number | null;
   readonly fromNs: number;
-  toNs: number;
+  readonly toNs: number;
 }
 
 /**
@@ -48,26 +48,15 @@ export function twoLeaderWarnings(history: readonly Operation[]): string[] {
 }
 
 function findClaims(history: readonly Operation[]): Claim[] {
-  const claims: Claim[] = [];
-  const current = new Map<string, Claim>();
   // A claim that never changes lasts until the last client operation, because nodes are polled at
   // least until then.
   const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
 
-  for (const { time = 0, value } of eventsOf(history, 'node-role')) {
-    const { node, role, term } = value;
-    const previous = current.get(node);
-    if (previous !== undefined) {
-      previous.toNs = time - pollingDelayNs;
-    }
-    current.delete(node);
-
-    if (role !== 'leader') {
-      continue;
-    }
-    const claim = { node, term, fromNs: time, toNs: endNs - pollingDelayNs };
-    claims.push(claim);
-    current.set(node, claim);
-  }
-  return claims;
+  const reports = eventsOf(history, 'node-role');
+  return reports
+    .filter(({ value }) => value.role === 'leader')
+    .map(({ index, time = 0, value: { node, term } }) => {
+      const next = reports.find((report) => report.index > index && report.value.node === node);
+      return { node, term, fromNs: time, toNs: (next?.time ?? endNs) - pollingDelayNs };
+    });
 }
