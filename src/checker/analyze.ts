@@ -4,8 +4,7 @@
 //
 // An `Overview` holds a history's faults and operation counts.
 
-import { recordOf } from '../base/value-checks.ts';
-import { hasOnly } from '../history/fault-events.ts';
+import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
@@ -278,7 +277,7 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
  */
 function recordsEffect({ operations }: FaultRecord, { nemesis }: Overview): boolean {
   const injection = nemesis.get(operations[0] ?? 0);
-  return 'fault' in recordOf(injection?.value);
+  return declarationOf(injection).fault !== undefined;
 }
 
 /**

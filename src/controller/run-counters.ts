@@ -1,6 +1,6 @@
-import { extractFaults, faultTitle } from '../checker/health/faults.ts';
-import { faultEventOf } from '../history/fault-events.ts';
-import type { NewOperation, Operation } from '../history/operation.ts';
+import { faultTitle } from '../checker/health/faults.ts';
+import { declarationOf, faultEventOf } from '../history/fault-events.ts';
+import type { NewOperation } from '../history/operation.ts';
 import { DamageMonitor } from './monitors/damage-monitor.ts';
 
 export interface OperationCounts {
@@ -12,7 +12,7 @@ export interface OperationCounts {
 /** Tracks operation outcomes and active faults while a run is in progress. */
 export class RunCounters {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
-  readonly #activeFaults = new Map<string, Operation>();
+  readonly #activeFaults = new Map<string, string>();
   #lastError = '';
   readonly #damage = new DamageMonitor();
 
@@ -27,7 +27,7 @@ export class RunCounters {
 
   /** Descriptions of the active faults, oldest first. */
   get faults(): readonly string[] {
-    return [...this.#activeFaults.values()].flatMap((start) => extractFaults([start]).map(faultTitle));
+    return [...this.#activeFaults.values()];
   }
 
   /** The nodes whose disks have been full, failing or corrupted because of a fault. */
@@ -48,8 +48,7 @@ export class RunCounters {
     this.#damage.observe(operation);
     const event = faultEventOf(operation);
     if (event?.phase === 'injecting') {
-      // `extractFaults` requires a history index, which the operation does not have yet.
-      this.#activeFaults.set(event.fault, { ...operation, index: 0 });
+      this.#activeFaults.set(event.fault, faultTitle({ ...declarationOf(operation), nemesis: event.nemesis }));
     } else if (event?.phase === 'healed') {
       this.#activeFaults.delete(event.fault);
     }

@@ -44,10 +44,62 @@ const faultEffect = v.variant('kind', [
   /** The user's code acts on the nodes, and may do anything. */
   onNodes('custom'),
 ]);
-const faultEffects = v.array(faultEffect);
 
 /** One thing that a fault does to the cluster. */
 export type FaultEffect = ValueOf<typeof faultEffect>;
+
+/**
+ * A field that reads as absent if it has another type. Other tools name their faults as we do, but
+ * may record anything, and one odd field must not hide a fault.
+ */
+function lenient<Schema extends v.GenericSchema>(schema: Schema) {
+  return v.fallback(v.optional(schema), undefined);
+}
+
+const text = lenient(v.string());
+const texts = lenient(v.array(v.string()));
+const flag = lenient(v.boolean());
+const effects = lenient(v.array(faultEffect));
+
+/** The value of the invocation of `start-X`. `FaultRecord` documents the fields. */
+const faultDeclaration = v.object({
+  fault: text,
+  description: text,
+  title: text,
+  verb: text,
+  effects,
+  leavesQuorum: flag,
+  hit: texts,
+  hub: text,
+  action: lenient(
+    v.object({ name: v.string(), node: v.string(), fault: v.optional(v.string()), point: v.optional(v.string()) }),
+  ),
+  leader: lenient(v.nullable(v.string())),
+  nodeCount: lenient(v.number()),
+  /** What the nemesis needs to inject the same fault again. */
+  target: lenient(v.looseObject({})),
+});
+export type FaultDeclaration = Partial<ValueOf<typeof faultDeclaration>>;
+
+/** The value of either completion. `Evidence` in nemesis/nemesis.ts documents the fields. */
+const faultEvidence = v.object({
+  evidence: texts,
+  effective: flag,
+  effects,
+  stillActive: flag,
+  unnoticed: lenient(v.literal(true)),
+  lostWrites: lenient(v.record(v.string(), v.number())),
+  warnings: texts,
+  observed: lenient(
+    v.object({
+      /** The outcome of an action, as in `FaultRecord.action`. */
+      error: lenient(v.nullable(v.string())),
+      reached: flag,
+      /** The disk call before which the node was to crash, or null if it never got there. */
+      stoppedAt: v.optional(v.unknown()),
+    }),
+  ),
+});
 
 interface FaultEvent {
   readonly phase: 'injecting' | 'injected' | 'healing' | 'healed';
@@ -73,10 +125,14 @@ export function faultEventOf({ process, type, f, value }: NewOperation): FaultEv
   };
 }
 
-/** Returns the effects that a fault's operation records. Histories from other tools have none. */
-export function effectsOf(operation: NewOperation | null | undefined): readonly FaultEffect[] {
-  const { effects } = recordOf(operation?.value);
-  return effects !== undefined && v.is(faultEffects, effects) ? effects : [];
+/** Reads what the invocation of `start-X` declares about its fault. Never throws. */
+export function declarationOf(invocation: NewOperation | undefined): FaultDeclaration {
+  return v.parse(faultDeclaration, recordOf(invocation?.value));
+}
+
+/** Reads what a completion of `start-X` or `stop-X` has observed. Never throws. */
+export function evidenceOf(completion: NewOperation | null | undefined): ValueOf<typeof faultEvidence> {
+  return v.parse(faultEvidence, recordOf(completion?.value));
 }
 
 interface WithEffects {

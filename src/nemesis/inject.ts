@@ -3,6 +3,7 @@
 
 import { servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
+import { type FaultDeclaration } from '../history/fault-events.ts';
 import type { ChosenFault, Evidence, FaultTarget } from './nemesis.ts';
 import type { FaultDeps } from './ports.ts';
 
@@ -55,7 +56,17 @@ export async function injectFault(
   // `hit` lists the nodes that the fault stops or cuts off. `hub` is the node, if any, that remains
   // the only bridge between the others.
   const reach = { effects, leavesQuorum, hit, hub };
-  const value = { fault: name, description, title, verb, ...reach, action, leader, nodeCount, target };
+  const value: FaultDeclaration = {
+    fault: name,
+    description,
+    title,
+    verb,
+    ...reach,
+    action,
+    leader,
+    nodeCount,
+    target,
+  };
 
   record({ type: 'invoke', f: `start-${nemesis}`, value });
   const injected = await fault.inject(name);

@@ -3,10 +3,9 @@
 
 import { UsageError } from '../base/errors.ts';
 import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
-import { recordOf } from '../base/value-checks.ts';
 import { isMonitored } from '../cluster/inspector.ts';
 import { statusTimeoutsMs } from '../cluster/view.ts';
-import { faultEventOf } from '../history/fault-events.ts';
+import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { injectAndHeal, type NamedFault, queryLeader } from './inject.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
@@ -70,8 +69,8 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
   return events
     .filter(({ phase }) => phase === 'injecting')
     .map((start): PlannedFault => {
-      const { fault, target } = recordOf(start.value);
-      if (typeof fault !== 'string' || typeof target !== 'object' || target === null || start.time === undefined) {
+      const { fault, target } = declarationOf(start);
+      if (fault === undefined || target === undefined || start.time === undefined) {
         throw new UsageError('bad-plan', `operation ${start.index} is missing the fault name, target or time`, {
           remedy: 'Replay a run that was recorded by this version of raft-chaos.',
         });
@@ -81,7 +80,7 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
       return {
         name: fault,
         nemesis: start.nemesis,
-        target: recordOf(target),
+        target,
         startNs: start.time,
         stopNs: stop?.time ?? endNs,
       };

@@ -7,7 +7,6 @@
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
-import { recordOf } from '../base/value-checks.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
@@ -20,7 +19,7 @@ import { rulesOf } from '../controller/kinds.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { outOfTime } from '../history/event-values.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
-import { faultEventOf } from '../history/fault-events.ts';
+import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
 import type { RunData } from './input.ts';
@@ -225,10 +224,12 @@ function countDeposedReads(operations: readonly Operation[]): number {
   let count = 0;
   for (const operation of operations) {
     const { type, f, node } = operation;
-    const { fault, leader, hit } = recordOf(operation.value);
-    const phase = faultEventOf(operation)?.phase;
-    if (phase === 'injecting' && Array.isArray(hit) && hit.includes(leader)) {
-      faultedLeaders.set(fault, { node: leader, isDeposed: false });
+    const { phase, fault } = faultEventOf(operation) ?? {};
+    if (phase === 'injecting') {
+      const { leader, hit = [] } = declarationOf(operation);
+      if (leader != null && hit.includes(leader)) {
+        faultedLeaders.set(fault, { node: leader, isDeposed: false });
+      }
     } else if (phase === 'healing') {
       faultedLeaders.delete(fault);
     } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {

@@ -1,36 +1,17 @@
-// Reads the outcomes of operator actions, such as snapshots and membership changes, from a history.
+// Sums up the outcomes of operator actions, such as snapshots and membership changes.
 // A failed action is no anomaly, but it tests nothing. A fault can be injected *inside* an action,
 // when the node reaches a breakpoint.
 
 import { formatCount, plural } from '../../base/format.ts';
-import { recordOf } from '../../base/value-checks.ts';
-import type { Operation } from '../../history/operation.ts';
+import { groupBy } from '../../base/multimap.ts';
+import { type FaultDeclaration } from '../../history/fault-events.ts';
 import { type FaultRecord, formatList, type HardCaseRecord } from '../verdict.ts';
-
-/**
- * Reads the action from the nemesis operation that starts a fault. Undefined if it ran no action.
- */
-export function readAction(invocation: Operation, completion: Operation | null): FaultRecord['action'] {
-  const { name, node, fault, point } = recordOf(recordOf(invocation.value)['action']);
-  if (typeof name !== 'string') {
-    return undefined;
-  }
-  const { error, reached } = recordOf(recordOf(completion?.value)['observed']);
-  return {
-    name,
-    node: String(node),
-    error: typeof error === 'string' || error === null ? error : undefined,
-    fault: typeof fault === 'string' ? fault : undefined,
-    reached: reached === true,
-    point: typeof point === 'string' ? point : undefined,
-  };
-}
 
 /**
  * Whether a record is an action without a fault inside it. Such actions are stored as
  * `FaultRecord`s too, but do not count as faults.
  */
-export function isPlainAction({ action }: FaultRecord): boolean {
+export function isPlainAction({ action }: Pick<FaultDeclaration, 'action'>): boolean {
   return action !== undefined && action.fault === undefined;
 }
 
@@ -55,8 +36,7 @@ export function countFaultsAndActions(
  */
 export function describePlainActions(records: readonly FaultRecord[]): string[] {
   const all = records.filter(isPlainAction).flatMap(({ action }) => action ?? []);
-  return [...new Set(all.map(({ name }) => name))].map((name) => {
-    const runs = all.filter((run) => run.name === name);
+  return [...groupBy(all, ({ name }) => name)].map(([name, runs]) => {
     const nodes = formatList([...new Set(runs.map(({ node }) => node))].sort());
     const failures = runs.filter(({ error }) => typeof error === 'string').length;
     const note = failures === 0 ? '' : `, and failed ${plural(failures, 'time')}`;
@@ -70,8 +50,7 @@ export function describePlainActions(records: readonly FaultRecord[]): string[] 
  */
 export function actionWarnings(faults: readonly FaultRecord[]): readonly string[] {
   const all = faults.flatMap(({ action }) => action ?? []);
-  return [...new Set(all.map(({ name }) => name))].flatMap((name) => {
-    const runs = all.filter((run) => run.name === name);
+  return [...groupBy(all, ({ name }) => name)].flatMap(([name, runs]) => {
     const lastError = runs.findLast(({ error }) => typeof error === 'string')?.error;
     if (lastError !== undefined && runs.every(({ error }) => error !== null)) {
       return [`the action ${name} never succeeded: ${lastError}`];

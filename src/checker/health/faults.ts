@@ -1,8 +1,6 @@
-import { isNumber, isRecord, isText, isTexts, recordOf } from '../../base/value-checks.ts';
-import { effectsOf, faultEventOf } from '../../history/fault-events.ts';
-import { type Operation, type Pair, pairOperations } from '../../history/operation.ts';
+import { declarationOf, evidenceOf, type FaultDeclaration, faultEventOf } from '../../history/fault-events.ts';
+import { indicesOf, type Operation, type Pair, pairOperations } from '../../history/operation.ts';
 import { type FaultRecord, formatList } from '../verdict.ts';
-import { readAction } from './actions.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
 /**
@@ -36,11 +34,12 @@ export function extractFaults(history: readonly Operation[]): FaultRecord[] {
       stops.set(name, pair);
     }
   }
-  return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name) ?? null));
+  return [...starts].map(([name, start]) => toFaultRecord(start, stops.get(name)));
 }
 
 /** Says what a fault did, such as `isolate the leader n5`. */
-export function faultTitle({ nemesis, description, title, verb, hit = [], leader }: FaultRecord): string {
+export function faultTitle(fault: FaultDeclaration & Pick<FaultRecord, 'nemesis'>): string {
+  const { nemesis, description, title, verb, hit = [], leader } = fault;
   const others = hit.filter((node) => node !== leader).sort();
   const hitsLeader = others.length < hit.length;
   if (verb !== undefined && hit.length > 0) {
@@ -69,57 +68,40 @@ export function mayHaveEffect({ effective, endTime }: FaultRecord): boolean {
 }
 
 /** Merges a fault's `start-` and `stop-` operations. `FaultRecord` documents the fields. */
-function toFaultRecord(start: Pair, lastStop: Pair | null): FaultRecord {
-  const { description, title, verb, leavesQuorum, hit, hub, leader, nodeCount } = recordOf(start.invocation.value);
-  const nemesis = faultEventOf(start.invocation)!.nemesis;
-  const { unnoticed, lostWrites, warnings } = recordOf(lastStop?.completion?.value);
-  const injected = readEvidence(start.completion);
-  const healed = readEvidence(lastStop?.completion ?? null);
-  // `stillActive` means that healing failed, so the fault has no end.
-  const stop = recordOf(lastStop?.completion?.value)['stillActive'] === true ? null : lastStop;
-  const endTime = stop?.completion?.time;
-  const parts = [start.invocation, start.completion, stop?.invocation, stop?.completion];
+function toFaultRecord(start: Pair, lastStop: Pair | undefined): FaultRecord {
+  const { nemesis } = faultEventOf(start.invocation)!;
+  const { fault: _name, target: _target, action, ...declared } = declarationOf(start.invocation);
+  const injected = evidenceOf(start.completion);
+  const healed = evidenceOf(lastStop?.completion);
+  // If healing failed, the fault has no end.
+  const stop = healed.stillActive ? undefined : lastStop;
 
   return {
     nemesis,
-    description: typeof description === 'string' ? description : nemesis,
-    title: isText(title) ? title : undefined,
-    verb: isText(verb) ? verb : undefined,
-    effects: [start.invocation, start.completion, lastStop?.completion].flatMap(effectsOf),
-    unnoticed: unnoticed === true || undefined,
-    lostWrites: isCounts(lostWrites) ? lostWrites : undefined,
-    warnings: isTexts(warnings) ? warnings : undefined,
+    ...declared,
+    description: declared.description ?? nemesis,
+    leavesQuorum: declared.leavesQuorum === true,
+    effects: [declared, injected, healed].flatMap(({ effects = [] }) => effects),
+    unnoticed: healed.unnoticed,
+    lostWrites: healed.lostWrites,
+    warnings: healed.warnings,
     startTime: start.invocation.time ?? 0,
     injectedTime: start.completion?.time,
     stopTime: stop?.invocation.time,
-    endTime,
-    effective: start.completion !== null && (injected.effective || healed.effective),
-    leavesQuorum: leavesQuorum === true,
-    action: readAction(start.invocation, start.completion),
-    hit: Array.isArray(hit) ? hit.filter((node) => typeof node === 'string') : undefined,
-    hub: typeof hub === 'string' ? hub : undefined,
-    leader: typeof leader === 'string' || leader === null ? leader : undefined,
-    nodeCount: typeof nodeCount === 'number' ? nodeCount : undefined,
-    evidence: [...injected.evidence, ...healed.evidence],
-    operations: parts.flatMap((operation) => (operation ? [operation.index] : [])),
+    endTime: stop?.completion?.time,
+    effective: start.completion !== null && (injected.effective === true || healed.effective === true),
+    action: action && { ...action, error: injected.observed?.error, reached: injected.observed?.reached === true },
+    evidence: [injected.evidence ?? [], errorEvidence(start), healed.evidence ?? [], errorEvidence(lastStop)].flat(),
+    operations: [start, stop ?? []].flat().flatMap(indicesOf),
   };
 }
 
 /** Whether this `stop-` operation healed its fault. */
 function isHealed(stop: Pair | undefined): boolean {
-  return stop?.completion != null && recordOf(stop.completion.value)['stillActive'] !== true;
+  return stop?.completion != null && !evidenceOf(stop.completion).stillActive;
 }
 
-function readEvidence(completion: Operation | null): Pick<FaultRecord, 'evidence' | 'effective'> {
-  const { evidence, effective } = recordOf(completion?.value);
-  const sentences = Array.isArray(evidence) ? evidence.filter((sentence) => typeof sentence === 'string') : [];
-  const error = completion?.error;
-  return {
-    evidence: error === undefined ? sentences : [...sentences, `${error.code}: ${error.message}`],
-    effective: effective === true,
-  };
-}
-
-function isCounts(value: unknown): value is Record<string, number> {
-  return isRecord(value) && Object.values(value).every(isNumber);
+function errorEvidence(call: Pair | undefined): string[] {
+  const error = call?.completion?.error;
+  return error === undefined ? [] : [`${error.code}: ${error.message}`];
 }

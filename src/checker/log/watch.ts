@@ -11,7 +11,7 @@
 import { formatCount, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import { type Fields, isRecord, ownValue, recordOf } from '../../base/value-checks.ts';
-import { faultEventOf } from '../../history/fault-events.ts';
+import { declarationOf, faultEventOf } from '../../history/fault-events.ts';
 import { type Operation, sessionOf } from '../../history/operation.ts';
 import { isMarkedFinal } from '../invariants/values.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
@@ -130,7 +130,7 @@ class WatchedStore {
   #lastUpdate = { invoked: none, revision: none };
 
   noteAction(operation: Operation): void {
-    if (faultEventOf(operation)?.phase === 'injecting' && recordOf(operation.value)['action'] !== undefined) {
+    if (faultEventOf(operation)?.phase === 'injecting' && declarationOf(operation).action !== undefined) {
       this.#firstActionIndex = Math.min(this.#firstActionIndex, operation.index);
     }
   }

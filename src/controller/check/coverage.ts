@@ -2,7 +2,6 @@
 // it has no anomalies. But a run with a `script` is short by design, so it owes only one fault.
 
 import { formatElapsed, plural } from '../../base/format.ts';
-import { recordOf } from '../../base/value-checks.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { coverageWarnings, notTried } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
@@ -11,6 +10,7 @@ import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/mi
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import type { CheckerResult, FaultRecord, Results } from '../../checker/verdict.ts';
 import { findMalformedEvent, isEvent } from '../../history/events.ts';
+import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
@@ -118,9 +118,8 @@ function describeMissingFaults({ nemeses }: RunSpec, history: readonly Operation
  */
 function missedCrashPoints(history: readonly Operation[]) {
   const crashPoints = history
-    .filter(({ process }) => process === 'nemesis')
-    .map(({ value }) => recordOf(value)['observed'])
-    .map((observed) => recordOf(observed)['stoppedAt'])
+    .filter((operation) => faultEventOf(operation) !== null)
+    .map((operation) => evidenceOf(operation).observed?.stoppedAt)
     .filter((stoppedAt) => stoppedAt !== undefined);
   const count = crashPoints.filter((stoppedAt) => stoppedAt === null).length;
   const share = `${count} of ${plural(crashPoints.length, 'crash point')}`;

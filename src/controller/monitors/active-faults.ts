@@ -1,5 +1,5 @@
-import { isTexts, recordOf } from '../../base/value-checks.ts';
-import { effectsOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
+import { isPlainAction } from '../../checker/health/actions.ts';
+import { declarationOf, evidenceOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 
 /**
@@ -33,17 +33,14 @@ export class ActiveFaults {
     if (event === null) {
       return;
     }
-    // `hit` lists the nodes that the fault disables or cuts off. `stillActive` is true if the
-    // attempt to heal the fault has failed.
-    const { action, hit, stillActive, target } = recordOf(operation.value);
-    const isActionOnly = action !== undefined && recordOf(action)['fault'] === undefined;
-    const { fault, delayMs } = recordOf(target);
+    const declared = declarationOf(operation);
+    const { fault, delayMs } = declared.target ?? {};
     const isMildDelay = event.nemesis === 'network' && fault === 'delay' && Number(delayMs) <= maxMildDelayMs;
-    if (event.phase === 'injecting' && !isActionOnly && !isMildDelay) {
-      const slowed = nodesWith({ effects: effectsOf(operation) }, 'slow-disk', 'degraded', 'paused', 'custom');
-      this.#nodesByFault.set(event.fault, [...(isTexts(hit) ? hit : []), ...slowed]);
+    if (event.phase === 'injecting' && !isPlainAction(declared) && !isMildDelay) {
+      const slowed = nodesWith(declared, 'slow-disk', 'degraded', 'paused', 'custom');
+      this.#nodesByFault.set(event.fault, [...(declared.hit ?? []), ...slowed]);
       this.#startCount++;
-    } else if (event.phase === 'healed' && stillActive !== true) {
+    } else if (event.phase === 'healed' && !evidenceOf(operation).stillActive) {
       this.#nodesByFault.delete(event.fault);
     }
   }

@@ -1,4 +1,4 @@
-import { effectsOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
+import { declarationOf, evidenceOf, faultEventOf, nodesWith } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 
 /** Tracks the nodes whose data a fault may have damaged. */
@@ -19,7 +19,7 @@ export class DamageMonitor {
     if (event === null) {
       return;
     }
-    const effects = effectsOf(operation);
+    const { effects } = event.phase === 'injecting' ? declarationOf(operation) : evidenceOf(operation);
     for (const node of nodesWith({ effects }, 'damaged')) {
       this.#damaged.add(node);
     }
