@@ -5,6 +5,7 @@
 import { present } from '../base/assert.ts';
 import type { ChaosError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
+import type { Deadline } from '../base/ports/clock.ts';
 import { type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import { recordEvent } from '../history/events.ts';
@@ -41,8 +42,8 @@ export class Run {
   readonly random: SeekableRandom;
   /** Which final phases the run has. Only a shrunk run omits any. */
   readonly ending: ScriptEnding;
-  /** The nodes that have served a client in the latest recovery. Only these are read. */
-  recoveredNodes: readonly string[] = [];
+  /** The nodes that serve clients, except those that failed the latest recovery. */
+  recoveredNodes: readonly string[];
 
   readonly workloadDefinition: Workload;
   /** Describes each kind of operation, such as whether it only reads. */
@@ -98,6 +99,7 @@ export class Run {
     this.interrupt = context.interrupt;
     this.random = context.random ?? seekableRandom(options.seed);
     this.ending = options.script?.ending ?? fullEnding;
+    this.recoveredNodes = servingNodes(cluster);
     this.workloadDefinition = workloadOf(options, context.definitions);
     this.traits = new TraitTable(this.workloadDefinition.traits);
 
@@ -151,6 +153,16 @@ export class Run {
   /** The nodes whose disks a fault has filled up, made fail or corrupted. */
   get damagedNodes(): ReadonlySet<string> {
     return this.#damage.nodes;
+  }
+
+  /** The nodes that must recover. The others may refuse to run, as after damage to their files. */
+  get requiredNodes(): readonly string[] {
+    return servingNodes(this.cluster).filter((node) => this.cluster.maintenance?.mayExit.has(node) !== true);
+  }
+
+  /** Returns the deadline of a recovery timeout that starts now. */
+  recoveryDeadline(): Deadline {
+    return this.crashes.shortenIfDead(this.machine.deadline(this.options.recoveryTimeoutMs));
   }
 
   /** Appends an operation to the history, or holds it back until `beginHistory`. */

@@ -19,11 +19,11 @@ import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
 import { rulesOf } from './kinds.ts';
-import { backgroundTimeoutMsOf, maxConvergenceTimeouts } from './phases/convergence.ts';
 import { hangTimeoutMsOf } from './phases/hangs.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
+import { backgroundTimeoutMsOf, maxTimeoutsWithProgress } from './settle/timeouts.ts';
 import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
 import { maxLoadMs, type RunSpec } from './spec/run-spec.ts';
 
@@ -36,7 +36,7 @@ export function createSimulation(
   const { link, sync, read } = present(options.latencyUs, 'the simulated latencies are not set');
 
   // A generous limit on virtual time, which only ends a run that would never finish.
-  const convergenceMs = maxConvergenceTimeouts * backgroundTimeoutMsOf(options);
+  const convergenceMs = maxTimeoutsWithProgress * backgroundTimeoutMsOf(options);
   const timeoutMs =
     2 * maxLoadMs(options) + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
 

@@ -147,117 +147,6 @@ export const machineLoad = v.object({
 });
 export type MachineLoadValue = ValueOf<typeof machineLoad>;
 
-/** The part of a node's status that can explain why the cluster did not recover. */
-export interface ReportedState {
-  readonly isLeader: boolean;
-  readonly leader?: string | null | undefined;
-  readonly term?: number;
-  readonly lastIndex?: number | undefined;
-  readonly commitIndex?: number | undefined;
-  readonly matchIndexes?: Readonly<Record<string, number>> | null | undefined;
-  readonly members?: readonly { readonly id: string; readonly role: string }[];
-}
-
-const unresponsiveNode = v.object({
-  /** The error from the last operation sent to the node. */
-  error: v.string(),
-  /** The last lines that the node printed. */
-  output: v.string(),
-  /** Present if the node exited for good, in which case the run stopped waiting for it. */
-  exited: v.optional(v.literal(true)),
-});
-export type UnresponsiveNode = ValueOf<typeof unresponsiveNode>;
-
-/**
- * The result of waiting for all nodes to serve clients again. The optional collections of nodes are
- * absent if they are empty.
- */
-export const recovery = v.object({
-  timeoutMs: v.number(),
-  recovered: v.boolean(),
-  /** How long each node took to respond, or null if it never did. */
-  answeredAfterMs: v.record(v.string(), v.nullable(v.number())),
-  /** The nodes that did not respond. */
-  silent: v.optional(v.record(v.string(), unresponsiveNode)),
-  /** The nodes that had exited, if they were a majority. The wait then ended early. */
-  exitedMajority: v.optional(strings),
-  /** The nodes that were still crashing and being restarted after the timeout. */
-  crashLooping: v.optional(strings),
-  /** The nodes that declined every operation until the timeout, for example with "sold out". */
-  declining: v.optional(strings),
-  /**
-   * The nodes that responded only with `NotLeader`, and report no commit index to show that they
-   * have caught up.
-   */
-  redirecting: v.optional(strings),
-  /** The nodes whose files a fault has damaged for good. They need not respond. */
-  damaged: v.optional(strings),
-  /** The node whose replacement could not be finished, and why. */
-  unreplaced: v.optional(v.object({ node: v.string(), reason: v.string() })),
-  /** Each node's state when the wait ended, or null for no response. Absent if all recovered. */
-  states: v.optional(v.record(v.string(), asReported<ReportedState | null>())),
-  /** The time until all nodes were voters. Null if they never were, and absent if not checked. */
-  membersAfterMs: v.nullish(v.number()),
-});
-export type RecoveryValue = ValueOf<typeof recovery>;
-
-const failingOperation = v.object({
-  node: v.string(),
-  f: v.string(),
-  /** Present if only operations on this key failed, while other keys were served. */
-  key: v.optional(v.string()),
-  failed: v.number(),
-  attempted: v.number(),
-  /** The last error. */
-  code: v.string(),
-  message: v.string(),
-});
-/** A kind of operation that a node still failed when its time to recover was over. */
-export type FailingOperation = ValueOf<typeof failingOperation>;
-
-/** Describes final reads that never succeeded. */
-export const unread = v.object({
-  durationNs: v.number(),
-  /** Empty if the reads only ran out of time. */
-  failing: v.array(failingOperation),
-});
-
-/**
- * The result of the closing phase, in which the load resumes without faults until there is a
- * *window*: a period in which no operation fails.
- */
-export const closing = v.object({
-  durationNs: v.number(),
-  /** Empty if there was a window without failures, or the phase was cut short. */
-  failing: v.array(failingOperation),
-  window: v.nullable(
-    v.object({
-      served: v.number(),
-      earlierFailures: v.number(),
-      /** Whether failures made the load fall back to one operation at a time. */
-      isReduced: v.boolean(),
-      /**
-       * The nodes that served nothing in the window, and the kinds of operation that did not
-       * succeed in it.
-       */
-      untestedNodes: strings,
-      untestedKinds: strings,
-    }),
-  ),
-});
-export type ClosingValue = ValueOf<typeof closing>;
-
-/** The result of repeating an operator's action, such as a snapshot, in the closing phase. */
-export const closingAction = v.object({
-  name: v.string(),
-  /** An action is `excused` if it kept failing, but nothing shows that it had to succeed. */
-  outcome: v.picklist(['succeeded', 'failed', 'excused', 'cut-short']),
-  attempts: v.number(),
-  durationNs: v.number(),
-  /** This is the error of the last attempt. */
-  error: v.nullable(v.string()),
-});
-
 export const nodeConnection = v.object({
   from: v.string(),
   /** The name of a node, or the name or address of another machine. */
@@ -269,63 +158,10 @@ export const nodeConnection = v.object({
 /** A connection from the node `from` to a port on another machine. */
 export type NodeConnection = ValueOf<typeof nodeConnection>;
 
-/**
- * How a wait for lagging nodes or subscriptions ended.
- * - `converged`: all caught up.
- * - `timeout`: they made no progress for the whole timeout.
- * - `interrupted`: the run was asked to stop.
- * - `unresponsive`: a node could not be read, or most nodes had exited.
- * - `progressing`: they were still catching up when the overall time limit was reached.
- * - `overloaded`: like `timeout`, but the machine was too slow for the system to be blamed.
- */
-export const convergenceOutcome = v.picklist([
-  'converged',
-  'timeout',
-  'interrupted',
-  'unresponsive',
-  'progressing',
-  'overloaded',
-]);
-export type ConvergenceOutcome = ValueOf<typeof convergenceOutcome>;
-
-/** Describes a wait that ended before every node's commit index had caught up. */
-export const commitLag = v.object({
-  outcome: convergenceOutcome,
-  /** How long the nodes were allowed to make no progress. */
-  timeoutMs: v.number(),
-  /** The highest commit index that a node reported when the wait began. */
-  goal: v.number(),
-  /** The last commit index of each node that did not reach the goal. */
-  behind: v.record(v.string(), v.number()),
-});
-
 const digestReport = v.object({ node: v.string(), digest: v.string() });
 
 /** Two digests (hashes) of the applied state that differ at the same log index. */
 export const divergence = v.object({ index: v.number(), reports: v.tuple([digestReport, digestReport]) });
-
-/** The result of comparing the nodes' digests after the load has stopped. */
-export const replicasAtRest = v.object({
-  outcome: convergenceOutcome,
-  /** How long the nodes were allowed to make no progress. */
-  timeoutMs: v.number(),
-  /** The last applied index of each node. */
-  indexes: v.record(v.string(), v.number()),
-  /** The nodes whose final state could not be compared with any other node's. */
-  uncompared: v.array(v.string()),
-  /** Why digests are missing. */
-  errors: v.array(v.string()),
-});
-
-export const finalCheckOutcome = v.object({
-  name: v.string(),
-  /** The number of violations, or null if the check could not run. */
-  violations: v.nullable(v.number()),
-  /** The first violations, or the reason why the check could not run. */
-  detail: v.string(),
-});
-/** The last attempt of one final check. */
-export type FinalCheckOutcome = ValueOf<typeof finalCheckOutcome>;
 
 const logMatch = v.object({
   kind: v.string(),
@@ -374,17 +210,3 @@ export const hang = v.object({
   /** A half-open connection that may be the reason, such as `its connection to db:5432`. */
   halfOpen: v.optional(v.string()),
 });
-
-/** The result of waiting for each open watch or consumer to deliver a *marker*, a last write. */
-export const subscriptions = v.union([
-  /** Why there was no marker to wait for. */
-  v.object({ problem: v.string() }),
-  v.object({
-    outcome: convergenceOutcome,
-    timeoutMs: v.number(),
-    /** How many subscriptions delivered their markers, and how many ended with an error instead. */
-    reached: v.number(),
-    ended: v.number(),
-    behind: v.array(v.object({ node: v.string(), description: v.string(), idleMs: v.number() })),
-  }),
-]);

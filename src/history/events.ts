@@ -12,6 +12,7 @@
 import * as v from 'valibot';
 import * as values from './event-values.ts';
 import type { NewOperation, Operation, RecordOperation } from './operation.ts';
+import { convergenceOutcome, settlement } from './settlement.ts';
 
 const noValue = v.optional(v.null());
 
@@ -48,33 +49,23 @@ const eventSchemas = {
   'driver-error': values.driverError,
   /** A signal, such as Ctrl-C, stopped the run. */
   stopped: noValue,
+  /** A wait for one condition of a cluster without faults has just ended. */
+  settle: settlement,
   /** Spans the wait for every node to serve clients again, after all faults were healed. */
-  recovery: values.recovery,
+  recovery: noValue,
   /** The connections that the nodes had open after the recovery. */
   connections: v.array(values.nodeConnection),
   /** Spans final reads that are repeated until the replicas agree. */
-  convergence: values.convergenceOutcome,
-  /** Some final reads never succeeded. */
-  unread: values.unread,
-  /** The wait for the nodes' commit indexes ended before all had caught up. */
-  'commit-lag': values.commitLag,
+  convergence: convergenceOutcome,
   /** Two digests of the applied state differ at the same index. */
   divergence: values.divergence,
-  /** The replicas' states were compared after the load had stopped. */
-  replicas: values.replicasAtRest,
-  /** Spans the system's `finalChecks`. */
-  'final-checks': v.array(values.finalCheckOutcome),
-  /**
-   * The harness has finished waiting for the clients' watches or consumers to see a final write.
-   */
-  subscriptions: values.subscriptions,
   /**
    * Spans the closing phase, which resumes the load until a period passes without failures. More
    * final reads follow.
    */
-  closing: values.closing,
+  closing: noValue,
   /** Spans the repetition of the operator's actions that had worked. More final reads follow. */
-  'closing-actions': v.array(values.closingAction),
+  'closing-actions': noValue,
   /** Requests or cron jobs did not end, in a long wait after the final reads. */
   hangs: v.object({ waitedMs: v.number(), hangs: v.array(values.hang) }),
   /**
@@ -154,6 +145,11 @@ export function lastEvent<Name extends EventName>(
   name: Name,
 ): HarnessEvent<Name> | undefined {
   return history.findLast((operation) => isEventEnd(operation, name));
+}
+
+/** Returns the `settle` events of one condition, such as `nodes-serve`, in history order. */
+export function waitsFor(history: readonly Operation[], condition: string): HarnessEvent<'settle'>[] {
+  return eventsOf(history, 'settle').filter(({ value }) => value.condition === condition);
 }
 
 /**

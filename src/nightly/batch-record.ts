@@ -9,7 +9,7 @@ import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
 import { hasPassedChecks } from '../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
-import { recoveredAfterMs } from '../checker/health/recovery.ts';
+import { recoveredAfterMs } from '../checker/health/settle.ts';
 import { asSentence, type Results, type Validity } from '../checker/verdict.ts';
 import { describeUnavailable } from '../controller/scenarios/unavailable-faults.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';

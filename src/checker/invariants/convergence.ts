@@ -5,9 +5,9 @@
 
 import { formatDuration } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import type { ConvergenceOutcome } from '../../history/event-values.ts';
 import { isEvent, isEventEnd, precedesFinalReads } from '../../history/events.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
+import type { ConvergenceOutcome } from '../../history/settlement.ts';
 import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
 import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 

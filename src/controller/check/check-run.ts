@@ -10,7 +10,6 @@ import { redact } from '../../base/secrets/secrets.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
-import { closingWarnings } from '../../checker/health/closing.ts';
 import {
   type CrashOrigins,
   checkCrashes,
@@ -20,16 +19,14 @@ import {
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { failedRequests, groupErrors, requestsOf, type ServerErrors } from '../../checker/health/failed-requests.ts';
 import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
-import { checkFinalChecks } from '../../checker/health/final-checks.ts';
 import { atEachFinalState, finalRestartIndex } from '../../checker/health/final-restart.ts';
 import { checkLogMatches, logWarnings } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
-import { checkRecovery, damageWarnings, withStuckNodesUnrecovered } from '../../checker/health/recovery.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
-import { slowConvergenceWarnings } from '../../checker/health/slow-convergence.ts';
+import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from '../../checker/health/settle.ts';
+import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
-import { checkSubscriptions } from '../../checker/log/subscriptions.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
 import { lastEvent } from '../../history/events.ts';
@@ -82,10 +79,16 @@ export function checkRun(
     ...applicable({
       crashes: atEachFinalState((operations) => checkCrashes(operations, crashOrigins), true),
       progress: () => shortfalls.requireLoad(checkRunProgress(spec, history, machine)),
-      recovery: atEachFinalState((prefix) => unlessKilledExternally(checkRecovery(prefix, machine), history), true),
+      recovery: atEachFinalState(
+        (prefix) => unlessKilledExternally(checkSettled('recovery', prefix, machine), history),
+        true,
+      ),
       ...ofKind?.results,
-      finalChecks: hasFinalChecks(spec) && atEachFinalState(checkFinalChecks, false),
-      subscriptions: lastEvent(history, 'subscriptions') && atEachFinalState(checkSubscriptions, true),
+      finalChecks:
+        hasFinalChecks(spec) && atEachFinalState((operations) => checkSettled('finalChecks', operations), false),
+      subscriptions:
+        waitsOf('subscriptions', history).length > 0 &&
+        atEachFinalState((operations) => checkSettled('subscriptions', operations), true),
       ...hangs.results,
       logs: logs && checkLogMatches(logs),
       drivers: checkDriverErrors(history),
@@ -152,9 +155,8 @@ function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomali
     ...twoLeaders,
     ...(spec.unavailableFaults ?? []).map(describeUnavailable),
     ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
-    ...damageWarnings(history),
-    ...closingWarnings(history),
-    ...slowConvergenceWarnings(history),
+    ...settleWarnings(history),
+    ...slowRecoveryWarnings(history),
     ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
     ...singleRunWarnings(spec, history, faults),
     ...skippedFeatures(history),

@@ -1,6 +1,5 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { FailingOperation } from '../../history/event-values.ts';
 import { isEvent } from '../../history/events.ts';
 import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
@@ -134,26 +133,4 @@ export class CallMonitor {
       getOrCreate(this.#writes, key, () => ({ first: count, last: count })).last = count;
     }
   }
-}
-
-/** Sums up `failures`, which are among `calls`, for each node and kind of operation. */
-export function summarizeFailures(failures: readonly Call[], calls: readonly Call[]): FailingOperation[] {
-  const lastOfEach = new Map(failures.map((call) => [`${call.node} ${call.f}`, call]));
-  return [...lastOfEach.values()].map((last) => {
-    const { node, f, keys, completion } = last;
-    const isAlike = (call: Call): boolean => call.node === node && call.f === f;
-    const failed = failures.filter(isAlike);
-    const attempts = calls.filter(isAlike);
-
-    // Blame a key if there are at least three failures, all of them involve that key, and a call
-    // without the key was served.
-    const isToBlame = (key: string): boolean =>
-      failed.length > 2 &&
-      failed.every((call) => call.keys.includes(key)) &&
-      attempts.some((call) => isServed(call.outcome) && !call.keys.includes(key));
-    const key = keys.find(isToBlame);
-    const attempted = attempts.filter((call) => key === undefined || call.keys.includes(key)).length;
-    const { code = '', message = '' } = completion.error ?? {};
-    return { node, f, key, failed: failed.length, attempted, code, message };
-  });
 }

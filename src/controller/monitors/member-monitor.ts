@@ -45,11 +45,6 @@ export class MemberMonitor {
   readonly timeoutMs: number;
   /** These nodes have reported members. In some libraries, only a leader does. */
   readonly nodes = new Set<string>();
-  /**
-   * Whether no membership change can be in progress, so that nodes must agree even if they report
-   * no commit index. The controller replaces this function at the end of the run.
-   */
-  isAtRest = (): boolean => false;
   readonly #deps: MemberMonitorDeps;
   readonly #reports = new Map<string, Report>();
   #disputes: Dispute[] = [];
@@ -68,8 +63,11 @@ export class MemberMonitor {
     return this.#disputes.length > 0;
   }
 
-  /** `status` is null if the node did not respond. */
-  observe(node: string, status: ReportedStatus | null): void {
+  /**
+   * `status` is null if the node did not respond. `isAtRest` says that no membership change can be
+   * in progress, so that nodes must agree even if they report no commit index.
+   */
+  observe(node: string, status: ReportedStatus | null, isAtRest = false): void {
     const members = status === null || this.#deps.isFaulted(node) ? null : describeMembers(status);
     if (members !== this.#reports.get(node)?.members) {
       this.#disputes = this.#disputes.filter(({ nodes }) => !nodes.includes(node));
@@ -84,13 +82,13 @@ export class MemberMonitor {
     this.#reports.set(node, report);
     for (const other of this.#reports.values()) {
       if (other.members !== members && !this.#hasViolation) {
-        this.#pursue(report, other);
+        this.#pursue(report, other, isAtRest);
       }
     }
   }
 
   /** Opens or continues the dispute between two nodes, and reports it once it is a violation. */
-  #pursue(latest: Report, other: Report): void {
+  #pursue(latest: Report, other: Report, isAtRest: boolean): void {
     const statuses = [latest.status, other.status];
     const nodes = statuses.map(({ node }) => node);
     let dispute = this.#disputes.find((each) => nodes.every((node) => each.nodes.includes(node)));
@@ -104,8 +102,8 @@ export class MemberMonitor {
     // may come from an entry that was appended just after `status` read the indexes.
     const { goal, confirmedBy } = dispute;
     const hasCommitted = ({ commitIndex }: ReportedStatus): boolean =>
-      this.isAtRest() ? (commitIndex ?? goal) >= goal : (commitIndex ?? 0) > goal;
-    const areLevelAtRest = this.isAtRest() && latest.status.commitIndex === other.status.commitIndex;
+      isAtRest ? (commitIndex ?? goal) >= goal : (commitIndex ?? 0) > goal;
+    const areLevelAtRest = isAtRest && latest.status.commitIndex === other.status.commitIndex;
     if (!areLevelAtRest && !statuses.every(hasCommitted)) {
       return;
     }

@@ -1,41 +1,26 @@
-// The phases after the faults are healed: the cluster recovers, and clients read what it has kept.
-// They read it again after the closing phase, and after a restart.
-//
-// `run.ending.kind` is normally `whole`, which means all phases. A run that the shrinker has
-// minimized may skip some. With `reads`, for example, it goes straight to the final reads and ends
-// after them.
+// The phases after the faults, which `run.ts` lists. Each changes something and settles the
+// cluster. The final state is read after each change, because the next one could hide damage: new
+// writes may overwrite a lost write, and an action or a restart may get a stuck node going.
 
-import { addToList } from '../../base/multimap.ts';
 import { cancellableSleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
-import type { ConvergenceOutcome } from '../../history/event-values.ts';
-import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
 import { finishReplacement } from '../../nemesis/faults/replacement.ts';
-import { finishWorkload, minReadAttempts } from '../../workload/final-reads.ts';
-import type { WorkloadRun } from '../../workload/workload.ts';
-import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { applyClosingLoad } from './closing.ts';
-import { dueActions, repeatActions } from './closing-actions.ts';
-import {
-  awaitCommitIndexes,
-  awaitConvergence,
-  compareMembers,
-  compareReplicas,
-  recordCommitLag,
-} from './convergence.ts';
-import { runFinalChecks } from './final-checks.ts';
+import { actionsWorkAgain } from '../settle/actions.ts';
+import { finalChecksHold } from '../settle/final-checks.ts';
+import { loadIsServed } from '../settle/load.ts';
+import { nodesServe, replacementFailed } from '../settle/nodes-serve.ts';
+import { settleReads } from '../settle/reads.ts';
+import { commitIndexesCatchUp, digestsAgree, replicaConditions } from '../settle/replicas.ts';
+import { type Condition, settle } from '../settle/settle.ts';
+import { settleSubscriptions } from '../settle/subscriptions.ts';
 import { cutPowerAfterWrites } from './final-power-cut.ts';
-import { awaitRecovery } from './recovery.ts';
-import { awaitSubscriptions } from './subscriptions.ts';
-
-/** `inconclusive`: the reads ran out of time, although none of them kept failing. */
-type FinalState = 'complete' | 'inconclusive' | 'failed';
 
 /** A phase after the faults. It resolves to whether the run goes on to the next one. */
 export type FinalPhase = (run: Run) => Promise<boolean>;
 
-/** Ends the load, and waits for the cluster to recover. */
+/** Ends the load, and waits until every node serves a client. Those that do are read in any case. */
 export async function recovery(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   run.context.onPhase('recovering');
@@ -43,7 +28,10 @@ export async function recovery(run: Run): Promise<boolean> {
   // Do not wait for pending operations yet. Recovery is tested with new operations, so pending ones
   // that succeed do not count.
   const clientsStopped = run.clients.stop();
-  run.recoveredNodes = run.ending.kind === 'reads' ? servingNodes(cluster) : await awaitNodes(run);
+  // A run that has been shrunk to its final reads does not wait for the nodes.
+  if (run.ending.kind !== 'reads') {
+    await settleNodes(run, 'faults');
+  }
 
   // Record which machines the nodes are connected to, since faults cannot affect connections that
   // leave the cluster. Every node has just served a client, so all its connections are open.
@@ -56,212 +44,140 @@ export async function recovery(run: Run): Promise<boolean> {
   return true;
 }
 
-/**
- * Performs the final reads and checks on the nodes that recovered. On others they would only time
- * out.
- */
-async function readFinalState(run: Run, nodes: readonly string[]): Promise<FinalState> {
-  const { cluster, interrupt, context } = run;
-  const { quietTimeMs = 0 } = run.options;
-  if (quietTimeMs > 0 && nodes.length > 0 && !interrupt.requested && !run.crashes.isClusterDead) {
-    context.onPhase('quiet time');
-    const sleeper = cancellableSleep(cluster.clock);
-    const unsubscribe = interrupt.onRequest(() => sleeper.cancel());
-    await sleeper.sleep(quietTimeMs);
-    unsubscribe();
-  }
-
-  context.onPhase('final reads');
-  return readAndCheck(run, nodes);
-}
-
+/** Reads the final state. The run goes on if that is complete on all nodes. */
 export async function finalReads(run: Run): Promise<boolean> {
-  const state = await readFinalState(run, run.recoveredNodes);
-  const areAllUp = run.recoveredNodes.length === servingNodes(run.cluster).length;
-  return state === 'complete' && areAllUp && !run.interrupt.requested;
+  await awaitQuietTime(run);
+  return isComplete(run, await readFinalState(run));
 }
 
+/**
+ * Like `finalReads`, but goes on if the reads were only slow, or only damaged nodes are down. The
+ * closing load can still find an anomaly then.
+ */
 export async function readsBeforeClosing(run: Run): Promise<boolean> {
-  const state = await readFinalState(run, run.recoveredNodes);
-  const undamaged = servingNodes(run.cluster).filter((node) => !isDamaged(run, node));
-  const hasRecovered = undamaged.length > 0 && undamaged.every((node) => run.recoveredNodes.includes(node));
-  return state !== 'failed' && hasRecovered && !run.interrupt.requested;
+  await awaitQuietTime(run);
+  const state = await readFinalState(run);
+  const { requiredNodes, recoveredNodes, interrupt } = run;
+  const hasRecovered = requiredNodes.length > 0 && requiredNodes.every((node) => recoveredNodes.includes(node));
+  return state !== 'failed' && hasRecovered && !interrupt.requested;
 }
 
-/** Resumes the load without faults, and repeats the final reads. */
+/** Resumes the load until a long streak of operations is served without a failure. */
 export async function closingLoad(run: Run): Promise<boolean> {
-  const undamaged = servingNodes(run.cluster).filter((node) => !isDamaged(run, node));
-  const isServed = await applyClosingLoad(run, undamaged);
+  run.context.onPhase('closing load');
+  const isServed = await settleWithin(run, 'closing', [loadIsServed(run)]);
   // Read again even after a failure, or the checkers could report the new writes as lost.
   return (await finalReads(run)) && isServed;
 }
 
-/** Repeats the actions that worked earlier, and the final reads. */
+/** Repeats the operator's actions, such as snapshots, that have worked earlier in the run. */
 export async function closingActions(run: Run): Promise<boolean> {
-  const actions = run.damagedNodes.size === 0 ? dueActions(run) : [];
-  if (actions.length === 0) {
+  const conditions = run.damagedNodes.size === 0 ? actionsWorkAgain(run) : [];
+  if (conditions.length === 0) {
     return true;
   }
-  const haveWorked = await repeatActions(run, actions);
-  return (await readAndCheck(run, run.recoveredNodes)) === 'complete' && haveWorked;
-}
-
-/** Whether a node is allowed to fail, for example because a fault has corrupted its files. */
-function isDamaged({ cluster }: Run, node: string): boolean {
-  return cluster.maintenance?.mayExit.has(node) === true;
+  const haveWorked = await settleWithin(run, 'closing-actions', conditions);
+  return isComplete(run, await readFinalState(run)) && haveWorked;
 }
 
 /**
- * Kills and restarts all nodes, and repeats the final reads, because a node that serves from memory
- * hides what is wrong with its files. Dependencies keep running, because a service is not required
- * to start while its database is down. Resolves to whether all nodes were restarted and read.
+ * Kills and restarts all nodes, if the system should survive that, because a node that serves from
+ * memory hides what is wrong with its files. Dependencies keep running, because a node is not
+ * required to start while its database is down.
  */
 export async function finalRestart(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
-  const { cluster, record } = run;
-  const isWanted = run.options.finalRestart === 'all' && !run.interrupt.requested;
+  const { cluster, record, options } = run;
   // A node whose files a fault has damaged may rightly refuse to start.
-  if (!isWanted || run.damagedNodes.size > 0) {
+  if (options.finalRestart !== 'all' || run.interrupt.requested || run.damagedNodes.size > 0) {
     return false;
   }
 
   run.context.onPhase('final restart');
   const nodes = servingNodes(cluster);
   beginEvent(record, 'final-restart', nodes);
-  const { finalPowerCut } = run.options;
-  await (finalPowerCut === undefined || wasShutDown
+  await (options.finalPowerCut === undefined || wasShutDown
     ? Promise.all(nodes.map((node) => cluster.kill(node)))
-    : cutPowerAfterWrites(run, nodes, finalPowerCut));
+    : cutPowerAfterWrites(run, nodes, options.finalPowerCut));
   await Promise.all(nodes.map((node) => cluster.restart(node)));
   endEvent(record, 'final-restart', nodes);
 
-  // Do not restore the membership this time, because the nodes must recover it from their disks.
-  const recoveredNodes = await awaitNodes(run, { restoresMembers: false });
-  return (
-    (await readAndCheck(run, recoveredNodes)) === 'complete' &&
-    recoveredNodes.length === nodes.length &&
-    !run.interrupt.requested
-  );
+  await settleNodes(run, 'restart');
+  return isComplete(run, await readFinalState(run));
 }
 
-/** Waits until the nodes serve clients again. Resolves to those that do. */
-async function awaitNodes(run: Run, { restoresMembers = true } = {}): Promise<readonly string[]> {
-  const { cluster, workload, perform, record, options, machine, crashes } = run;
-  const createDeadline = () => crashes.shortenIfDead(machine.deadline(options.recoveryTimeoutMs));
-  // A fault may have been in the middle of replacing a node. Finishing that is part of healing, so
-  // the recovery timeout starts afterwards.
-  const unreplaced = await finishReplacement(cluster, createDeadline());
-  return awaitRecovery(cluster, workload, perform, record, {
-    timeoutMs: options.recoveryTimeoutMs,
-    deadline: createDeadline(),
-    unreplaced,
-    restoresMembership:
-      restoresMembers && cluster.system.actions?.changeMembers !== undefined && unreplaced === undefined,
-    crashes,
-  });
-}
+/** `incomplete`: the reads ran out of time, although none of them kept failing. */
+type FinalState = 'complete' | 'incomplete' | 'failed';
 
-async function readAndCheck(run: Run, nodes: readonly string[]): Promise<FinalState> {
-  const beginNs = run.cluster.clock.nowNs();
-  const calls: Call[] = [];
-  const unsubscribe = run.calls.subscribe((call) => calls.push(call));
-  const outcome = await readNodes(run, nodes);
-  unsubscribe();
-  const hasFailingReads = outcome === 'unresponsive' && nodes.length > 0 && recordUnread(run, calls, beginNs);
-  const doReplicasAgree = await awaitReplicas(run, nodes, outcome);
+/**
+ * Settles, in this order: the workload's final reads, the replicas, the system's own final checks,
+ * and the clients' subscriptions. Nodes that have not recovered are left out, as they would only
+ * time out.
+ */
+async function readFinalState(run: Run): Promise<FinalState> {
+  const nodes = run.recoveredNodes;
+  const { convergence, keepFailing } = await settleReads(run);
 
-  // Run the final checks only if all nodes are up, since they may depend on any node's work.
+  // If the reads have waited for a replica in vain, do not wait again. Only note how far it is.
+  const hasWaitedInVain = convergence !== 'settled' && convergence !== 'unresponsive';
+  const doReplicasAgree = !hasWaitedInVain && (await settles(run, replicaConditions(run, nodes)));
+  if (convergence === 'overloaded' || convergence === 'progressing') {
+    await settle(run, [commitIndexesCatchUp(run, nodes)], { onGaps: () => convergence });
+  }
+  if (!doReplicasAgree && run.replicas.hasDiverged) {
+    await settle(run, [digestsAgree(run, nodes)]);
+  }
+
+  // Final checks and subscriptions may depend on any node's work.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
-  const checksHold = !(run.options.system.hasFinalChecks && areAllUp) || (await runFinalChecks(run));
-  if (hasFailingReads || !doReplicasAgree || !checksHold) {
+  const hasChecks = areAllUp && run.options.system.hasFinalChecks;
+  const doChecksHold = !hasChecks || (await settles(run, [finalChecksHold(run)]));
+  if (keepFailing || !doReplicasAgree || !doChecksHold) {
     return 'failed';
   }
-  if (outcome === 'converged' && areAllUp && run.workload.subscriptions !== undefined) {
-    return (await awaitSubscriptions(run, () => readNodes(run, nodes))) ? 'complete' : 'failed';
+  if (convergence !== 'settled') {
+    return 'incomplete';
   }
-  return outcome === 'converged' ? 'complete' : 'inconclusive';
+  const hasSubscriptions = areAllUp && run.workload.subscriptions !== undefined;
+  return !hasSubscriptions || (await settleSubscriptions(run)) ? 'complete' : 'failed';
 }
 
-/**
- * Resolves to whether all nodes have caught up and agree. It compares the commit indexes, state
- * digests and members in their statuses. `outcome` is the result of the final reads.
- */
-async function awaitReplicas(run: Run, nodes: readonly string[], outcome: ConvergenceOutcome): Promise<boolean> {
-  // If the reads have already waited for a replica in vain, a second wait would add nothing.
-  const hasWaitedInVain = outcome !== 'converged' && outcome !== 'unresponsive';
-  const isCaughtUp = !hasWaitedInVain && (await awaitCommitIndexes(run, nodes));
-  if (outcome === 'overloaded' || outcome === 'progressing') {
-    await recordCommitLag(run, nodes, outcome);
-  }
-  const replicas = nodes.filter((node) => run.replicas.nodes.has(node));
-  const mayCompare = replicas.length > 0 && (isCaughtUp || run.replicas.hasDiverged);
-  const doReplicasAgree = !mayCompare || (await compareReplicas(run, replicas));
-  return isCaughtUp && doReplicasAgree && (await compareMembers(run, nodes));
+function isComplete({ cluster, recoveredNodes, interrupt }: Run, state: FinalState): boolean {
+  return state === 'complete' && recoveredNodes.length === servingNodes(cluster).length && !interrupt.requested;
 }
 
-/**
- * Records an `unread` event, which says that the final reads did not finish. Returns whether some
- * read kept failing for at least half of the recovery timeout. If none did, the reads may just have
- * been too slow.
- */
-function recordUnread(run: Run, calls: readonly Call[], beginNs: number): boolean {
-  const { cluster, options, traits } = run;
-  const failuresByRead = new Map<string, Call[]>();
-  for (const call of calls.filter(({ node }) => !isDamaged(run, node))) {
-    const read = [call.node, call.f, ...call.keys].join(' ');
-    // A timeout is no failure if the operation may wait for another client, as with a lock.
-    const isBlocked = call.completion.error?.code === 'timeout' && traits.mayBlock(call);
-    if (call.outcome === 'failed' && !isBlocked) {
-      addToList(failuresByRead, read, call);
-    } else {
-      failuresByRead.delete(read);
-    }
-  }
-
-  const failures = [...failuresByRead.values()]
-    .filter(({ length }) => length >= minReadAttempts)
-    .filter((attempts) => attempts.at(-1)!.beginNs - attempts[0]!.beginNs >= (options.recoveryTimeoutMs / 2) * 1e6)
-    .flat();
-  const durationNs = cluster.clock.nowNs() - beginNs;
-  recordEvent(run.record, 'unread', { durationNs, failing: summarizeFailures(failures, calls) });
-  return failures.length > 0;
+/** Waits until the nodes serve clients, and sets `run.recoveredNodes`. */
+async function settleNodes(run: Run, after: 'faults' | 'restart'): Promise<void> {
+  // A fault may have been in the middle of replacing a node. Finishing that is part of healing, so
+  // the recovery timeout starts afterwards.
+  const unreplaced = await finishReplacement(run.cluster, run.recoveryDeadline());
+  const replacement = unreplaced === undefined ? [] : [replacementFailed(unreplaced)];
+  await settleWithin(run, 'recovery', [nodesServe(run, after, unreplaced?.node), ...replacement]);
 }
 
-/**
- * Performs the final reads. If the workload allows replicas to lag (`converges`), the reads are
- * repeated until no value is missing. Otherwise the outcome is `converged` once all have succeeded.
- */
-async function readNodes(run: Run, nodes: readonly string[]): Promise<ConvergenceOutcome> {
-  const { ending, record, cluster, context } = run;
-  context.onWait?.('the reads to succeed');
-  const workload = withFinalReads(run.workload, ending.kind === 'reads' ? ending.readIndexes : null);
-  if (run.workloadDefinition.converges !== true || nodes.length === 0) {
-    const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
-    const isRead = await finishWorkload(
-      workload,
-      { nodes, clock: cluster.clock },
-      run.perform,
-      deadline,
-      context.onWait,
-    );
-    return isRead ? 'converged' : 'unresponsive';
-  }
-
-  beginEvent(record, 'convergence');
-  const outcome = await awaitConvergence(run, workload, nodes);
-  endEvent(record, 'convergence', outcome);
-  return outcome;
+/** Settles, and marks that time in the history, so that checkers know where final reads begin. */
+async function settleWithin(
+  run: Run,
+  phase: 'recovery' | 'closing' | 'closing-actions',
+  conditions: readonly Condition[],
+): Promise<boolean> {
+  beginEvent(run.record, phase);
+  const isSettled = await settles(run, conditions);
+  endEvent(run.record, phase, undefined);
+  return isSettled;
 }
 
-/**
- * Restricts the workload's final reads to the indexes listed in `readIndexes`. If `readIndexes` is
- * null, all final reads are kept.
- */
-function withFinalReads(workload: WorkloadRun, readIndexes: readonly number[] | null): WorkloadRun {
-  if (readIndexes === null) {
-    return workload;
+async function settles(run: Run, conditions: readonly Condition[]): Promise<boolean> {
+  return (await settle(run, conditions)).outcome === 'settled';
+}
+
+async function awaitQuietTime({ cluster, options, interrupt, context, crashes, recoveredNodes }: Run): Promise<void> {
+  const { quietTimeMs = 0 } = options;
+  if (quietTimeMs > 0 && recoveredNodes.length > 0 && !interrupt.requested && !crashes.isClusterDead) {
+    context.onPhase('quiet time');
+    const sleeper = cancellableSleep(cluster.clock);
+    const unsubscribe = interrupt.onRequest(() => sleeper.cancel());
+    await sleeper.sleep(quietTimeMs);
+    unsubscribe();
   }
-  return {
-    ...workload,
-    finalReads: (nodes) => (workload.finalReads?.(nodes) ?? []).filter((_, index) => readIndexes.includes(index)),
-  };
+  context.onPhase('final reads');
 }

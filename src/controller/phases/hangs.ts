@@ -5,8 +5,8 @@ import { sleep } from '../../base/ports/clock.ts';
 import type { PendingWork } from '../../cluster/inspector.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
+import { longWaitMs } from '../settle/timeouts.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import { longWaitMs } from './convergence.ts';
 
 /**
  * The shorter wait that applies if every node with hanging work has a half-open connection. Node's

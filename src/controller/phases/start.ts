@@ -20,9 +20,9 @@ import { watchRoles, watchTriggers } from '../monitors/role-monitor.ts';
 import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
+import { requireWorkingClients } from '../settle/nodes-serve.ts';
 import { crashSignaturesOf } from '../signature.ts';
 import { StartupCrashError } from '../startup-crash.ts';
-import { requireWorkingClients } from './recovery.ts';
 import { electionTimesOut, measureClockOffsets, noLeaderError, requireProbes } from './startup-checks.ts';
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
@@ -189,7 +189,7 @@ export async function verifyClients(run: Run): Promise<void> {
 
   beginEvent(record, 'first-operations');
   try {
-    await requireWorkingClients(run.cluster, run.workload, run.perform, deadline, run.crashes);
+    await requireWorkingClients(run, deadline);
   } catch (error) {
     if (!interrupt.requested) {
       throw error;

@@ -15,7 +15,6 @@ import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { Maintenance } from '../../cluster/maintenance.ts';
 import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
-import type { RecoveryValue } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 import { hasExitedByItself } from './outage.ts';
@@ -74,13 +73,21 @@ export function createReplacement(node: string, isRunning: boolean, cluster: Clu
 }
 
 /** Continues an unfinished replacement, if any. If it still fails, resolves to the reason. */
-export async function finishReplacement(cluster: Cluster, deadline: Deadline): Promise<RecoveryValue['unreplaced']> {
+export async function finishReplacement(
+  cluster: Cluster,
+  deadline: Deadline,
+): Promise<UnfinishedReplacement | undefined> {
   const replacement = replacements.get(cluster);
   await replacement?.finish(deadline);
   if (replacement === undefined || replacement.step === 'done') {
     return undefined;
   }
   return { node: replacement.node, reason: replacement.obstacle };
+}
+
+export interface UnfinishedReplacement {
+  readonly node: string;
+  readonly reason: string;
 }
 
 class Replacement {

@@ -5,10 +5,11 @@
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { formatList } from '../../checker/verdict.ts';
-import { eventsOf, lastEvent } from '../../history/events.ts';
+import { eventsOf, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import type { DiagramRow, Stall, StallCause } from '../../system/explanation.ts';
@@ -33,12 +34,12 @@ export function stallRow(stall: Stall, history: readonly Operation[], traced: St
 }
 
 function describeFailedAction(history: readonly Operation[]): StallCause | null {
-  const failed = lastEvent(history, 'closing-actions')?.value.find(({ outcome }) => outcome === 'failed');
+  const failed = waitsFor(history, 'action').find(({ value }) => value.outcome === 'stuck')?.value;
   if (failed === undefined) {
     return null;
   }
-  const error = truncateText(failed.error ?? '', maxErrorLength);
-  return { nodes: [], text: `the cluster served clients again, but ${failed.name} keeps failing with "${error}"` };
+  const error = truncateText(String(failed.gaps[0]?.details?.['error']), maxErrorLength);
+  return { nodes: [], text: `the cluster served clients again, but ${failed.subject} keeps failing with "${error}"` };
 }
 
 /**
@@ -49,9 +50,11 @@ function describeFailedAction(history: readonly Operation[]): StallCause | null 
  */
 function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operation[]): StallCause | null {
   // The nodes that did not respond in the recovery phase.
-  const { silent = {} } = eventsOf(history, 'recovery').at(-1)?.value ?? {};
+  const silent = waitsFor(history, 'nodes-serve').at(-1)?.value.gaps[0]?.details ?? {};
   const crashes = eventsOf(history, 'node-crash').filter(({ time = 0, value }) =>
-    value.restart === undefined ? time >= fromNs || silent[value.node]?.exited : time >= (fromNs + untilNs) / 2,
+    value.restart === undefined
+      ? time >= fromNs || recordOf(silent[value.node])['hasExited']
+      : time >= (fromNs + untilNs) / 2,
   );
   const last = crashes.at(-1)?.value;
   if (last === undefined) {
@@ -90,7 +93,8 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
   }
 
   const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${elections}`;
-  const behind = lagging.length > 0 ? lagging : Object.keys(eventsOf(history, 'commit-lag').at(-1)?.value.behind ?? {});
+  const gaps = waitsFor(history, 'commit-indexes').at(-1)?.value.gaps ?? [];
+  const behind = lagging.length > 0 ? lagging : gaps.flatMap(({ nodes = [] }) => nodes);
   const stuck = latest.find(({ node }) => behind.includes(node));
   if (stuck !== undefined) {
     return { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };

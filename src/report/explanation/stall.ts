@@ -6,7 +6,7 @@
 
 import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
-import { isEventStart, lastEvent } from '../../history/events.ts';
+import { eventsOf, isEventStart, lastEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import type { Stall } from '../../system/explanation.ts';
@@ -40,20 +40,15 @@ export function stallOf(
  * cause, such as an interrupted run or a checker that ran out of time.
  */
 export function stallOfUnknown({ checkers }: Results, history: readonly Operation[]): Stall | undefined {
-  const recovery = lastEvent(history, 'recovery');
+  const recovery = waitsFor(history, 'nodes-serve').at(-1);
   if (recovery === undefined || lastEvent(history, 'stopped') !== undefined) {
     return undefined;
   }
-  const convergence = lastEvent(history, 'convergence');
-  // After healing the faults, the harness waits for four things: the nodes serve clients again (and
-  // do not just decline every operation), their commit indexes catch up, the replicas agree, and
-  // the final reads succeed. Find the first of these waits that failed.
-  const failedWait = [
-    recovery.value.recovered && recovery.value.declining === undefined ? undefined : recovery,
-    lastEvent(history, 'commit-lag'),
-    convergence?.value === 'converged' ? undefined : convergence,
-    lastEvent(history, 'unread'),
-  ].find((event) => event !== undefined);
+  // Nodes that decline every operation have settled with a doubt. The other checks' waits can fail
+  // while the cluster works.
+  const failedWait = eventsOf(history, 'settle')
+    .filter(({ value }) => value.check === 'recovery' || value.condition === 'convergence')
+    .find(({ value }) => value.outcome !== 'settled' || value.doubt !== undefined);
   if (failedWait !== undefined) {
     return stallAfterFaults(history, failedWait.time ?? 0, []);
   }
@@ -66,7 +61,7 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
   // If there was no long pause, return the whole time under load. All nodes are marked as faulted,
   // so that no node is blamed and the clients' errors are reported instead.
   const { beginNs, endNs } = timeUnderLoad(history);
-  const allNodes = Object.keys(recovery.value.answeredAfterMs);
+  const allNodes = Object.keys(recovery.value.stats?.['answeredAfterMs'] ?? {});
   return longest ?? { fromNs: beginNs, untilNs: endNs, lagging: [], faulted: allNodes };
 }
 

@@ -7,13 +7,13 @@
 // repeating the run with the full timeouts.
 
 import type { Anomaly, Results } from '../../checker/verdict.ts';
-import { convergenceTimeoutMsOf } from '../../controller/phases/convergence.ts';
+import { convergenceTimeoutMsOf } from '../../controller/settle/timeouts.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
-import { eventsOf, isEventStart, lastEvent } from '../../history/events.ts';
+import { eventsOf, isEventStart, waitsFor } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
@@ -85,12 +85,11 @@ function shortensRecovery({ options, failure }: TrialTask): boolean {
 function needsFullTimeouts(task: TrialTask, results: Results, history: readonly Operation[]): boolean {
   const { options, failure, skipConfirmation } = task;
   const shortensConvergence = convergenceTimeoutMsOf(options) > shortTimeoutMs;
-  // How the wait for the replicas ended. `commit-lag` is recorded only if the nodes' commit indexes
-  // had not all caught up.
-  const outcome = lastEvent(history, 'commit-lag')?.value.outcome ?? lastEvent(history, 'convergence')?.value;
-  const timedOutEarly = shortensConvergence && outcome !== undefined && outcome !== 'converged';
+  // How the wait for the replicas ended. Commit indexes are recorded only if they did not catch up.
+  const wait = (waitsFor(history, 'commit-indexes').at(-1) ?? waitsFor(history, 'convergence').at(-1))?.value;
+  const timedOutEarly = shortensConvergence && wait !== undefined && wait.outcome !== 'settled';
   // Replicas that were still catching up prove nothing either way.
-  if (timedOutEarly && outcome === 'progressing') {
+  if (timedOutEarly && wait.excuse === 'progressing') {
     return true;
   }
 

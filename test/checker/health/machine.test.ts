@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { analyzeHistory } from '../../../src/checker/analyze.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
-import { checkRecovery } from '../../../src/checker/health/recovery.ts';
+import { checkSettled } from '../../../src/checker/health/settle.ts';
 import { checkTotalOrder } from '../../../src/checker/log/total-order.ts';
 import type { MachineLoadValue } from '../../../src/history/event-values.ts';
 import { NemesisScript } from '../nemesis-script.ts';
@@ -97,23 +97,24 @@ describe('an overloaded machine excuses lack of progress', () => {
   /** A ten-second recovery in which n2 never responded. */
   const recovery = (loads: readonly MachineLoadValue[]): NemesisScript => {
     const script = new NemesisScript();
-    script.record({ process: 'nemesis', type: 'invoke', f: 'recovery', value: { timeoutMs: 5000 } });
     measured(script, 0, loads);
-    const value = { timeoutMs: 5000, recovered: false, answeredAfterMs: { n1: 12, n2: null } };
-    script.at(10).record({ process: 'nemesis', type: 'info', f: 'recovery', value });
+    const summary = 'n2 did not complete an operation';
+    const wait = { condition: 'nodes-serve', check: 'recovery', timeoutMs: 5000, durationNs: 10e9 };
+    const value = { ...wait, outcome: 'stuck', summary, gaps: [{ sentence: summary }] };
+    script.at(10).record({ process: 'nemesis', type: 'info', f: 'settle', value });
     return script;
   };
 
   test('an unresponsive node is unknown if overload left it too little time', () => {
     const script = recovery(new Array<MachineLoadValue>(6).fill(starved));
-    const result = checkRecovery(script.history, loadOf(script));
+    const result = checkSettled('recovery', script.history, loadOf(script));
     expect(result).toMatchObject({ valid: 'unknown', anomalies: [] });
     expect(result.reason).toContain('n2 did not complete an operation');
   });
 
   test('an unresponsive node is invalid if it had enough time despite overload', () => {
     const script = recovery(new Array<MachineLoadValue>(5).fill(starved));
-    expect(checkRecovery(script.history, loadOf(script)).valid).toBe(false);
+    expect(checkSettled('recovery', script.history, loadOf(script)).valid).toBe(false);
   });
 
   const reach = { hit: ['n1'], nodeCount: 5 };

@@ -50,7 +50,7 @@ describe.each([
     const waiting = [...load, wait('invoke'), final('n1', stale)];
     expect(check(...waiting).valid).toBe('unknown');
     expect(check(...waiting, wait('info', 'interrupted')).valid).toBe('unknown');
-    expect(check(...waiting, wait('info', 'timeout')).valid).toBe(false);
+    expect(check(...waiting, wait('info', 'stuck')).valid).toBe(false);
   });
 });
 
@@ -61,7 +61,7 @@ describe('a counter with an addition of unknown outcome', () => {
   });
 
   it('must end at the same sum on all nodes of a run', () => {
-    const reads = [wait('invoke'), final('n1', 13), final('n2', 3), wait('info', 'timeout')];
+    const reads = [wait('invoke'), final('n1', 13), final('n2', 3), wait('info', 'stuck')];
     expect(check(add(3), maybeAdd(10), ...reads).anomalies).toMatchObject([{ kind: 'not-converged' }]);
   });
 });

@@ -100,7 +100,7 @@ export function range(first: number, last: number): number[] {
 
 export function wasCutShort(history: readonly Operation[]): boolean {
   const wait = lastEvent(history, 'convergence')?.value;
-  return wait !== undefined && wait !== 'converged' && wait !== 'timeout';
+  return wait !== undefined && wait !== 'settled' && wait !== 'stuck';
 }
 
 export function verdictOf<Entry>(

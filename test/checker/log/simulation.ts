@@ -4,9 +4,9 @@
 
 import { mixBits } from '../../../src/base/mix-bits.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
-import { convergenceOutcome } from '../../../src/history/event-values.ts';
 import { recordEvent } from '../../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
+import { convergenceOutcome } from '../../../src/history/settlement.ts';
 
 export type Outcome = 'ok' | 'fail' | 'info';
 

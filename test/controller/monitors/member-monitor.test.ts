@@ -19,11 +19,10 @@ function violationsWith(statusOfN3: StatusAt, { isFaulted = false, isAtRest = fa
     isFaulted: (node) => isFaulted && node === 'n3',
     onViolation: ({ sentence }) => sentences.push(sentence),
   });
-  monitor.isAtRest = () => isAtRest;
   for (; second < 60; second++) {
     for (const node of ['n1', 'n2', 'n3']) {
       const status = node === 'n3' ? statusOfN3(second) : { commitIndex: second, members: all };
-      monitor.observe(node, status && { node, isLeader: false, term: 1, ...status });
+      monitor.observe(node, status && { node, isLeader: false, term: 1, ...status }, isAtRest);
     }
   }
   return sentences;

@@ -1,6 +1,6 @@
-// A *window* is a series of operations without a failure. This file decides when a window is long
-// and varied enough to show that the system has recovered. `closing.ts` applies the load, and
-// restarts the window after a failure.
+// A *streak* is a series of operations without a failure. This file decides when a streak is long
+// and varied enough to show that the system has recovered. `load.ts` applies the load, and
+// restarts the streak after a failure.
 //
 // An operation is *served* if it succeeds or gets a normal refusal, such as a compare-and-set whose
 // comparison fails. Its *kind* is its `f`, such as `read`. A *route* is a group of similar
@@ -11,12 +11,12 @@ import { addToList } from '../../base/multimap.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
 import type { Call } from '../monitors/call-monitor.ts';
 
-export interface WindowGoal {
+export interface StreakGoal {
   /** The number of operations to serve. */
   readonly size: number;
   readonly minDurationNs: number;
   /**
-   * A window of this duration is complete with only `minSize` operations, to allow for slow
+   * A streak of this duration is complete with only `minSize` operations, to allow for slow
    * workloads. After `maxFactor` times this duration, it is complete with any number.
    */
   readonly maxDurationNs: number;
@@ -28,28 +28,28 @@ export interface WindowGoal {
 }
 
 /**
- * How far a window may overrun its goal, in time (see `maxDurationNs`) or in operations. After this
+ * How far a streak may overrun its goal, in time (see `maxDurationNs`) or in operations. After this
  * many times `size` operations, it stops waiting for missing kinds and keys, because the workload
  * may no longer use them.
  */
 const maxFactor = 3;
-/** A window waits for unwritten keys for at most this many operations per key in its goal. */
+/** A streak waits for unwritten keys for at most this many operations per key in its goal. */
 const operationsPerKey = 20;
 
-export class ClosingWindow {
+export class Streak {
   served = 0;
   /** The nodes, kinds and keys of the goal that have not been served yet. */
   readonly nodes: Set<string>;
   readonly kinds: Set<string>;
   readonly #keys: Set<string>;
 
-  #goal: WindowGoal;
+  #goal: StreakGoal;
   #beginNs: number;
   readonly #servedRoutes = new Set<string>();
   /** The calls passed to `addTolerated`, for each route in which no operation has been served. */
   readonly #errorsByRoute = new Map<string, Call[]>();
 
-  constructor(goal: WindowGoal, beginNs: number) {
+  constructor(goal: StreakGoal, beginNs: number) {
     this.#goal = goal;
     this.#beginNs = beginNs;
     this.nodes = new Set(goal.nodes);
@@ -58,10 +58,10 @@ export class ClosingWindow {
   }
 
   /**
-   * Resets the window's count and start time. Nodes and kinds that have been served need not be
+   * Resets the streak's count and start time. Nodes and kinds that have been served need not be
    * served again, except those of the `failed` call.
    */
-  restart(goal: WindowGoal, beginNs: number, failed?: Call): void {
+  restart(goal: StreakGoal, beginNs: number, failed?: Call): void {
     this.#goal = goal;
     this.#beginNs = beginNs;
     this.served = 0;
@@ -88,7 +88,7 @@ export class ClosingWindow {
   }
 
   /**
-   * Records an error that neither restarts the window nor counts as served, such as an expected
+   * Records an error that neither restarts the streak nor counts as served, such as an expected
    * 503. With `dependsOnOthers`, other clients may have caused it, for example by holding a lock.
    * It then counts only against its kind, not against its node or keys.
    */

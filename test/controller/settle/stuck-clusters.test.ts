@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import { lastEvent } from '../../../src/history/events.ts';
+import { waitsFor } from '../../../src/history/events.ts';
 import { raft } from '../../../src/node/raft.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { Refused } from '../../../src/system/tested-node.ts';
@@ -15,7 +15,11 @@ async function run(definition: SystemDefinition, request: Partial<TestRequest>) 
   const spec = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 6000, rate: 10, system, ...request }, 1);
   const { results, operations } = await simulateRun(spec, { system: definition });
   const found = results.anomalies.map(({ kind, sentence }) => `${kind}: ${sentence}`).join('\n');
-  return { ...results, operations, found, actions: lastEvent(operations, 'closing-actions')?.value };
+  const actions = waitsFor(operations, 'action').map(({ value }) => ({
+    name: value.subject,
+    outcome: value.warnings === undefined ? value.outcome : 'excused',
+  }));
+  return { ...results, operations, found, actions };
 }
 
 async function runStyle(style: string, request: Partial<TestRequest>) {
@@ -39,7 +43,7 @@ describe('a state that the next paced fault would cure', () => {
     const { found, faults, operations } = await runStyle('bad-behind-once', { nemeses, timeLimitMs: 25_000 });
     expect(found).toMatch(/not-converged/);
     expect(faults).toHaveLength(1);
-    expect(lastEvent(operations, 'load-pause')?.value.durationNs).toBeGreaterThan(10e9);
+    expect(waitsFor(operations, 'load-pause')?.value.durationNs).toBeGreaterThan(10e9);
   });
 
   it('is not excused by a mild delay', { tags: 'slow' }, async () => {
@@ -77,13 +81,13 @@ describe('an action on a node', () => {
   });
 
   it.each([
-    ['ok-late', 'succeeded'],
-    ['ok-declining', 'succeeded'],
+    ['ok-late', 'settled'],
+    ['ok-declining', 'settled'],
     ['ok-no-snapshots', undefined],
   ])('is not blamed: %s', async (style, outcome) => {
     const { valid, summary, actions } = await runStyle(style, { nemeses });
     expect(valid, summary).toBe(true);
-    expect(actions?.[0]?.outcome).toBe(outcome);
+    expect(actions[0]?.outcome).toBe(outcome);
   });
 });
 
@@ -95,7 +99,7 @@ describe('on the Raft library', () => {
     ['changeMembers', 'membership:target=one:shape=demote', 2],
   ] as const)('%s must work again', async (name, nemesis, workingCalls) => {
     const request = { nemeses: [`${nemesis}:at=1:for=1`], recoveryTimeoutMs: 5000, finalRestart: 'none' } as const;
-    expect(await run(raft, request)).toMatchObject({ valid: true, actions: [{ name, outcome: 'succeeded' }] });
+    expect(await run(raft, request)).toMatchObject({ valid: true, actions: [{ name, outcome: 'settled' }] });
 
     let calls = 0;
     const action = (...args: unknown[]) =>

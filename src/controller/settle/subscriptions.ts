@@ -10,57 +10,61 @@
 import { plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
-import type { ConvergenceOutcome } from '../../history/event-values.ts';
-import { recordEvent } from '../../history/events.ts';
 import type { Invocation } from '../../system/tested-node.ts';
 import { idlePausesMs } from '../../workload/log-scans.ts';
 import { type Subscription, spareClient } from '../../workload/workload.ts';
 import type { Run } from '../run-state.ts';
-import { repeatWhileBehind } from './convergence.ts';
+import { readNodes } from './reads.ts';
+import { type Condition, type Poll, settle } from './settle.ts';
 
 const retryDelayMs = 100;
 
-/**
- * Records a `subscriptions` event. `readNodes` repeats the final reads. Resolves to false if a node
- * or a subscription stays behind.
- */
-export async function awaitSubscriptions(run: Run, readNodes: () => Promise<ConvergenceOutcome>): Promise<boolean> {
+/** Writes the markers, and waits for them. Resolves to false if a node or a subscription lags. */
+export async function settleSubscriptions(run: Run): Promise<boolean> {
   const markers = new Map(openSubscriptions(run).flatMap((each) => Object.entries(each.markers)));
   let problem: string | undefined;
   for (const [key, create] of markers) {
     problem ??= await writeMarker(run, key, create);
   }
-  const isRead = markers.size === 0 || (await readNodes()) === 'converged';
-  if (problem !== undefined || !isRead) {
-    recordEvent(run.record, 'subscriptions', { problem: problem ?? 'the last writes did not reach every node' });
-    return isRead;
-  }
+  const isRead = markers.size === 0 || (await readNodes(run)) === 'settled';
+  problem ??= isRead ? undefined : 'the last writes did not reach every node';
+  const { outcome } = await settle(run, [markersAreDelivered(run, problem)]);
+  return isRead && outcome === 'settled';
+}
 
-  const findBehind = () => openSubscriptions(run).filter(({ remaining }) => remaining > 0);
-  const due = new Set(findBehind().map(({ client }) => client));
+/** `markerProblem` says why there are no markers to wait for. */
+function markersAreDelivered(run: Run, markerProblem: string | undefined): Condition {
   const timeoutMs = run.options.recoveryTimeoutMs;
-  const describeWait = () => `${plural(findBehind().length, 'subscription')} to deliver the last write`;
-  const outcome = await repeatWhileBehind(run, timeoutMs, describeWait, async () => {
+  const failure = `neither delivered the last write nor reported an error within ${timeoutMs / 1000} s`;
+  const findBehind = () =>
+    openSubscriptions(run).filter(({ remaining }) => remaining > 0 && markerProblem === undefined);
+  const due = new Set(findBehind().map(({ client }) => client));
+  let problem = markerProblem;
+
+  const poll = async (): Promise<Poll> => {
     const problems = await Promise.all(findBehind().map((subscription) => readUntilIdle(run, subscription)));
     problem ??= problems.find((each) => each !== undefined);
-    const missing = findBehind().reduce((sum, { remaining }) => sum + remaining, 0);
-    return { missing, progress: -missing };
-  });
+    const behind = findBehind().sort((a, b) => b.idleMs - a.idleMs);
+    if (behind.length > 0) {
+      return {
+        gaps: behind.map(({ node, description, idleMs }) => ({
+          sentence: `On ${node}, ${description} ${failure}, although a new reader got that write.`,
+          nodes: [node],
+          silentMs: idleMs,
+        })),
+        summary: `${plural(behind.length, 'open subscription')} ${failure}`,
+        awaited: `${plural(behind.length, 'subscription')} to deliver the last write`,
+        progress: -behind.reduce((sum, { remaining }) => sum + remaining, 0),
+      };
+    }
 
-  if (outcome === 'converged' && problem !== undefined) {
-    recordEvent(run.record, 'subscriptions', { problem });
-    return true;
-  }
-
-  const open = openSubscriptions(run).filter(({ client }) => due.has(client));
-  recordEvent(run.record, 'subscriptions', {
-    outcome,
-    timeoutMs,
-    reached: open.filter(({ remaining }) => remaining === 0).length,
-    ended: due.size - open.length,
-    behind: findBehind().map(({ node, description, idleMs }) => ({ node, description, idleMs })),
-  });
-  return outcome === 'converged';
+    const reached = openSubscriptions(run).filter(({ client }) => due.has(client)).length;
+    const ended = due.size - reached;
+    const summary = `after the faults, ${plural(reached, 'open subscription')} delivered a new write, and ${ended} reported an error`;
+    const doubt = problem && `open subscriptions could not be checked: ${problem}`;
+    return { gaps: [], summary, doubt, untested: reached === 0, stats: { reached, ended } };
+  };
+  return { name: 'subscriptions', check: 'subscriptions', timeoutMs, poll };
 }
 
 function openSubscriptions({ workload }: Run): readonly Subscription[] {
@@ -70,7 +74,7 @@ function openSubscriptions({ workload }: Run): readonly Subscription[] {
 /** Tries the nodes in turn. Resolves to the problem if none acknowledges a write in time. */
 async function writeMarker(run: Run, key: string, create: () => Invocation): Promise<string | undefined> {
   const nodes = servingNodes(run.cluster);
-  const deadline = run.crashes.shortenIfDead(run.machine.deadline(run.options.recoveryTimeoutMs));
+  const deadline = run.recoveryDeadline();
   for (let attempt = 0; ; attempt++) {
     // The harness closes a client whose operation times out, which would end its subscription. So
     // use the spare client, which has none.

@@ -2,11 +2,11 @@
 
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { checkClosing } from '../../../src/checker/health/closing.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
+import { checkSettled } from '../../../src/checker/health/settle.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import { lastEvent } from '../../../src/history/events.ts';
+import { waitsFor } from '../../../src/history/events.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
@@ -23,7 +23,7 @@ async function runStore(
   const spec = specOf({ ...load, system: { ...loaded, definition }, systemOptions: { style }, ...request }, seed);
   const { results, operations } = await simulateRun(spec, { system: definition });
   const sentence = results.anomalies.find(({ kind }) => kind === 'no-recovery')?.sentence;
-  return { ...results, sentence, operations, closing: lastEvent(operations, 'closing')?.value };
+  return { ...results, sentence, operations, closing: waitsFor(operations, 'load').at(-1)?.value };
 }
 
 describe('a store that stays partly broken has not recovered', () => {
@@ -65,7 +65,7 @@ describe('a store that stays partly broken has not recovered', () => {
       ],
       { nodesMs: 1000, controllerMs: 1000, remedy: '' },
     );
-    expect(checkClosing(operations, machine)).toMatchObject({ valid: 'unknown', anomalies: [] });
+    expect(checkSettled('recovery', operations, machine)).toMatchObject({ valid: 'unknown', anomalies: [] });
   });
 });
 
@@ -104,8 +104,8 @@ describe('a correct store', () => {
     ['declared', [/status 409/], false],
     ['undeclared', [], true],
   ])('may have many %s conflicts', async (_, expectedErrors, isReduced) => {
-    const { valid, closing, stats } = await runStore('ok-conflicts', { workload: 'unique-ids' }, { expectedErrors });
+    const { valid, warnings, stats } = await runStore('ok-conflicts', { workload: 'unique-ids' }, { expectedErrors });
     expect(stats.info).toBeGreaterThan(20);
-    expect([valid, closing?.window?.isReduced]).toEqual([true, isReduced]);
+    expect([valid, warnings?.some((warning) => warning.includes('reduced load'))]).toEqual([true, isReduced]);
   });
 });

@@ -1,43 +1,40 @@
-// The closing phase: with all faults healed, the ordinary workload goes on until there is a window
+// The closing phase: with all faults healed, the ordinary workload goes on until there is a streak
 // without failures. It follows the first final reads, because its writes could overwrite a lost
 // write, or wake a follower that stays behind while idle.
 //
-// A *window* is a long enough series of served operations (o) with no failure (x) among them. An
-// operation is *served* if it succeeds or gets a normal refusal, such as a failed compare-and-set.
-// Below, | marks the recovery timeout:
+// Below, o is a served operation, x is a failure, and | marks the recovery timeout:
 //
-//   healthy       ooooooooo                              one short window
-//   backing off   xxxx  xxxx    xxoxooooooooooooooooooo  a failure makes the window longer
+//   healthy       ooooooooo                              one short streak
+//   backing off   xxxx  xxxx    xxoxooooooooooooooooooo  a failure makes the streak longer
 //   broken        oooxoooooxooxooooooox | ooxoooxoox     failures after | end the phase
-//
-// This file only records what happened, and `checker/health/closing.ts` gives the verdict.
 
+import { plural } from '../../base/format.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
-import { minLateFailures } from '../../checker/health/closing.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
-import type { ClosingValue } from '../../history/event-values.ts';
-import { beginEvent, endEvent } from '../../history/events.ts';
+import { minLateFailures } from '../../checker/health/settle.ts';
 import { mayBeTimeout } from '../../services/checks/errors.ts';
 import type { ClosingLoad, Pace } from '../clients/clients.ts';
-import { type Call, summarizeFailures } from '../monitors/call-monitor.ts';
+import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { ClosingWindow, type WindowGoal } from './closing-window.ts';
-import { findDownLinks, requireNetwork } from './recovery.ts';
+import { describeFailures } from './failures.ts';
+import { requireWorkingHarness } from './harness.ts';
+import type { Condition, Poll } from './settle.ts';
+import { Streak, type StreakGoal } from './streak.ts';
 
 /**
- * The fewest operations in a window. A system that still fails 10% of its operations serves this
+ * The fewest operations in a streak. A system that still fails 10% of its operations serves this
  * many in a row only once in 1,000 tries.
  */
-const minWindowSize = 66;
+const minStreakSize = 66;
 /**
- * After a failure, a window needs this larger size and duration. Otherwise a broken system, which
+ * After a failure, a streak needs this larger size and duration. Otherwise a broken system, which
  * gets a new try after each failure, would eventually pass by luck.
  */
-const maxWindowSize = 400;
-const retryWindowMs = 10_000;
-/** The first window lasts at least 5% of the run's time limit, or this long if that is less. */
-const maxFirstWindowMs = 1500;
+const maxStreakSize = 400;
+const retryStreakMs = 10_000;
+/** The first streak lasts at least 5% of the run's time limit, or this long if that is less. */
+const maxFirstStreakMs = 1500;
 
 /**
  * After this many failures, the load pauses for half of the elapsed or the remaining recovery time,
@@ -48,29 +45,20 @@ const minPauseMs = 250;
 /** After an operation fails, its key stays in use until this many operations on it are served. */
 const keyRecoveryCount = 30;
 
-/**
- * Applies load to `nodes`, and records a `closing` event. Resolves to whether there was a window.
- * Rejects if the workload throws, or the machines cannot reach each other.
- */
-export async function applyClosingLoad(run: Run, nodes: readonly string[]): Promise<boolean> {
-  run.context.onPhase('closing load');
-  beginEvent(run.record, 'closing');
-  const value = await new WindowSearch(run, nodes).search();
-  if (run.hasWorkloadFailed) {
-    await run.workloadFailure;
-  }
-  if (value.failing.length > 0) {
-    requireNetwork(await findDownLinks(run.cluster));
-  }
-  endEvent(run.record, 'closing', value);
-  return value.window !== null;
+const reducedLoadWarning =
+  "operations kept failing after the faults, so recovery was shown only under a reduced load of one operation at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
+
+/** The undamaged nodes serve a complete streak of the workload's ordinary operations. */
+export function loadIsServed(run: Run): Condition {
+  const poll = (deadline: Deadline) => new StreakSearch(run, deadline).search();
+  return { name: 'load', check: 'recovery', timeoutMs: run.options.recoveryTimeoutMs, poll };
 }
 
 /**
- * Applies load until a window is complete, or `minLateFailures` operations have failed after the
+ * Applies load until a streak is complete, or `minLateFailures` operations have failed after the
  * recovery timeout. The clients read `nodes`, `batchSize` and `pace` from this object.
  */
-class WindowSearch implements ClosingLoad {
+class StreakSearch implements ClosingLoad {
   readonly nodes: readonly string[];
   /** The most operations that start together at the `eager` pace. */
   readonly batchSize: number;
@@ -83,9 +71,9 @@ class WindowSearch implements ClosingLoad {
   readonly #run: Run;
   readonly #beginNs: number;
   readonly #deadline: Deadline;
-  /** What a window must achieve once an operation has failed. */
-  readonly #retryGoal: WindowGoal;
-  readonly #window: ClosingWindow;
+  /** What a streak must achieve once an operation has failed. */
+  readonly #retryGoal: StreakGoal;
+  readonly #streak: Streak;
 
   readonly #calls: Call[] = [];
   readonly #failures: Call[] = [];
@@ -94,8 +82,8 @@ class WindowSearch implements ClosingLoad {
   /** A failed operation adds to `#lateCount` only if it began at this time or later. */
   #lateFromNs: number;
 
-  constructor(run: Run, nodes: readonly string[]) {
-    const { calls, cluster, options } = run;
+  constructor(run: Run, deadline: Deadline) {
+    const { calls, cluster, options, requiredNodes: nodes } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
     this.nodes = nodes;
     // Replicated systems handle batches efficiently, but a batch might overload a service.
@@ -103,31 +91,31 @@ class WindowSearch implements ClosingLoad {
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
     this.#lateFromNs = this.#beginNs + recoveryTimeoutMs * 1e6;
-    this.#deadline = run.machine.deadline(recoveryTimeoutMs);
+    this.#deadline = deadline;
 
-    // The first window has a fifth as many operations as the main load had, within the limits. It
+    // The first streak has a fifth as many operations as the main load had, within the limits. It
     // lasts at least twice the longest *remission*: a fault-free period of the main load in which
     // the system seemed healthy, but then failed. For slow workloads, it ends at `maxDurationNs`,
-    // which leaves time for at least twice `minWindowSize` operations at the run's rate.
+    // which leaves time for at least twice `minStreakSize` operations at the run's rate.
     const goal = {
-      size: Math.max(minWindowSize, Math.min(maxWindowSize, calls.loadCount / 5)),
-      minDurationNs: Math.max(Math.min(maxFirstWindowMs, timeLimitMs / 20) * 1e6, 2 * calls.longestRemissionNs),
-      maxDurationNs: Math.max(recoveryTimeoutMs, (2000 * minWindowSize) / rate) * 1e6,
+      size: Math.max(minStreakSize, Math.min(maxStreakSize, calls.loadCount / 5)),
+      minDurationNs: Math.max(Math.min(maxFirstStreakMs, timeLimitMs / 20) * 1e6, 2 * calls.longestRemissionNs),
+      maxDurationNs: Math.max(recoveryTimeoutMs, (2000 * minStreakSize) / rate) * 1e6,
       minSize: 0,
       nodes,
       kinds: [...calls.loadKinds],
       keys: calls.longLivedKeys(),
     };
-    this.#window = new ClosingWindow(goal, this.#beginNs);
+    this.#streak = new Streak(goal, this.#beginNs);
     this.#retryGoal = {
       ...goal,
-      size: maxWindowSize,
-      minSize: minWindowSize,
-      minDurationNs: Math.max(goal.minDurationNs, Math.min(retryWindowMs, timeLimitMs) * 1e6),
+      size: maxStreakSize,
+      minSize: minStreakSize,
+      minDurationNs: Math.max(goal.minDurationNs, Math.min(retryStreakMs, timeLimitMs) * 1e6),
     };
   }
 
-  async search(): Promise<ClosingValue> {
+  async search(): Promise<Poll> {
     const { calls, cluster, options } = this.#run;
     const unsubscribe = calls.subscribe((call) => this.#observe(call));
 
@@ -140,7 +128,7 @@ class WindowSearch implements ClosingLoad {
           cluster.clock,
           Math.max(minPauseMs, Math.min(elapsedMs, options.recoveryTimeoutMs - elapsedMs) / 2),
         );
-        this.#restartWindow();
+        this.#restartStreak();
       }
     }
 
@@ -159,7 +147,7 @@ class WindowSearch implements ClosingLoad {
   }
 
   get #isOver(): boolean {
-    return this.#isCutShort || this.#window.isComplete(this.#nowNs);
+    return this.#isCutShort || this.#streak.isComplete(this.#nowNs);
   }
 
   /** Applies load until `isDone`, then waits for operations in flight, which may yet time out. */
@@ -174,10 +162,10 @@ class WindowSearch implements ClosingLoad {
 
     const failureCount = this.#failures.length;
     await clients.stop();
-    // If an operation in flight failed, start the new window now, so that the wait does not count
+    // If an operation in flight failed, start the new streak now, so that the wait does not count
     // towards it.
     if (this.#failures.length > failureCount) {
-      this.#restartWindow();
+      this.#restartStreak();
     }
   }
 
@@ -188,14 +176,14 @@ class WindowSearch implements ClosingLoad {
     } else if (call.outcome !== 'unsent') {
       this.#addServed(call);
     }
-    if (this.pace === 'eager' && (this.#window.hasSize || this.#calls.length >= maxWindowSize)) {
+    if (this.pace === 'eager' && (this.#streak.hasSize || this.#calls.length >= maxStreakSize)) {
       this.pace = 'ordinary';
     }
   }
 
   /**
    * Counts an operation that ended in an error as served, tolerated or failed. A *tolerated* error
-   * neither adds to the window nor restarts it. Errors are tolerated if the system declares them in
+   * neither adds to the streak nor restarts it. Errors are tolerated if the system declares them in
    * `expectedErrors`, if other clients may have caused them, for example by holding a lock, or if
    * the server closed an idle connection.
    */
@@ -214,7 +202,7 @@ class WindowSearch implements ClosingLoad {
     if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
       this.#addServed(call);
     } else if (isDeclared || dependsOnOthers || completion.error?.idleConnection) {
-      this.#window.addTolerated(call, { dependsOnOthers });
+      this.#streak.addTolerated(call, { dependsOnOthers });
       if (isDeclared) {
         this.#keepKeysOf(call);
       }
@@ -225,7 +213,7 @@ class WindowSearch implements ClosingLoad {
 
   #addServed(call: Call): void {
     const { traits, failingKeys } = this.#run;
-    this.#window.addServed(call, { isRead: traits.isRead(call.invocation) });
+    this.#streak.addServed(call, { isRead: traits.isRead(call.invocation) });
     for (const key of call.keys.filter((each) => failingKeys.has(each))) {
       failingKeys.set(key, failingKeys.get(key)! - 1);
     }
@@ -240,7 +228,7 @@ class WindowSearch implements ClosingLoad {
     }
 
     this.#keepKeysOf(call);
-    this.#restartWindow(call);
+    this.#restartStreak(call);
     this.pace = this.#paceAfter(failure);
   }
 
@@ -270,8 +258,8 @@ class WindowSearch implements ClosingLoad {
     }
   }
 
-  #restartWindow(failed?: Call): void {
-    this.#window.restart(this.#retryGoal, this.#nowNs, failed);
+  #restartStreak(failed?: Call): void {
+    this.#streak.restart(this.#retryGoal, this.#nowNs, failed);
   }
 
   #toFailedRequest({ invocation, completion, node, outcome, beginNs }: Call): FailedRequest {
@@ -290,28 +278,34 @@ class WindowSearch implements ClosingLoad {
     return failedRequests([request], serverErrors, redact)[0]!;
   }
 
-  #result(): ClosingValue {
-    const durationNs = this.#nowNs - this.#beginNs;
+  async #result(): Promise<Poll> {
     if (this.#isCutShort) {
-      return { durationNs, failing: [], window: null };
+      return { gaps: [{ sentence: 'No streak is complete.' }], doubt: 'the closing phase was cut short', isLast: true };
     }
-    if (!this.#window.isComplete(this.#nowNs)) {
+    if (!this.#streak.isComplete(this.#nowNs)) {
       // Report only recent failures. Operations that failed only at first have recovered.
       const isRecent = ({ beginNs }: Call) => beginNs - this.#beginNs > (this.#run.options.recoveryTimeoutMs / 2) * 1e6;
-      const failing = summarizeFailures(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
-      return { durationNs, failing, window: null };
+      return this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
+    }
+    const unserved = this.#streak.unservedCalls(this.#nowNs);
+    if (unserved.length > 0) {
+      return this.#blame(unserved, this.#calls);
     }
 
-    const { served, nodes, kinds } = this.#window;
-    const failing = summarizeFailures(this.#window.unservedCalls(this.#nowNs), this.#calls);
-    const isReduced = this.pace === 'serial' || this.pace === 'light';
-    const window = {
-      served,
-      earlierFailures: this.#failures.length,
-      isReduced,
-      untestedNodes: [...nodes],
-      untestedKinds: [...kinds],
-    };
-    return { durationNs, failing, window: failing.length === 0 ? window : null };
+    const { served, nodes, kinds } = this.#streak;
+    const hasCaveat = this.#failures.length > 0;
+    const when = hasCaveat ? `after ${plural(this.#failures.length, 'more failure')}` : 'then';
+    const warnings = [
+      ...(this.pace === 'serial' || this.pace === 'light' ? [reducedLoadWarning] : []),
+      ...[...nodes].map((node) => `${node} served only probes and final reads after the faults`),
+      ...[...kinds].map((f) => `no ${f} succeeded in the closing phase, so its recovery was not tested`),
+    ];
+    return { gaps: [], summary: `${when} ${plural(served, 'operation')} in a row were served`, hasCaveat, warnings };
+  }
+
+  async #blame(failures: readonly Call[], calls: readonly Call[]): Promise<Poll> {
+    const durationNs = this.#nowNs - this.#beginNs;
+    await requireWorkingHarness(this.#run);
+    return describeFailures(failures, calls, durationNs, 'load without faults');
   }
 }

@@ -8,21 +8,18 @@
 // A run may end with a restart of all nodes, which reveals whether their files are intact. A
 // snapshot or a membership change could replace damaged files first. So if that restart follows,
 // these actions are repeated only if their latest call has failed.
-//
-// This file only records what happened. `checker/health/closing.ts` gives the verdict.
 
+import { formatElapsed, plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership, wasDeclined } from '../../cluster/membership.ts';
-import { beginEvent, type EventValue, endEvent } from '../../history/events.ts';
 import { callAction } from '../../nemesis/actions/action-fault.ts';
 import { type ActionCall, actionLogOf } from '../../nemesis/actions/action-log.ts';
 import { changeInTurn } from '../../nemesis/faults/membership.ts';
 import { transferTo } from '../../nemesis/faults/transfer.ts';
 import type { Run } from '../run-state.ts';
-import { findDownLinks, requireNetwork } from './recovery.ts';
-
-type ActionResult = EventValue<'closing-actions'>[number];
+import { requireWorkingHarness } from './harness.ts';
+import type { Condition, Poll } from './settle.ts';
 
 interface Failure {
   readonly error: string;
@@ -42,8 +39,8 @@ const minAttempts = 3;
 const minPauseMs = 250;
 const maxPauseMs = 4000;
 
-/** Returns the actions to repeat, in the order in which they must run. */
-export function dueActions(run: Run): readonly DueAction[] {
+/** Returns a condition for each action to repeat, in the order in which they must run. */
+export function actionsWorkAgain(run: Run): Condition[] {
   const { calls, changes, hasTransferred } = actionLogOf(run.cluster);
   const restartFollows = run.options.finalRestart === 'all';
 
@@ -55,7 +52,7 @@ export function dueActions(run: Run): readonly DueAction[] {
   if (change !== undefined && !(restartFollows && changes.at(-1)!.hasSucceeded)) {
     due.push(membershipChange(run, change.hasLearners));
   }
-  return hasTransferred ? [...due, transfer(run)] : due;
+  return (hasTransferred ? [...due, transfer(run)] : due).map((action) => worksAgain(run, action));
 }
 
 /**
@@ -68,62 +65,52 @@ function endsWithFailure(calls: readonly ActionCall[]): boolean {
   return [...latest.values()].includes(false);
 }
 
-/** Records a `closing-actions` event. Resolves to whether the run should go on. */
-export async function repeatActions(run: Run, actions: readonly DueAction[]): Promise<boolean> {
-  beginEvent(run.record, 'closing-actions');
-  const results: ActionResult[] = [];
-  const hasFailed = () => results.some(({ outcome }) => outcome !== 'succeeded' && outcome !== 'excused');
-  for (const action of actions) {
-    if (!hasFailed()) {
-      results.push(await retry(run, action));
-    }
-  }
-  if (run.hasWorkloadFailed) {
-    await run.workloadFailure;
-  }
-  if (hasFailed()) {
-    // Rule out a broken network before the system is blamed.
-    requireNetwork(await findDownLinks(run.cluster));
-  }
-  endEvent(run.record, 'closing-actions', results);
-  return !hasFailed();
-}
-
-async function retry(run: Run, { name, isRepeatable, attempt }: DueAction): Promise<ActionResult> {
+function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condition {
   const { cluster, clients, writes } = run;
-  const nodes = servingNodes(cluster);
-  const beginNs = cluster.clock.nowNs();
-  const writeCount = writes.acknowledgedWrites();
-  const deadline = run.machine.deadline(run.options.recoveryTimeoutMs);
+  let start: { readonly timeNs: number; readonly writeCount: number } | undefined;
+  let attempts = 0;
 
-  let pauseMs = minPauseMs;
-  for (let attempts = 1; ; attempts++) {
-    run.context.onWait?.(`the action ${name} to succeed again`);
+  const poll: Condition['poll'] = async (deadline) => {
+    start ??= { timeNs: cluster.clock.nowNs(), writeCount: writes.acknowledgedWrites() };
+    attempts++;
     const isLast = attempts >= minAttempts && (!isRepeatable || deadline.isExpired());
     const failure = await attempt(await cluster.view.leader(), attempts - 1);
-    const result = { name, attempts, error: failure?.error ?? null, durationNs: cluster.clock.nowNs() - beginNs };
     if (failure === null) {
-      return { ...result, outcome: 'succeeded' };
-    }
-    if (run.interrupt.requested || run.hasWorkloadFailed || run.crashes.exitedNodes.length > 0) {
-      return { ...result, outcome: 'cut-short' };
-    }
-    if (failure.isExcused && attempts >= minAttempts) {
-      return { ...result, outcome: 'excused' };
-    }
-    if (isLast) {
-      // Without new writes, an action such as a snapshot may rightly refuse. That is no excuse if
-      // the writes are missing because the cluster is stalled.
-      const hadNothingToDo = writes.acknowledgedWrites() === writeCount && !writes.areStalled();
-      return { ...result, outcome: isRepeatable && !hadNothingToDo ? 'failed' : 'excused' };
+      return { gaps: [], summary: `${name} worked again` };
     }
 
-    // An action may refuse as long as it has nothing to do, so clients write between the attempts.
-    clients.resume({ nodes, pace: 'ordinary', batchSize: 1 });
-    await sleep(cluster.clock, pauseMs);
-    pauseMs = Math.min(maxPauseMs, 2 * pauseMs);
+    // Without new writes, an action such as a snapshot may rightly refuse. That is no excuse if the
+    // writes are missing because the cluster is stalled.
+    const hadNothingToDo = writes.acknowledgedWrites() === start.writeCount && !writes.areStalled();
+    const isExcused = (failure.isExcused && attempts >= minAttempts) || (isLast && (!isRepeatable || hadNothingToDo));
+    const isCutShort = run.interrupt.requested || run.hasWorkloadFailed || run.crashes.exitedNodes.length > 0;
+    const { error } = failure;
+    if (isExcused && !isCutShort) {
+      return {
+        gaps: [],
+        warnings: [`the action ${name} did not work in the closing phase, which may be normal: ${error}`],
+      };
+    }
+
+    const elapsed = formatElapsed(cluster.clock.nowNs() - start.timeNs);
+    const summary = `the action ${name} still failed after ${plural(attempts, 'attempt')} in ${elapsed} without faults`;
+    const sentence = `Although it had worked earlier, ${summary}. The last error: ${error}.`;
+    const failed: Poll = { gaps: [{ sentence, details: { action: name, error } }], summary, evidence: 'attempts' };
+    if (!isLast && !isCutShort) {
+      return { ...failed, awaited: `the action ${name} to succeed again` };
+    }
+    await requireWorkingHarness(run);
+    return { ...failed, isLast: true, doubt: isCutShort ? 'the closing phase was cut short' : undefined };
+  };
+
+  // An action may refuse as long as it has nothing to do, so clients write between the attempts.
+  const pause = async (): Promise<void> => {
+    clients.resume({ nodes: servingNodes(cluster), pace: 'ordinary', batchSize: 1 });
+    await sleep(cluster.clock, Math.min(maxPauseMs, minPauseMs * 2 ** (attempts - 1)));
     await clients.stop();
-  }
+  };
+  const timeoutMs = run.options.recoveryTimeoutMs;
+  return { name: 'action', subject: name, check: 'recovery', timeoutMs, minPolls: minAttempts, poll, pause };
 }
 
 /**

@@ -1,0 +1,91 @@
+// Turns a gap of a stuck cluster into an anomaly. The run knew what was missing at the end of its
+// wait. The history adds since when, and after which fault.
+
+import { formatElapsed } from '../../base/format.ts';
+import type { Operation } from '../../history/operation.ts';
+import { isServed, traitsOf } from '../../history/operation-traits.ts';
+import type { FailingOperation, Gap } from '../../history/settlement.ts';
+import type { Anomaly, FaultRecord } from '../verdict.ts';
+import { type Request, requestsOf } from './failed-requests.ts';
+import { extractFaults, mayHaveEffect } from './faults.ts';
+import { finalRestartIndex } from './final-restart.ts';
+import { noticedFaults } from './timeline.ts';
+
+/**
+ * Advice for users whose client threw `Refused` without an error code. The checker cannot tell
+ * whether such a refusal is an outage or a normal response.
+ */
+export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
+
+/** `event` is the `settle` event that has the gap. */
+export function toAnomaly(gap: Gap, event: Operation, history: readonly Operation[]): Anomaly {
+  const { kind = 'no-recovery', nodes, details, failing, silentMs } = gap;
+  const sentences = [gap.sentence];
+  const operations = [event.index];
+
+  if (silentMs !== undefined) {
+    sentences.push(describeSilence((event.time ?? 0) - silentMs * 1e6, extractFaults(history).filter(mayHaveEffect)));
+  }
+  if (failing !== undefined) {
+    const failures = lastFailures(failing, history.slice(0, event.index));
+    const last = failures.at(-1)?.completion;
+    const advice = last?.type === 'fail' && failing.code === 'refused' ? [declinedAdvice] : [];
+    sentences.push(...describeOnset(failures[0], history), `The last error: ${failing.message}.`, ...advice);
+    operations.unshift(...(last === undefined ? [] : [last.index]));
+  }
+  return { kind, sentence: sentences.join(' '), operations, nodes, ...(details && { details }) };
+}
+
+/**
+ * Returns the last series of failures with this operation name, node, key and error code, oldest
+ * first. Successes may be mixed in. The search goes backwards, and stops at a run of successes that
+ * is over ten times the average distance between failures. For example, if one call in 4 fails, it
+ * stops after more than 40 successes in a row.
+ */
+function lastFailures({ node, f, key, code, failed, attempted }: FailingOperation, history: readonly Operation[]) {
+  const traits = traitsOf(history);
+  const calls = requestsOf(history)
+    .filter(({ invocation }) => invocation.node === node && invocation.f === f)
+    .filter(({ invocation }) => key === undefined || traits.keysOf(invocation).includes(key));
+
+  const failures: Request[] = [];
+  let servedCount = 0;
+  for (const call of calls.reverse()) {
+    if (call.completion.error?.code === code) {
+      failures.push(call);
+      servedCount = 0;
+    } else if (isServed(call.outcome) && failures.length > 0) {
+      servedCount++;
+    }
+    if (servedCount > (10 * attempted) / failed) {
+      break;
+    }
+  }
+  return failures.reverse();
+}
+
+/** Says when the failures began, and which fault was the last to start before that. */
+function describeOnset(first: Request | undefined, history: readonly Operation[]): string[] {
+  // Say nothing if the run has reached its final restart of all nodes. The failures are then
+  // attributed to that restart, not to a fault.
+  if (first === undefined || finalRestartIndex(history) >= 0) {
+    return [];
+  }
+  const fault = noticedFaults(history).findLast((each) => each.startTime <= first.endNs);
+  const cause = fault && `after ${fault.nemesis} ${fault.description} at ${formatElapsed(fault.startTime)}`;
+  return [`That began at ${formatElapsed(first.endNs)}, ${cause ?? 'before any fault'}.`];
+}
+
+/**
+ * Says since when a subscription has delivered nothing, and names the first fault in that period,
+ * or else the last fault before it.
+ */
+function describeSilence(sinceNs: number, faults: readonly FaultRecord[]): string {
+  const silence = `It has been silent since ${formatElapsed(sinceNs)}`;
+  const fault = faults.find(({ endTime = sinceNs }) => endTime >= sinceNs) ?? faults.at(-1);
+  if (fault === undefined) {
+    return `${silence}.`;
+  }
+  const order = fault.startTime > sinceNs ? 'next' : 'previous';
+  return `${silence}; the ${order} fault was ${fault.nemesis} ${fault.description} at ${formatElapsed(fault.startTime)}.`;
+}

@@ -1,0 +1,168 @@
+// The liveness verdicts. A run waits for conditions such as "every node serves clients", and records
+// each wait as a `settle` event, which names the check that it belongs to. That check is
+//
+// - invalid if the cluster was stuck, and no stall of the host explains that;
+// - unknown if a wait ended too early, left a doubt, or never happened;
+// - valid otherwise.
+//
+// A system that does not recover is invalid, no matter how consistent it is.
+
+import { eventsOf, type HarnessEvent } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { SettleCheck } from '../../history/settlement.ts';
+import { inconclusiveWaits } from '../invariants/convergence.ts';
+import { type CheckerResult, formatList, type Results } from '../verdict.ts';
+import { requestsOf } from './failed-requests.ts';
+import { finalRestartIndex } from './final-restart.ts';
+import { toAnomaly } from './gaps.ts';
+import type { MachineLoad } from './machine.ts';
+
+type Wait = HarnessEvent<'settle'>;
+
+/**
+ * A run extends its timeouts by the time that an overloaded host has lost. Some of that is measured
+ * only after the wait, so getting this share of a timeout counts as enough.
+ */
+export const minUsableShare = 0.9;
+
+/**
+ * How many operations must fail after the recovery timeout to show that the system has not
+ * recovered. A single failure may come from a connection that a fault broke, and that was still in
+ * a client's pool.
+ */
+export const minLateFailures = 3;
+
+/**
+ * How long after a stall of the host a failure may still be due to that stall. For example, a stall
+ * can cause an election, during which later requests time out.
+ */
+const stallAftermathNs = 5e9;
+
+/** The condition without which a check has no verdict. After a final restart, it is due again. */
+const requiredConditions: Partial<Record<SettleCheck, { readonly name: string; readonly reason: string }>> = {
+  recovery: { name: 'nodes-serve', reason: 'the run ended before recovery was tried' },
+  finalChecks: { name: 'final-checks', reason: 'the final checks did not run' },
+};
+
+/**
+ * If one of these conditions is unmet, it alone decides its check, since it may be the cause of
+ * those after it and of all others. A half-done membership change can leave a node behind, say.
+ */
+const causes = ['nodes-serve', 'action', 'commit-indexes', 'replacement'];
+
+/** Returns the waits that belong to a check, in history order. */
+export function waitsOf(check: SettleCheck, history: readonly Operation[]): Wait[] {
+  return eventsOf(history, 'settle').filter(({ value }) => value.check === check);
+}
+
+/** Gives the verdict of one check. `machine` tells when the host of the test was overloaded. */
+export function checkSettled(check: SettleCheck, history: readonly Operation[], machine?: MachineLoad): CheckerResult {
+  const waits = waitsOf(check, history);
+  const required = requiredConditions[check];
+  const sinceRestart = waitsOf(check, history.slice(finalRestartIndex(history) + 1));
+  if (required !== undefined && !sinceRestart.some(({ value }) => value.condition === required.name)) {
+    return { valid: 'unknown', reason: required.reason, anomalies: [] };
+  }
+
+  const unmet = waits.filter(({ value }) => value.outcome !== 'settled');
+  const cause = causes.find((name) => unmet.some(({ value }) => value.condition === name));
+  const candidates = unmet.filter(({ value }) => cause === undefined || value.condition === cause);
+  const decisive = candidates.find(({ value }) => value.outcome === 'stuck') ?? candidates[0];
+  const stats = waits.findLast(({ value }) => value.stats !== undefined)?.value.stats ?? {};
+  if (decisive !== undefined) {
+    return { ...judgeUnmet(decisive, history, machine), stats };
+  }
+
+  const doubt = waits.find(({ value }) => value.doubt !== undefined)?.value.doubt;
+  return doubt === undefined ? describeSuccess(waits) : { valid: 'unknown', reason: doubt, anomalies: [], stats };
+}
+
+/** Subscriptions have another timeout than replicas, and so another remedy. */
+const deliveryExcuses = {
+  ...inconclusiveWaits,
+  progressing: 'deliveries went on; raise --recovery-timeout or lower --rate',
+};
+
+function judgeUnmet(wait: Wait, history: readonly Operation[], machine: MachineLoad | undefined): CheckerResult {
+  const { condition, check, outcome, gaps, summary, doubt, excuse = 'overloaded' } = wait.value;
+  const failure = summary ?? `the condition ${condition} did not hold`;
+  if (outcome === 'stuck' && !(machine !== undefined && mayBeStall(wait, history, machine))) {
+    return { valid: false, reason: failure, anomalies: gaps.map((gap) => toAnomaly(gap, wait, history)) };
+  }
+  const excuses = check === 'subscriptions' ? deliveryExcuses : inconclusiveWaits;
+  const isOnlyDoubt = summary === undefined && doubt !== undefined;
+  const reason = isOnlyDoubt ? doubt : `${failure}, but ${doubt ?? excuses[excuse]}`;
+  return { valid: 'unknown', reason, anomalies: [] };
+}
+
+/** Whether a stall of the host may explain the gaps. See `evidence` in `history/settlement.ts`. */
+function mayBeStall({ index, time = 0, value }: Wait, history: readonly Operation[], machine: MachineLoad): boolean {
+  const { evidence = 'timeout', durationNs, timeoutMs } = value;
+  const stalledNs = machine.stalledNs(time - durationNs, time);
+  switch (evidence) {
+    case 'timeout':
+      return stalledNs > 0 && durationNs - stalledNs < minUsableShare * timeoutMs * 1e6;
+    case 'attempts':
+      return stalledNs > durationNs / 4;
+    case 'last-failures':
+      return requestsOf(history.slice(0, index))
+        .filter(({ outcome }) => outcome === 'failed')
+        .slice(-minLateFailures)
+        .some(({ beginNs, endNs }) => machine.stalledNs(beginNs - stallAftermathNs, endNs) > 0);
+    case 'certain':
+      return false;
+  }
+}
+
+function describeSuccess(waits: readonly Wait[]): CheckerResult {
+  const tested = waits.filter(({ value }) => value.untested !== true);
+  const told = withoutRepetitions(tested.length > 0 ? tested : waits).map(({ value }) => value);
+  return {
+    valid: true,
+    reason: told.flatMap(({ summary }) => summary ?? []).join('; '),
+    anomalies: [],
+    ...(tested.length === 0 && { untested: true }),
+    hasCaveat: told.some(({ hasCaveat }) => hasCaveat) || undefined,
+    stats: told[0]?.stats ?? {},
+  };
+}
+
+/**
+ * Keeps the first wait for each condition and subject. It says most about the faults, whereas a
+ * repetition may follow a restart, and so test processes that no fault has hit.
+ */
+function withoutRepetitions(waits: readonly Wait[]): Wait[] {
+  const keys = waits.map(({ value }) => `${value.condition} ${value.subject}`);
+  return waits.filter((_, index) => keys.indexOf(keys[index]!) === index);
+}
+
+/**
+ * Returns the checkers' results, with `recovery` changed to invalid if the final reads show that a
+ * node never caught up. The anomaly stays with the checker that found it, so that it counts once.
+ */
+export function withStuckNodesUnrecovered({ checkers, anomalies }: Results): Results['checkers'] {
+  const { recovery } = checkers;
+  const stuck = new Set(anomalies.flatMap(({ kind, nodes = [] }) => (kind === 'not-converged' ? nodes : [])));
+  if (recovery?.valid !== true || stuck.size === 0) {
+    return checkers;
+  }
+  return { ...checkers, recovery: { ...recovery, valid: false, reason: describeBehind([...stuck]) } };
+}
+
+export function describeBehind(nodes: readonly string[]): string {
+  return `${formatList(nodes.toSorted())} responded, but did not catch up`;
+}
+
+/**
+ * Returns the longest time that any node took to respond, in milliseconds. Nodes that never
+ * responded are ignored. Returns null if no node responded or recovery was not checked.
+ */
+export function recoveredAfterMs({ recovery }: Results['checkers']): number | null {
+  const { answeredAfterMs } = recovery?.stats ?? {};
+  const times = Object.values(answeredAfterMs ?? {}).filter((afterMs) => typeof afterMs === 'number');
+  return times.length === 0 ? null : Math.max(...times);
+}
+
+export function settleWarnings(history: readonly Operation[]): string[] {
+  return withoutRepetitions(eventsOf(history, 'settle')).flatMap(({ value }) => value.warnings ?? []);
+}

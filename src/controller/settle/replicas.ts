@@ -1,0 +1,174 @@
+// The conditions that the nodes' `status` decides. Clients alone would miss a stuck node that
+// forwards or redirects its requests.
+
+import { formatIndexes } from '../../checker/health/replicas.ts';
+import { describeBehind } from '../../checker/health/settle.ts';
+import { formatList } from '../../checker/verdict.ts';
+import { servingNodes } from '../../cluster/cluster.ts';
+import type { Run } from '../run-state.ts';
+import type { Condition, Poll } from './settle.ts';
+import { replicationTimeoutMsOf } from './timeouts.ts';
+
+/** What must hold among `nodes` after each of the final reads. Add a new condition here. */
+export function replicaConditions(run: Run, nodes: readonly string[]): Condition[] {
+  return [commitIndexesCatchUp(run, nodes), digestsAgree(run, nodes), membersAgree(run, nodes)];
+}
+
+/** Every node that reports a commit index reaches the highest index of the first poll. */
+export function commitIndexesCatchUp(run: Run, nodes: readonly string[]): Condition {
+  const timeoutMs = replicationTimeoutMsOf(run.options);
+  const behind = new Map<string, number>();
+  let goal: number | undefined;
+  let progress = 0;
+
+  const poll = async (): Promise<Poll> => {
+    const indexes = await fetchCommitIndexes(run, goal === undefined ? nodes : [...behind.keys()]);
+    const isAnySilent = indexes.size < behind.size;
+    goal ??= Math.max(...indexes.values());
+    for (const [node, index] of indexes) {
+      progress += Math.max(0, index - (behind.get(node) ?? index));
+      if (index < goal) {
+        behind.set(node, index);
+      } else {
+        behind.delete(node);
+      }
+    }
+    return { ...describeLag([...behind], goal, timeoutMs), progress, ...(isAnySilent && { excuse: 'unresponsive' }) };
+  };
+  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
+}
+
+/**
+ * Every node that is behind the leader at the first poll advances its commit index. That is enough
+ * between faults, where waiting for a slow node to catch up would use up the run's time.
+ */
+export function commitIndexesAdvance(run: Run): Condition {
+  const timeoutMs = replicationTimeoutMsOf(run.options);
+  let behind: (readonly [string, number])[] | undefined;
+  let goal: number | undefined;
+
+  const poll = async (): Promise<Poll> => {
+    goal ??= (await run.cluster.view.leaderStatus())?.commitIndex ?? 0;
+    const indexes = await fetchCommitIndexes(run, behind?.map(([node]) => node) ?? servingNodes(run.cluster));
+    behind = (behind ?? [...indexes]).filter(([node, index]) => index < goal! && indexes.get(node) === index);
+    return describeLag(behind, goal, timeoutMs);
+  };
+  return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
+}
+
+/** Omits the nodes that do not respond, or report no commit index. */
+async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {
+  const statuses = await cluster.view.statuses(nodes);
+  return new Map(statuses.flatMap(({ node, commitIndex }) => (commitIndex == null ? [] : [[node, commitIndex]])));
+}
+
+function describeLag(behind: readonly (readonly [string, number])[], goal: number, timeoutMs: number): Poll {
+  const nodes = behind.map(([node]) => node);
+  const gaps = behind.map(([node, index]) => ({
+    kind: 'not-converged',
+    sentence: `${describeBehind([node])}: without any fault, its commit index stayed at ${index} of ${goal} for ${timeoutMs / 1000} s.`,
+    nodes: [node],
+  }));
+  return gaps.length === 0
+    ? { gaps }
+    : { gaps, summary: describeBehind(nodes), awaited: `${formatList(nodes)} to reach commit index ${goal}` };
+}
+
+/**
+ * Digests can be compared only at the same log index. Some systems keep applying entries without
+ * any load, so the nodes are asked up to this many more times to catch them at the same index.
+ */
+const maxDigestRetries = 20;
+
+/**
+ * Every node that reports digests applies the log up to a goal: the highest applied index when all
+ * have first responded. `ReplicaMonitor` compares the digests, and records it if two differ.
+ */
+export function digestsAgree({ cluster, replicas, options }: Run, allNodes: readonly string[]): Condition {
+  const timeoutMs = replicationTimeoutMsOf(options);
+  const nodes = allNodes.filter((node) => replicas.nodes.has(node));
+  const indexes: Record<string, number> = {};
+  const errors = new Map<string, string>();
+  let goal = 0;
+
+  const compare = async (node: string): Promise<void> => {
+    const status = await cluster.view.status(node);
+    const index = status && (await replicas.compare(status));
+    if (index === null) {
+      errors.set(node, `${node} reported no digest: ${replicas.errors.get(node) ?? 'no response'}`);
+    } else {
+      errors.delete(node);
+      indexes[node] = index;
+    }
+  };
+  const describeErrors = () => (errors.size === 0 ? undefined : [...errors.values()].join('; '));
+  const findUncompared = () =>
+    nodes.filter((node) => nodes.length > 1 && (replicas.agreedIndexes.get(node) ?? -1) < goal);
+
+  const poll = async (): Promise<Poll> => {
+    const isGoalKnown = Object.keys(indexes).length === nodes.length;
+    await Promise.all(nodes.map(compare));
+    goal = isGoalKnown ? goal : Math.max(0, ...Object.values(indexes));
+    const missing = Object.values(indexes).reduce((sum, index) => sum + Math.max(0, goal - index), errors.size);
+    // Once two digests have differed at the same index, waiting cannot help.
+    if (missing > 0 && !replicas.hasDiverged) {
+      const sentence = `The replicas have diverged: without faults or load, their applied indexes still differed after ${timeoutMs / 1000} s: ${formatIndexes(indexes)}.`;
+      return {
+        gaps: [{ kind: 'diverged', sentence, nodes: nodes.toSorted() }],
+        summary: `the replicas have not applied up to the same index, with ${formatIndexes(indexes)}`,
+        doubt: describeErrors(),
+        awaited: `every replica to apply index ${goal}`,
+        progress: -missing,
+      };
+    }
+
+    for (let retry = 0; retry < maxDigestRetries && !replicas.hasDiverged && findUncompared().length > 0; retry++) {
+      await Promise.all(nodes.map(compare));
+    }
+    const doubt = describeErrors() ?? describeUncompared(findUncompared());
+    return { gaps: [], summary: describeAgreement(nodes.length, replicas.hasDiverged), doubt, stats: { indexes } };
+  };
+  return { name: 'digests', check: 'replicas', timeoutMs, poll };
+}
+
+function describeUncompared(nodes: readonly string[]): string | undefined {
+  return nodes.length === 0
+    ? undefined
+    : `${formatList(nodes)} kept applying entries after the load had stopped, and could not be compared with another node at the same index`;
+}
+
+function describeAgreement(nodeCount: number, hasDiverged: boolean): string | undefined {
+  if (hasDiverged) {
+    return 'two digests had already differed';
+  }
+  if (nodeCount === 1) {
+    return 'there is only one node, and it never reported two different state digests for the same log index';
+  }
+  return nodeCount === 0
+    ? undefined
+    : `${nodeCount} nodes had equal digests at equal indexes, including after the load`;
+}
+
+/**
+ * The nodes report the same members. This only gives `MemberMonitor` the time to decide a dispute,
+ * which it records as a violation. While `isDisturbed`, nodes may rightly disagree.
+ */
+export function membersAgree(
+  { cluster, members }: Run,
+  nodes: readonly string[],
+  isDisturbed = () => false,
+): Condition {
+  // If not all nodes have recovered, some may rightly be outdated too.
+  const isAtRest = () => nodes.length === servingNodes(cluster).length && !isDisturbed();
+  const observe = async (node: string) => members.observe(node, await cluster.view.status(node), isAtRest());
+
+  const poll: Condition['poll'] = async (deadline) => {
+    const reporters = nodes.filter((node) => members.nodes.has(node));
+    const mayWait = reporters.length > 1 && !deadline.isExpired();
+    await Promise.all(reporters.length > 1 ? reporters.map(observe) : []);
+    const isOpen = members.hasViolation || (mayWait && members.hasDispute && isAtRest());
+    const gaps = isOpen ? [{ sentence: 'The nodes disagree on the members.' }] : [];
+    return { gaps, isLast: members.hasViolation, awaited: 'the nodes to agree on the members' };
+  };
+  return { name: 'members', check: null, timeoutMs: 2 * members.timeoutMs, poll };
+}
