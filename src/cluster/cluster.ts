@@ -486,10 +486,10 @@ export interface Cluster {
    */
   readonly skippedFaults: readonly string[];
   /**
-   * Returns the host names that programs could not resolve. Absent in simulations, which report
+   * Warns of the host names that programs could not resolve. Absent in simulations, which report
    * such host names in `skippedFaults` instead.
    */
-  unknownHosts?(): Promise<readonly string[]>;
+  unknownHostWarnings?(): Promise<readonly string[]>;
 
   /**
    * Set if the platform restarts dead nodes on its own schedule, as the kubelet does. `restart`

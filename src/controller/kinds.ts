@@ -3,11 +3,10 @@
 
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../checker/health/recorded-run.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { RecordOperation } from '../history/operation.ts';
 import { services } from '../services/services.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { SystemKind } from '../system/kind.ts';
+import type { Run } from './run-state.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 interface KindRules {
@@ -20,7 +19,12 @@ interface KindRules {
   /** Whether the load alone could make a correct system fail in this way. */
   mayComeFromLoad(failure: FailedRequest): boolean;
   /** Starts to record the events that `check` needs. */
-  watch?(cluster: Cluster, record: RecordOperation): void;
+  watch?(run: Run): void;
+  /**
+   * The phase before the final restart. If it stops nodes, `resume` starts them again. Both resolve
+   * to whether the run goes on.
+   */
+  finalPhase(run: Run, resume: () => Promise<boolean>): Promise<boolean>;
   /** The checks that only this kind must pass. */
   check?(spec: RunSpec, run: RecordedRun): Checks;
   /** Explains an anomaly of those checks for the report. Returns null if it finds no cause. */
@@ -28,7 +32,13 @@ interface KindRules {
 }
 
 const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
-  replicated: { mayFailRequests: true, failsOver: () => true, closingBatchSize: Infinity, mayComeFromLoad: () => true },
+  replicated: {
+    mayFailRequests: true,
+    failsOver: () => true,
+    closingBatchSize: Infinity,
+    mayComeFromLoad: () => true,
+    finalPhase: services.commonRules.awaitPendingWork,
+  },
   service: services.rules,
 };
 

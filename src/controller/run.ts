@@ -5,6 +5,7 @@
 // continuations run. So adding an `await` can keep stored runs from replaying exactly.
 // `test/controller/stored-runs.test.ts` detects that.
 
+import { commonRules, rulesOf } from './kinds.ts';
 import { collectEvidence } from './phases/evidence.ts';
 import {
   closingActions,
@@ -16,7 +17,6 @@ import {
   recovery,
 } from './phases/finish.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
-import { drainAndShutDown } from './phases/shutdown.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
@@ -27,9 +27,9 @@ import type { ScriptEnding } from './script.ts';
  * what its failure needs. The list stops at the first failure, since a later phase could hide it.
  */
 const finalPhases: Record<ScriptEnding['kind'], readonly FinalPhase[]> = {
-  whole: [recovery, readsBeforeClosing, closingLoad, closingActions, drainAndShutDown, finalRestart],
-  'without-closing': [recovery, finalReads, drainAndShutDown, finalRestart],
-  reads: [recovery, finalReads, drainAndShutDown],
+  whole: [recovery, readsBeforeClosing, closingLoad, closingActions, phaseOfKind, finalRestart],
+  'without-closing': [recovery, finalReads, phaseOfKind, finalRestart],
+  reads: [recovery, finalReads, commonRules.awaitPendingWork],
   recovery: [recovery],
   'cut-off': [],
 };
@@ -63,4 +63,15 @@ export async function executeRun(context: RunContext): Promise<void> {
   } finally {
     await run.close();
   }
+}
+
+/**
+ * The phase that the system's kind adds. A shutdown in it may have flushed data that a kill would
+ * lose. So the nodes then start and get new writes, before the final restart kills them.
+ */
+function phaseOfKind(run: Run): Promise<boolean> {
+  return rulesOf(run.options.system.kind).finalPhase(run, async () => {
+    const hasRestarted = await finalRestart(run, { wasShutDown: true });
+    return hasRestarted && (run.ending.kind !== 'whole' || (await closingLoad(run)));
+  });
 }

@@ -18,8 +18,7 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
-import { rulesOf } from './kinds.ts';
-import { hangTimeoutMsOf } from './phases/hangs.ts';
+import { commonRules, rulesOf } from './kinds.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
@@ -37,8 +36,8 @@ export function createSimulation(
 
   // A generous limit on virtual time, which only ends a run that would never finish.
   const convergenceMs = maxTimeoutsWithProgress * backgroundTimeoutMsOf(options);
-  const timeoutMs =
-    2 * maxLoadMs(options) + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangTimeoutMsOf(options) + 600_000;
+  const hangMs = commonRules.hangTimeoutMsOf(options);
+  const timeoutMs = 2 * maxLoadMs(options) + 20 * recoveryTimeoutMs + 3 * convergenceMs + hangMs + 600_000;
 
   return new SimCluster({
     runId: 'simulation',

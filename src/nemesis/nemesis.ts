@@ -212,6 +212,10 @@ export interface NemesisKind {
   readonly options: Readonly<Record<string, string>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsMultipleNodes?: true;
+  /** Whether only a simulation can inject its faults. */
+  readonly needsSimulator?: true;
+  /** Whether a swarm uses it on this system if that has no `survives`. Defaults to true. */
+  isSwarmDefault?(system: SystemDefinition): boolean;
   /** Whether it applies only to a system with a leader. */
   readonly needsLeader?: true;
   /** Whether its faults make nodes unavailable, so that hitting the leader forces an election. */

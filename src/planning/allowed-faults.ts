@@ -4,14 +4,13 @@
 // it gets default claims.
 
 import type { PowerCutFiles } from '../base/ports/conditions.ts';
-import { httpErrors } from '../nemesis/faults/http-errors.ts';
-import { lateWrites } from '../nemesis/faults/late-writes.ts';
 import { pausesThread } from '../nemesis/faults/thread-pause.ts';
 import { leavesTimingOpen } from '../nemesis/schedule.ts';
 import {
   damagesFiles,
   fitsClusterSize,
   fitsPlatform,
+  getNemesisKind,
   type NemesisSpec,
   nemesisKinds,
   nemesisSpec,
@@ -22,7 +21,6 @@ import type { SystemDefinition } from '../system/definition.ts';
 import { upgradeImageOf } from '../system/image.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import { listedFaults } from '../system/scenarios.ts';
-import { stubsOf } from '../system/stubs.ts';
 import type { SystemOptions } from '../system/tuning.ts';
 import { machineCountOf, type Need, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 import { repeatSchedule } from './schedules.ts';
@@ -157,10 +155,8 @@ function portableFaults(system: SystemDefinition, options: SystemOptions): reado
 
 /**
  * The faults that a swarm draws from: those in `survives`, or by default all that the system
- * supports. The default has three exceptions. It omits `lateWrites`, which provokes races between
- * SQL statements. It has HTTP errors only if there are stubs of outside services to return them.
- * And since many programs store nothing, it has `disk` only if the system's observer knows how to
- * corrupt a node's data.
+ * supports. Since many programs store nothing, the default has `disk` only if the system's observer
+ * knows how to corrupt a node's data.
  */
 function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpec[] {
   const listed = listedFaults(system, options);
@@ -172,8 +168,7 @@ function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpe
     return listed.map(parseNemesis).filter((spec) => supported.includes(spec.name) && !pausesThread(spec));
   }
   return supported
-    .filter((name) => name !== lateWrites.name)
-    .filter((name) => name !== httpErrors.name || stubsOf(system).length > 0)
+    .filter((name) => getNemesisKind(name).isSwarmDefault?.(system) ?? true)
     .filter((name) => name !== 'disk' || observerHooksOf(system).corruption !== undefined)
     .map((name) => nemesisSpec(name));
 }

@@ -1,6 +1,10 @@
 // What the rules for services need to know of a run. The controller is a higher layer, so these
 // types name the parts of its own that it passes down.
 
+import type { Interrupt } from '../base/interrupt.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import type { RecordOperation } from '../history/operation.ts';
+
 /** The part of a `RunSpec` that services use. Its fields are documented there. */
 export interface ServiceSpec {
   readonly backend: 'docker' | 'sim';
@@ -9,9 +13,19 @@ export interface ServiceSpec {
   readonly recoveryTimeoutMs: number;
   readonly system: {
     readonly failoverMs: number | null;
+    readonly convergenceMs?: number;
     readonly fallbackMs: number;
     readonly dependencies: readonly string[];
     readonly optionalDependencies: readonly string[];
     readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
   };
+}
+
+/** The part of a `Run` that the final phases of services use. */
+export interface LiveRun {
+  readonly options: ServiceSpec;
+  readonly cluster: Cluster;
+  readonly interrupt: Interrupt;
+  readonly record: RecordOperation;
+  readonly context: { onPhase(phase: 'quiet time'): void };
 }

@@ -2,23 +2,23 @@
 // and it documents the fields.
 
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { recordEvent } from '../history/events.ts';
-import type { RecordOperation } from '../history/operation.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { checkService } from './checks/check-service.ts';
 import { mayBeTimeout } from './checks/errors.ts';
 import { checkHangs } from './checks/hangs.ts';
 import { optionalOutageRow } from './optional-outage.ts';
+import { awaitPendingWork, hangTimeoutMsOf } from './phases/hangs.ts';
+import { drainAndShutDown, recordShutdowns } from './phases/shutdown.ts';
 import { withDependencyFaults } from './scenarios/dependency-faults.ts';
 import { scenarios } from './scenarios/table.ts';
+import { validateNemesis } from './validate-nemesis.ts';
 
 export const services = {
   /**
    * The rules for what surrounds a service: databases, stubs and cron jobs. A replicated system may
    * have such dependencies too, so these apply to every kind.
    */
-  commonRules: { scenarios, withDependencyFaults, checkHangs },
+  commonRules: { scenarios, withDependencyFaults, validateNemesis, awaitPendingWork, hangTimeoutMsOf, checkHangs },
 
   /** The rules for systems of the kind `service`. */
   rules: {
@@ -29,8 +29,8 @@ export const services = {
     closingBatchSize: 1,
     // Load does not make a correct service return an immediate 5xx response, or lose a connection.
     mayComeFromLoad: (failure: FailedRequest) => failure.kind === 'other' || mayBeTimeout(failure),
-    watch: (cluster: Cluster, record: RecordOperation) =>
-      cluster.inspector?.onShutdown((shutdown) => recordEvent(record, 'shutdown', shutdown, { node: shutdown.node })),
+    watch: recordShutdowns,
+    finalPhase: drainAndShutDown,
     check: checkService,
     findCause: optionalOutageRow,
   },

@@ -138,3 +138,6 @@ export function programOf(system: SystemDefinition, node: string): SystemDefinit
  * has become unavailable or available again.
  */
 export const optionalFailoverMs = 3000;
+
+/** Job systems commonly retry a dead worker's job after 15 minutes. This wait adds a margin. */
+export const longWaitMs = 20 * 60_000;

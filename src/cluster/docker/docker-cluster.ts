@@ -8,6 +8,7 @@ import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { programOf } from '../../system/dependencies.ts';
 import { isComposeProject } from '../../system/image.ts';
+import { unknownHostWarning } from '../../system/stubs.ts';
 import { settleAll, succeeds } from '../agent/promises.ts';
 import type { Cluster, ClusterMetadata, ClusterOptions, DetachedNode, PowerFaults } from '../cluster.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
@@ -129,14 +130,14 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
       : [`${describeReplicaLimit(replicas)}, so no disk faults were injected there`];
   }
 
-  /** Returns the host names that the nodes' programs could not resolve. */
-  async unknownHosts(): Promise<readonly string[]> {
+  /** Warns of the host names that the nodes' programs could not resolve. */
+  async unknownHostWarnings(): Promise<readonly string[]> {
     const hosts = await Promise.all(
       this.podSet.pods.map(({ link }) => link.request('unknownHosts', {}).catch(() => [])),
     );
     // Leave out the nodes' own names. They do resolve, and only the additional queries for their
     // IPv6 addresses fail.
-    return [...new Set(hosts.flat())].filter((host) => !this.nodes.includes(host));
+    return [...new Set(hosts.flat())].filter((host) => !this.nodes.includes(host)).map(unknownHostWarning);
   }
 
   override async start(): Promise<ClusterMetadata> {

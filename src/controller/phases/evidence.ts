@@ -3,7 +3,6 @@
 
 import { recordEvent } from '../../history/events.ts';
 import { skippedPreparations } from '../../system/dependencies.ts';
-import { unknownHostWarning } from '../../system/stubs.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
 import type { Run } from '../run-state.ts';
@@ -16,10 +15,10 @@ export async function collectEvidence(run: Run): Promise<void> {
   // or final reads. It only serves to reproduce one failure, so it does not list what it left
   // untested.
   if (run.ending.kind !== 'cut-off') {
-    const unknownHosts = (await cluster.unknownHosts?.()) ?? [];
+    const hostWarnings = (await cluster.unknownHostWarnings?.()) ?? [];
     const skipped = [
       ...cluster.skippedFaults,
-      ...unknownHosts.map(unknownHostWarning),
+      ...hostWarnings,
       ...skippedPreparations(cluster.system, cluster.backend),
     ];
     if (skipped.length > 0) {

@@ -51,7 +51,7 @@ export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
   cluster.onCrash((crash) => recordEvent(run.record, 'node-crash', crash, { node: crash.node }));
   cluster.inspector?.onRuleViolation((violation) => recordViolation(run, violation));
-  rulesOf(options.system.kind).watch?.(cluster, run.record);
+  rulesOf(options.system.kind).watch?.(run);
 
   run.context.onPhase('starting the cluster');
   const metadata = await startNodes(run);

@@ -7,9 +7,8 @@
 // nemesis options `at`, `every`, `for`, `from` and `until` are in seconds unless they name a unit.
 
 import { nodeNames } from '../../base/node-names.ts';
-import { lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
-import { hasSchedule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import { getNemesisKind, hasSchedule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import {
   allowedActions,
   allowedFaults,
@@ -277,7 +276,7 @@ function timedStandard(run: ScenarioRun): Plan {
 }
 
 function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
-  const all = allowedFaults(run).filter(({ name }) => run.backend === 'sim' || name !== lateWrites.name);
+  const all = allowedFaults(run).filter(({ name }) => run.backend === 'sim' || !getNemesisKind(name).needsSimulator);
   // Omit thread pauses by default. They conflict with other faults, and have their own scenario.
   return run.given.nemeses !== undefined || all.every(pausesThread) ? all : all.filter((spec) => !pausesThread(spec));
 }

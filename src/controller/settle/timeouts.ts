@@ -1,13 +1,12 @@
 // How long a cluster without faults may take to settle, beyond `--recovery-timeout`.
 
+import { longWaitMs } from '../../system/dependencies.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
 /** While the cluster makes progress, a wait is extended up to this multiple of its timeout. */
 export const maxTimeoutsWithProgress = 5;
 
 const shortWaitMs = 120_000;
-/** Job systems commonly retry a dead worker's job after 15 minutes. This wait adds a margin. */
-export const longWaitMs = 20 * 60_000;
 
 /**
  * How long to wait for background work. The default exceeds common cache lifetimes, and is at least

@@ -3,8 +3,6 @@
 import { UsageError } from '../../base/errors.ts';
 import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { httpErrors } from '../../nemesis/faults/http-errors.ts';
-import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
@@ -16,8 +14,8 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
-import { stubsOf } from '../../system/stubs.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
+import { commonRules } from '../kinds.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
@@ -85,16 +83,8 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     // Some nemeses need something of the system.
     const kind = getNemesisKind(nemesis.name, userNemeses);
     const { name } = kind;
-    if (name === httpErrors.name) {
-      requireStubs(system, label, nemesis.options['nodes']);
-    }
-    if (name === lateWrites.name && databasesWithLateWrites(system).length === 0) {
-      throw usageError(
-        `${label} has no PostgreSQL server, whose writes --nemesis ${name} delays`,
-        'Add postgres() to its dependencies, or omit the nemesis.',
-      );
-    }
-    if (name === lateWrites.name && backend === 'docker') {
+    commonRules.validateNemesis(nemesis, system, label);
+    if (kind.needsSimulator && backend === 'docker') {
       const remedy = `Omit it.${suggestBackend('sim', system)}`;
       throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
     }
@@ -228,23 +218,4 @@ function systemFlag({ system }: RunSpec): string {
 
 function usageError(message: string, remedy: string): UsageError {
   return new UsageError('bad-option', message, { remedy });
-}
-
-/**
- * Throws a UsageError unless the system has a stub, and the nemesis option `nodes` names only
- * stubs.
- */
-function requireStubs(system: SystemDefinition, label: string, nodes: string | undefined): void {
-  const stubs = stubsOf(system);
-  const other = nodes?.split('+').find((node) => !stubs.includes(node));
-  if (stubs.length > 0 && other === undefined) {
-    return;
-  }
-  const missing = other === undefined ? 'stub' : `stub ${other}`;
-  const remedy =
-    'A stub is a dependency that is named after its host, such as api.stripe.com. ' +
-    'Compose projects and pods have none. See docs/guides/backends.md.';
-  throw new UsageError('bad-nemesis', `${label} has no ${missing}, which --nemesis ${httpErrors.name} needs`, {
-    remedy,
-  });
 }

@@ -43,7 +43,7 @@ export function readCrashOrigins(folder: string): CrashOrigins {
   return new Map(recorded.map(([node, origins]) => [node, origins.length > 0 ? origins : printedBy(node)]));
 }
 
-/** Reads what each node recorded about its 5xx responses. */
+/** Reads what each node recorded about the requests that it failed. */
 export function readServerErrors(folder: string): ServerErrors {
   return readLists(folder, 'errors.json', serverErrorsSchema);
 }

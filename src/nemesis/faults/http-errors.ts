@@ -4,8 +4,7 @@
 import { plural } from '../../base/format.ts';
 import { formatList } from '../../checker/verdict.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import type { NemesisKind } from '../nemesis.ts';
-import { counted } from '../nemesis.ts';
+import { counted, type NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { parseNodesOption, targetedNodes } from '../targets.ts';
 
@@ -84,5 +83,6 @@ export const httpErrors: NemesisKind = {
       },
     };
   },
+  isSwarmDefault: (system) => stubsOf(system).length > 0,
   randomOptions: (random) => ({ percent: String(random.pick([30, 70, 100])) }),
 };

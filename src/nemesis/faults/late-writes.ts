@@ -3,8 +3,7 @@ import { plural } from '../../base/format.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, survives } from '../../system/dependencies.ts';
-import type { NemesisKind } from '../nemesis.ts';
-import { counted } from '../nemesis.ts';
+import { counted, type NemesisKind } from '../nemesis.ts';
 import { targetedNodes } from '../targets.ts';
 
 /**
@@ -15,6 +14,9 @@ export const lateWrites: NemesisKind = {
   name: 'late-writes',
   summary: 'makes SQL writes wait before they run or before they commit',
   options: {},
+  needsSimulator: true,
+  // It has a scenario of its own, whose load provokes races.
+  isSwarmDefault: () => false,
   create: () => async (cluster) => ({ nodes: databasesWithLateWrites(cluster.system) }),
   isInjectable: ({ databases }) => databases !== null,
   createFault: (target, cluster) => {

@@ -7,37 +7,33 @@
 
 import { sleep } from '../../base/ports/clock.ts';
 import { servingNodes, terminationGraceMs } from '../../cluster/cluster.ts';
-import { beginEvent, endEvent } from '../../history/events.ts';
-import type { Run } from '../run-state.ts';
-import { closingLoad, finalRestart } from './finish.ts';
+import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import type { LiveRun } from '../inputs.ts';
 import { awaitPendingWork } from './hangs.ts';
 
-/** The final phase that waits for pending work, which a restart would end, and then sends SIGTERM. */
-export async function drainAndShutDown(run: Run): Promise<boolean> {
-  const work = run.cluster.inspector?.pendingWork() ?? [];
-  const hasWorkEnded = work.length === 0 || (await awaitPendingWork(run, work));
-  const wasShutDown = await shutDownGracefully(run);
-  if (!hasWorkEnded || !wasShutDown) {
-    return hasWorkEnded;
-  }
+/** Records each exit after a SIGTERM, whether a fault or the final phase has sent it. */
+export function recordShutdowns({ cluster, record }: LiveRun): void {
+  cluster.inspector?.onShutdown((shutdown) => recordEvent(record, 'shutdown', shutdown, { node: shutdown.node }));
+}
 
-  // The shutdown may have flushed data that a kill would lose. So start the nodes and write again,
-  // before the final restart kills them.
-  const hasRestarted = await finalRestart(run, { wasShutDown });
-  return hasRestarted && (run.ending.kind !== 'whole' || (await closingLoad(run)));
+/**
+ * Waits for pending work, which a restart would end, and then sends SIGTERM. `resume` starts the
+ * nodes again. Resolves to whether the run goes on.
+ */
+export async function drainAndShutDown(run: LiveRun, resume: () => Promise<boolean>): Promise<boolean> {
+  const hasWorkEnded = await awaitPendingWork(run);
+  const wasShutDown = await shutDownGracefully(run);
+  return hasWorkEnded && (!wasShutDown || (await resume()));
 }
 
 /** Stops the nodes of a service that handle SIGTERM. Resolves to whether there were any. */
-async function shutDownGracefully(run: Run): Promise<boolean> {
-  const { cluster, record } = run;
+async function shutDownGracefully({ cluster, record, interrupt }: LiveRun): Promise<boolean> {
   const { inspector, clock } = cluster;
-  // The ending `reads` marks a minimized run that stops right after its final reads.
-  const isWanted = run.options.system.kind === 'service' && run.ending.kind !== 'reads' && !run.interrupt.requested;
   // Skip nodes with unanswered requests, because a graceful shutdown may rightly wait for those.
   // Requests that never end are reported separately, as `hangs`.
   const busy = inspector?.pendingWork().map(({ node }) => node) ?? [];
   const nodes = servingNodes(cluster).filter((node) => inspector?.handlesSigterm(node) && !busy.includes(node));
-  if (!isWanted || nodes.length === 0) {
+  if (interrupt.requested || nodes.length === 0) {
     return false;
   }
 

@@ -2,11 +2,9 @@
 // seconds, so only a long wait tells a slow handler from one that hangs.
 
 import { sleep } from '../../base/ports/clock.ts';
-import type { PendingWork } from '../../cluster/inspector.ts';
 import { recordEvent } from '../../history/events.ts';
-import type { Run } from '../run-state.ts';
-import { longWaitMs } from '../settle/timeouts.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { longWaitMs } from '../../system/dependencies.ts';
+import type { LiveRun, ServiceSpec } from '../inputs.ts';
 
 /**
  * The shorter wait that applies if every node with hanging work has a half-open connection. Node's
@@ -26,7 +24,8 @@ const minTimeoutMs = 150_000;
  */
 const maxHarmlessWaitMs = 10_000;
 
-export function hangTimeoutMsOf({ system }: RunSpec): number {
+/** The longest time for which `awaitPendingWork` waits. */
+export function hangTimeoutMsOf({ system }: ServiceSpec): number {
   return Math.max(minTimeoutMs, system.convergenceMs ?? longWaitMs);
 }
 
@@ -34,8 +33,13 @@ export function hangTimeoutMsOf({ system }: RunSpec): number {
  * Waits for pending requests and cron jobs, and records a `hangs` event if some never end. Resolves
  * to whether all of them ended within `maxHarmlessWaitMs`.
  */
-export async function awaitPendingWork(run: Run, work: readonly PendingWork[]): Promise<boolean> {
+export async function awaitPendingWork(run: LiveRun): Promise<boolean> {
   const { cluster, options, interrupt } = run;
+  const work = cluster.inspector?.pendingWork() ?? [];
+  if (work.length === 0) {
+    return true;
+  }
+
   run.context.onPhase('quiet time');
   let waitedMs = 0;
   while (!interrupt.requested) {
