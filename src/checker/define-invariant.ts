@@ -38,7 +38,7 @@ export interface InvariantViolation {
   readonly kind: string;
   /** A human-readable description of the anomaly. */
   readonly sentence: string;
-  /** The calls that prove the anomaly. */
+  /** The calls that prove the anomaly. `shrink` keeps these, and may remove any other. */
   readonly calls: readonly ClientCall[];
 }
 

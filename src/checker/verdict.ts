@@ -21,7 +21,7 @@ export type Validity = true | false | 'unknown';
 export interface Anomaly {
   /** A standard term, such as `lost`, `duplicated`, `phantom` or `split-brain`. */
   readonly kind: string;
-  /** A one-sentence description for readers who know the system but not the checker. */
+  /** A description for readers who know the system but not the checker. No code reads it. */
   readonly sentence: string;
   /**
    * The history indices of the operations that prove the anomaly. The `fail` completion of an
@@ -37,6 +37,15 @@ export interface Anomaly {
   readonly nodes?: readonly string[] | undefined;
   /** Additional machine-readable details, such as the message and its positions. */
   readonly details?: Readonly<Record<string, unknown>>;
+  /**
+   * What the proof assumes about operations that it does not cite, as JSON without history indices.
+   * For example, a counter is too high only because no more than 7 had been added. `shrink` makes
+   * no removal that changes this value, since that would prove something else. Defaults to
+   * `details`.
+   */
+  readonly premises?: Readonly<Record<string, unknown>> | undefined;
+  /** Set if the anomaly appeared only after this event at the end of the run. */
+  readonly after?: 'final-restart' | 'final-power-cut';
 }
 
 export interface CheckerResult {
@@ -304,6 +313,8 @@ export interface Results {
   readonly valid: Validity;
   /** A summary of the verdict, at most a few sentences long. */
   readonly summary: string;
+  /** The checkers that the summary of an unknown verdict names, together with their reasons. */
+  readonly quotedCheckers?: readonly string[] | undefined;
   readonly checkers: Readonly<Record<string, CheckerResult>>;
   readonly anomalies: readonly Anomaly[];
   readonly findings: readonly Finding[];
@@ -368,7 +379,11 @@ export function abbreviate<Item>(items: readonly Item[], max: number, format: (i
 
 /** Turns a reason or an error message into a sentence by capitalizing it and adding a period. */
 export function asSentence(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}.`;
+  return `${capitalize(text)}.`;
+}
+
+export function capitalize(text: string): string {
+  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }
 
 /**

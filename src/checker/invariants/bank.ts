@@ -88,8 +88,8 @@ export function checkBank(history: readonly Operation[], options: BankOptions = 
     convergence.checkStates((read) => problems.get(read), formatBalances);
   }
   if (findings.total === 0 && linearizable) {
-    for (const { sentence, operations } of problems.values()) {
-      findings.add('stale', operations.at(-1), () => ({ sentence, operations }));
+    for (const { sentence, operations, premises } of problems.values()) {
+      findings.add('stale', operations.at(-1), () => ({ sentence, operations, premises }));
     }
   }
 
@@ -313,10 +313,10 @@ function findWrongBalance(
   const found = balanceOf(observed, account);
   const contrast = isFinal ? 'in the end, but a final read' : 'by then, but a read';
   const indeterminate = plural(transfers.possible.length, 'indeterminate one');
-  const problem =
-    found < lower || found > upper
-      ? `According to the acknowledged transfers, account ${account} has ${expected} ${contrast} shows ${found}`
-      : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${indeterminate}`;
+  const isOutOfBounds = found < lower || found > upper;
+  const problem = isOutOfBounds
+    ? `According to the acknowledged transfers, account ${account} has ${expected} ${contrast} shows ${found}`
+    : `The balances of a final read do not match the acknowledged transfers plus any subset of the ${indeterminate}`;
   const sentence = `${problem} (operation #${index}): some are missing, or were applied twice.`;
 
   // `missing` is the total distance from the expected balances. The controller watches it across
@@ -324,7 +324,11 @@ function findWrongBalance(
   const difference = (name: string): number =>
     Math.abs(Number(balanceOf(transfers.balances, name)) - Number(balanceOf(observed, name)));
   const missing = accounts.reduce((sum, name) => sum + difference(name), 0);
-  return { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing } };
+  // One account proves a balance out of bounds. Otherwise the proof needs all transfers.
+  const premises = isOutOfBounds
+    ? { account, lower, upper }
+    : { balances: [...transfers.balances], possible: transfers.possible.length };
+  return { kind: 'wrong-balance', sentence, operations: [index], details: { accounts, missing }, premises };
 }
 
 /**

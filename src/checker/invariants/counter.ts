@@ -167,7 +167,12 @@ function impossibleSums(reads: readonly Success[], { calls, initial }: Additions
     const observed = `A read returned ${found} (operation #${index})`;
     const shortfall = `no subset of ${plural(possible.length, 'other addition')} makes up the difference`;
     const sentence = `${observed}, but ${certain} had definitely been added, and ${shortfall}.`;
-    anomalies.set(read, { kind: 'impossible-sum', sentence, operations: [index] });
+    anomalies.set(read, {
+      kind: 'impossible-sum',
+      sentence,
+      operations: [index],
+      premises: { certain, possible: possible.length },
+    });
   }
   return anomalies;
 }
@@ -203,6 +208,9 @@ interface Bounds {
   readonly upper: Numeric;
   /** The sum of the additions that definitely took effect before the read began. */
   readonly certain: Numeric;
+  /** The sums of the positive and of the negative additions that the read may include. */
+  readonly possibleIncrements: Numeric;
+  readonly possibleDecrements: Numeric;
 }
 
 /**
@@ -268,6 +276,8 @@ class Additions {
       lower: addExact(this.initial, addExact(certainIncrements, possibleDecrements)),
       upper: addExact(this.initial, addExact(possibleIncrements, certainDecrements)),
       certain: addExact(certainIncrements, certainDecrements),
+      possibleIncrements,
+      possibleDecrements,
     };
   }
 
@@ -325,7 +335,7 @@ function runningSum(additions: readonly Addition[]): (index: number) => Numeric 
 function checkBounds(read: Success, additions: Additions, freshness: Freshness): Anomaly | undefined {
   const found = countOf(read);
   const bounds = additions.bounds(read, freshness);
-  const { lower, upper, certain } = bounds;
+  const { lower, upper, certain, possibleIncrements, possibleDecrements } = bounds;
   if (found >= lower && found <= upper) {
     return undefined;
   }
@@ -351,5 +361,7 @@ function checkBounds(read: Success, additions: Additions, freshness: Freshness):
     sentence: `A read returned ${found} (operation #${completion.index}), but ${limit}. ${explanation}`,
     operations: sortedIndices(invocation.index, completion.index, failedIndex ?? completion.index),
     details: { found, lower, upper, missing: isTooHigh ? undefined : Number(lower) - Number(found) },
+    // Without the additions that could explain it, even a correct read would be out of bounds.
+    premises: isTooHigh ? { possibleIncrements } : { possibleDecrements },
   };
 }

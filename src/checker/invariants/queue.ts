@@ -247,12 +247,13 @@ function describeDuplicated({ value, enqueued, dequeued }: Element, index: numbe
   };
 }
 
-function describeLost({ value, enqueued, acknowledged }: Element, missing: number, uncertain: number) {
+function describeLost({ value, enqueued, acknowledged, dequeued }: Element, missing: number, uncertain: number) {
   const rest =
     uncertain === 0 ? '' : ` (${missing} are missing, and no more than ${uncertain} can have been dequeued unobserved)`;
   return {
     sentence: `Element ${displayValue(value)} ${describeAck(acknowledged.at(-1))} and was never dequeued${rest}.`,
     operations: sortedIndices(...enqueued, ...acknowledged),
+    premises: { dequeued: dequeued.length, uncertain },
     details: { element: value },
   };
 }

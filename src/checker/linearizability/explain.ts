@@ -39,19 +39,25 @@ export function describeViolation(part: ObjectCalls, witness: Witness): Anomaly 
   const origin = findSource(part, unplacedId);
   const sentence = `${summarize(part, witness, required, origin)}${witness.isTruncated ? truncationNote : ''}`;
   const sources = [failed, origin?.pair].flatMap((pair) => (pair == null ? [] : indicesOf(pair)));
+  const possibleStates = witness.states?.map((state) => model.describeState(state)) ?? null;
+  // The cited calls suffice if they include the source of a value, or are two in a row. Otherwise
+  // the proof depends on the states that the other calls allow.
+  const isInRow = required.length === 2 && required.some((index) => isBefore(pairOf(index), pairOf(witness.unplaced)));
+  const premises = origin !== null || isInRow ? { isSourceUnique: origin?.isUnique } : { possibleStates };
 
   return {
     kind: violationKind(part, unplacedId),
     sentence: failed === undefined ? sentence : `${sentence} ${describeFailedWrite(failed)}`,
     operations: [...new Set([...operations, ...sources])].sort((a, b) => a - b),
     ...(node === undefined ? {} : { nodes: [node] }),
+    premises,
     details: {
       ...(part.key === undefined ? {} : { key: part.key }),
       model: model.name,
       unplaced: operationIndex(pairOf(witness.unplaced)),
       linearizablePrefix: witness.explained,
       from: model.describeState(initial),
-      possibleStates: witness.states?.map((state) => model.describeState(state)) ?? null,
+      possibleStates,
       order: reportedOrder(part, witness),
       window: [operations[0], operations.at(-1)],
       indeterminate: optionalCalls.map(({ invocation }) => invocation.index),

@@ -2,10 +2,12 @@
 //
 // A removal can create an anomaly: without `write 1`, a correct `read → 1` returns a value that was
 // never written. So a removal is accepted only if the chosen anomaly is still reported, with the
-// same explanation and the same operations, and no new anomaly appears.
+// same operations and `premises`, and no new anomaly appears.
 
 import { setImmediate } from 'node:timers/promises';
 import { UsageError } from '../../base/errors.ts';
+import { groupBy } from '../../base/multimap.ts';
+import { stringify } from '../../base/stringify.ts';
 import { marksOf } from '../../checker/findings.ts';
 import { isProtocolRule } from '../../checker/protocol.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
@@ -51,7 +53,7 @@ interface Minimization {
 
 class HistoryMinimizer {
   readonly #task: Minimization;
-  readonly #knownIdentities: ReadonlySet<string>;
+  readonly #knownIdentities: readonly string[];
   /** The client operations that prove the target. They are never removed. */
   readonly #witnesses: ReadonlySet<Pair>;
   /** The client operations that remain, with their indexes in the full history. */
@@ -62,7 +64,7 @@ class HistoryMinimizer {
     const { history, results, target } = task;
     const cited = new Set(target.operations);
     this.#task = task;
-    this.#knownIdentities = new Set(results.anomalies.map((anomaly) => identityOf(anomaly, history)));
+    this.#knownIdentities = results.anomalies.map((anomaly) => identityOf(anomaly, history));
     this.#pairs = clientPairs(history);
     this.#witnesses = new Set(this.#pairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index))));
     this.#smallest = { operations: history, results, count: this.#pairs.length };
@@ -116,8 +118,7 @@ class HistoryMinimizer {
     }
 
     const identities = results.anomalies.map((anomaly) => identityOf(anomaly, originals));
-    const hasNewAnomaly = identities.some((identity) => !this.#knownIdentities.has(identity));
-    if (hasNewAnomaly || !identities.includes(identityOf(target, history))) {
+    if (hasMore(identities, this.#knownIdentities) || !identities.includes(identityOf(target, history))) {
       return false;
     }
     this.#pairs = candidate;
@@ -149,31 +150,25 @@ function checkUnlessMalformed(check: CheckHistory, history: readonly Operation[]
 function hasNewUnlisted(results: Results, originals: readonly Operation[], full: Results): boolean {
   const kinds = Object.values(results.checkers).flatMap(({ unlisted = {} }) => Object.keys(unlisted));
   return kinds.some((kind) => {
-    const before = countEach(marksOf(full.findings, kind));
-    const after = countEach(marksOf(results.findings, kind).map((mark) => originals[mark]?.index ?? -1));
-    return [...after].some(([index, count]) => count > (before.get(index) ?? 0));
+    const marks = marksOf(results.findings, kind).map((mark) => originals[mark]?.index ?? -1);
+    return hasMore(marks, marksOf(full.findings, kind));
   });
 }
 
-function countEach(indices: readonly number[]): Map<number, number> {
-  const counts = new Map<number, number>();
-  for (const index of indices) {
-    counts.set(index, (counts.get(index) ?? 0) + 1);
-  }
-  return counts;
+/** Whether some item occurs more often in `after` than in `before`. */
+function hasMore<Item>(after: readonly Item[], before: readonly Item[]): boolean {
+  const known = groupBy(before, (item) => item);
+  return [...groupBy(after, (item) => item)].some(([item, copies]) => copies.length > (known.get(item)?.length ?? 0));
 }
-
-/**
- * Matches `operations #3 and #7` or a transaction's name, such as `T12`. Such numbers change with
- * every removal.
- */
-const operationNumbers = /\b[Oo]perations? #?\d+(?:(?:, | and )#?\d+)*|\bT\d+/g;
 
 /**
  * Describes an anomaly in a form that can be compared across histories. Operations are identified
  * by their indexes in the full history.
  */
-function identityOf({ kind, sentence, operations }: Anomaly, originals: readonly Operation[]): string {
+function identityOf(
+  { kind, operations, details, premises = details }: Anomaly,
+  originals: readonly Operation[],
+): string {
   const originalIndexes = operations.map((index) => originals[index]?.index ?? -1);
-  return JSON.stringify([kind, sentence.replaceAll(operationNumbers, ''), originalIndexes]);
+  return stringify([kind, originalIndexes, premises ?? null]);
 }

@@ -241,6 +241,7 @@ export function describeCycle(analysis: Analysis, { steps, component }: Cycle): 
   return {
     sentence: `${formatList(names)} form a cycle: ${explanation}${ellipsis}.`,
     operations: operationIndices(transactions, members),
+    premises: { edges: steps.map(({ kind }) => kind) },
     details: {
       transactions: members.map((member) => ({
         transaction: transactionId(transactions, member),
