@@ -8,7 +8,7 @@ import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
 import { describeVerdicts } from '../checker/figures.ts';
 import { faultTitle } from '../checker/health/faults.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
-import type { RunsResult, SeriesResult } from './run.ts';
+import type { RunSeries, RunsResult } from './run.ts';
 import type { CheckedRun, RunResult } from './run-result.ts';
 import { exitStatus } from './status.ts';
 import type { SwarmResult } from './swarm.ts';
@@ -49,18 +49,17 @@ type Summary = Omit<ChaosResult, 'details' | 'assertValid'> & {
 };
 
 export function summarize(details: RunsResult): Summary {
-  // Only a swarm's result has `notValid`, its list of the runs that did not pass.
-  if ('notValid' in details) {
+  if (details.kind === 'swarm') {
     return summarizeSwarm(details);
   }
-  return summarizeSeries('runs' in details ? details : { status: details.status, runs: [details] });
+  return summarizeSeries(details.kind === 'series' ? details : { status: details.status, runs: [details] });
 }
 
 /**
  * Summarizes a series by its worst run. `fallback` supplies the summary and the seed if that run is
  * not among `series.runs`.
  */
-function summarizeSeries(series: SeriesResult, fallback = { summary: '', seed: 0 }): Summary {
+function summarizeSeries(series: RunSeries, fallback = { summary: '', seed: 0 }): Summary {
   const valid = validityOf(series.status);
   const worst = worstRun(series);
   const checked = asChecked(worst);
@@ -95,7 +94,7 @@ function summarizeSwarm(swarm: SwarmResult): Summary {
   const shrunk = asChecked(swarm.shrunk?.run);
 
   const lines = [headline(stored.valid, stored.summary)];
-  if (stored.summary !== counts) {
+  if (failure !== undefined || worstRun(swarm) !== undefined) {
     lines.push(counts);
   }
   if (swarm.unknownReason !== null) {
@@ -122,13 +121,13 @@ function validityOf(status: number): Validity {
   return status === exitStatus.invalid ? false : 'unknown';
 }
 
-function worstRun({ status, runs }: SeriesResult): RunResult | undefined {
+function worstRun({ status, runs }: RunSeries): RunResult | undefined {
   return runs.find((run) => run.status === status);
 }
 
 /** Returns the run if it was checked and stored, and null if an error ended it before that. */
 function asChecked(run: RunResult | null | undefined): CheckedRun | null {
-  return run != null && 'folder' in run ? run : null;
+  return run?.kind === 'checked' ? run : null;
 }
 
 function headline(valid: Validity, summary: string): string {

@@ -91,7 +91,14 @@ export async function runAndReport(request: ReportedRunRequest, context: Context
  */
 export function failedResult(error: ChaosError, seed: number): RunResult {
   const signatures = startupSignaturesOf(error);
-  return { status: statusOfError(error), seed, valid: 'unknown', error: errorToJson(error), signatures };
+  return {
+    kind: 'failed',
+    status: statusOfError(error),
+    seed,
+    valid: 'unknown',
+    error: errorToJson(error),
+    signatures,
+  };
 }
 
 /**
@@ -116,11 +123,11 @@ async function writeRunReport(
   }
 }
 
-/** Fields that do not apply are absent, not undefined, because callers test for them with `in`. */
 function resultOf(run: StoredRun, diagnosis: Diagnosis | undefined): CheckedRun {
   const { folder, historySha256, results, failure, test, detached } = run;
   const { backend, seed, scenario } = test.options;
   return {
+    kind: 'checked',
     // An anomaly takes precedence over a harness failure.
     status: results.valid === false || failure === null ? exitStatusOf(results.valid) : statusOfError(failure),
     backend,

@@ -10,6 +10,7 @@ export type RunResult = CheckedRun | FailedRun;
 
 /** A run that has a history and a folder. */
 export interface CheckedRun extends Results {
+  readonly kind: 'checked';
   readonly status: number;
   readonly backend: 'docker' | 'sim';
   readonly folder: string;
@@ -33,6 +34,8 @@ export interface CheckedRun extends Results {
    * if the traces show no cause.
    */
   readonly cause?: string;
+  /** The rule of Raft whose violation `cause` quotes, if it does. */
+  readonly causeRule?: string | undefined;
   /** The lines with which the terminal and the report sum up the run. */
   readonly digest: RunDigest;
   /** The failure of the harness, or the interruption, that ended the run. */
@@ -45,6 +48,7 @@ export interface CheckedRun extends Results {
  * A run that failed before recording any history, for example because the cluster did not start.
  */
 export interface FailedRun {
+  readonly kind: 'failed';
   readonly status: number;
   readonly seed: number;
   readonly valid: 'unknown';

@@ -29,10 +29,14 @@ import { runSwarm, type SwarmResult } from './swarm.ts';
 
 /** The results of runs that were executed one after another. */
 export interface SeriesResult {
+  readonly kind: 'series';
   /** The exit status for all runs together. */
   readonly status: number;
   readonly runs: readonly RunResult[];
 }
+
+/** What a series has in common with a replay, and with a swarm's stored runs. */
+export type RunSeries = Omit<SeriesResult, 'kind'>;
 
 export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
@@ -181,12 +185,12 @@ async function runSeries(
     const result = await runSeed((firstSeed + runs.length) % 2 ** 32);
     runs.push(result);
     // A detached run has left its nodes running (`--keep`) for the user to inspect, so stop here.
-    if ('detached' in result) {
+    if (result.kind === 'checked' && result.detached !== undefined) {
       break;
     }
     loggerOf(context)(`${runs.length} of ${count} runs done`);
   } while (runs.length < count && !context.interrupt.requested);
-  return { status: mergeStatuses(runs.map(({ status }) => status)), runs };
+  return { kind: 'series', status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
 
 /**

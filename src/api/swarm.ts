@@ -43,9 +43,10 @@ interface SwarmOptions extends Pick<ReportedRunRequest, 'configured'> {
 }
 
 export interface SwarmResult extends SwarmCounts {
+  readonly kind: 'swarm';
   readonly status: number;
   /** Whether the system is replicated or a service. */
-  readonly kind: SystemKind;
+  readonly systemKind: SystemKind;
   readonly firstSeed: number;
   readonly interrupted: boolean;
   /**
@@ -143,8 +144,9 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     invalid && !interrupt.requested ? await shrinkExample(options, invalid, tally.notValid, context) : null;
 
   return {
+    kind: 'swarm',
     status,
-    kind: kindOf(request.system.definition),
+    systemKind: kindOf(request.system.definition),
     firstSeed,
     interrupted,
     ...tally.counts(),
@@ -167,7 +169,9 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
 /** Returns the run to show to the user: the first stored run with the swarm's exit status. */
 export function shownRunOf({ status, runs }: Pick<SwarmResult, 'status' | 'runs'>): CheckedRun | undefined {
-  return runs.find((run): run is CheckedRun => run.status === status && 'folder' in run && run.error === undefined);
+  return runs.find(
+    (run): run is CheckedRun => run.status === status && run.kind === 'checked' && run.error === undefined,
+  );
 }
 
 async function shrinkExample(
@@ -249,7 +253,7 @@ function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, config
   const { seed } = options;
   const workload = options.workload.name;
   const folder =
-    stored.find((result): result is CheckedRun => result.seed === seed && 'folder' in result)?.folder ?? null;
+    stored.find((result): result is CheckedRun => result.seed === seed && result.kind === 'checked')?.folder ?? null;
   const command = shortCommandOf(run.options, definitionsOf(request), configured);
   return {
     seed,

@@ -87,7 +87,7 @@ function buildResults(
   const valid = mergeValidity(Object.values(rawResults).map((result) => result.valid));
 
   const annotatedResults = Object.fromEntries(
-    Object.entries(rawResults).map(([name, result]) => [name, withRefusalNotes(result, overview)]),
+    Object.entries(rawResults).map(([name, result]) => [name, withNotes(result, overview)]),
   );
   const anomalies = sortRootCausesFirst(Object.values(annotatedResults).flatMap((result) => result.anomalies));
   const all = new AnomalyCollector();
@@ -96,17 +96,14 @@ function buildResults(
   }
   const findings = groupFindings(anomalies, all, faults, overview);
 
-  // The summary quotes the first sentence of one anomaly, and then adds the note about a refused
-  // operation itself. So it needs the anomalies without the notes that were appended above.
-  const rawAnomalies = sortRootCausesFirst(Object.values(rawResults).flatMap((result) => result.anomalies));
   const summary =
     valid === false && findings.length > 0
-      ? summarizeFindings(findings, rawAnomalies, overview)
+      ? { summary: summarizeFindings(findings, anomalies) }
       : summarizeReasons(rawResults, valid, overview, machine);
 
   return {
     valid,
-    summary,
+    ...summary,
     checkers: annotatedResults,
     anomalies,
     findings,
@@ -120,7 +117,17 @@ function buildResults(
   };
 }
 
+const restartAdvice = {
+  'final-restart':
+    "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.",
+  'final-power-cut':
+    'All nodes lost their power, and with it the writes that they had not synced. ' +
+    "If the system need not survive that, give it a `survives` without 'power'.",
+};
+
 /**
+ * Completes the sentences with what no checker knows, such as that the final restart came first.
+ *
  * Appends the client's error to each anomaly that involves an operation reported as refused. The
  * checkers assume that a refused operation had no effect. If the client misclassified the error,
  * the anomaly may be a bug in the client rather than in the system under test.
@@ -128,10 +135,11 @@ function buildResults(
  * Also drops `marks`, the operations at which the report's timeline shows the anomalies, because
  * the findings already store them.
  */
-function withRefusalNotes({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
+function withNotes({ marks: _, ...result }: CheckerResult, overview: Overview): CheckerResult {
   const anomalies = result.anomalies.map((anomaly) => {
-    const refusal = describeRefusal(anomaly, overview);
-    return refusal === '' ? anomaly : { ...anomaly, sentence: `${anomaly.sentence} ${refusal}` };
+    const { sentence, after } = anomaly;
+    const parts = after === undefined ? [sentence] : ['After the final restart:', sentence, restartAdvice[after]];
+    return { ...anomaly, sentence: [...parts, describeRefusal(anomaly, overview)].filter(Boolean).join(' ') };
   });
   return { ...result, anomalies };
 }
@@ -152,7 +160,9 @@ function describeRefusal({ operations }: Anomaly, { refusals }: Overview): strin
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
   const quoted = `"${truncateMiddle(error.message, maxErrorLength)}"${code}`;
-  const retryHint = /ECONNREFUSED/.test(quoted) ? ' If it retries, an earlier attempt may have taken effect.' : '';
+  const retryHint = /ECONNREFUSED/.test(`${error.code} ${error.message}`)
+    ? ' If it retries, an earlier attempt may have taken effect.'
+    : '';
   return `${name} was refused${by} with ${quoted}, or the client wrongly reported a definite failure.${retryHint}`;
 }
 
@@ -173,48 +183,30 @@ function summarizeReasons(
   valid: Results['valid'],
   overview: Overview,
   machine?: MachineLoad,
-): string {
+): Pick<Results, 'summary' | 'quotedCheckers'> {
   if (valid === true) {
-    return validReasons(results).join(' ');
+    return { summary: validReasons(results).join(' ') };
   }
-  const reasons = Object.entries(results).flatMap(([name, result]) =>
-    result.valid === valid ? [name === 'sanity' ? result.reason : `${name}: ${result.reason}`] : [],
-  );
-  const explanation = asSentence(overview.emptyReason() ?? reasons.join('; '));
-  const machineNote = machine?.describe() ?? '';
-  return `${explanation} ${machineNote}`.trim();
+  const emptyReason = overview.emptyReason();
+  const quoted = emptyReason ? [] : Object.entries(results).filter(([, result]) => result.valid === valid);
+  const reasons = quoted.map(([name, { reason }]) => (name === 'sanity' ? reason : `${name}: ${reason}`));
+  return {
+    summary: `${asSentence(emptyReason ?? reasons.join('; '))} ${machine?.describe() ?? ''}`.trim(),
+    quotedCheckers: quoted.map(([name]) => name).filter((name) => name !== 'sanity'),
+  };
 }
 
 /**
  * States the first finding and quotes one of its anomalies, and then names the other findings. It
  * prefers to quote a violated protocol rule, since that is the cause of what the clients saw.
  */
-function summarizeFindings(findings: readonly Finding[], anomalies: readonly Anomaly[], overview: Overview): string {
+function summarizeFindings(findings: readonly Finding[], anomalies: readonly Anomaly[]): string {
   const [first, ...others] = findings as readonly [Finding, ...Finding[]];
   const examples = first.anomalies.flatMap((index) => anomalies[index] ?? []);
   const cause = examples.find(({ kind }) => isProtocolRule(kind));
-  const example = cause ?? examples[0];
-
-  const parts = [asSentence(first.title)];
-  if (example !== undefined) {
-    // Capitalize the violation's first word, unless it is a node's name, such as n1.
-    const violation = cause?.sentence.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase());
-    parts.push(violation ?? firstSentence(example.sentence), describeRefusal(example, overview));
-  }
-  if (others.length > 0) {
-    const titles = others.map(({ title }) => title.replace(/^(The|A) /, (article) => article.toLowerCase()));
-    parts.push(`Also: ${titles.join('; ')}.`);
-  }
-  return parts.filter((part) => part !== '').join(' ');
-}
-
-/**
- * Returns the first sentence of an anomaly's description, for use in the summary. The anomaly list
- * has the full description.
- */
-function firstSentence(sentences: string): string {
-  const spaceBetweenSentences = /(?<=\.) (?=[A-Z])/;
-  return sentences.split(spaceBetweenSentences)[0]!;
+  const example = (cause ?? examples[0])?.sentence;
+  const also = others.length > 0 && `Also: ${others.map(({ title }) => title).join('; ')}.`;
+  return [asSentence(first.title), example, also].filter(Boolean).join(' ');
 }
 
 /**

@@ -82,7 +82,7 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
   const proofs = collectProofs(countedKinds, evidence);
   const nearby = activeFaults.length === 0 ? faultsNear(faults, timesAt(proofs[0] ?? [], overview)) : undefined;
   // Whether the anomaly appeared only after the power cut at the end of the run.
-  const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.details?.['after'] === 'final-power-cut';
+  const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.after === 'final-power-cut';
 
   return {
     kind,

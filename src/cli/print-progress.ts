@@ -85,7 +85,8 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
 function printRunError(terminal: Terminal, run: RunResult): void {
   terminal.setStatus('');
   // The verdict of a stored run already mentions an interruption, so do not print that twice.
-  const isInVerdict = 'folder' in run && run.status === exitStatusOf(run.valid) && run.error?.code === 'interrupted';
+  const isInVerdict =
+    run.kind === 'checked' && run.status === exitStatusOf(run.valid) && run.error?.code === 'interrupted';
   if (run.error !== undefined && !isInVerdict) {
     terminal.printError(run.error);
   }

@@ -1,7 +1,7 @@
 // Prints the final result of a command that executes runs: a series of runs, a swarm, a shrink or a
 // nightly run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
 
-import type { RunsResult, SeriesResult } from '../api/run.ts';
+import type { RunSeries, RunsResult } from '../api/run.ts';
 import type { SwarmRunResult } from '../api/run-result.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
@@ -35,10 +35,9 @@ import {
 import type { Terminal } from './terminal.ts';
 
 export function printRuns(terminal: Terminal, result: RunsResult): void {
-  // Only a swarm's result has `notValid`, the list of its runs that did not pass.
-  if ('notValid' in result) {
+  if (result.kind === 'swarm') {
     printSwarm(terminal, result);
-  } else if ('runs' in result) {
+  } else if (result.kind === 'series') {
     printSeries(terminal, result);
   } else {
     printSeries(terminal, { status: result.status, runs: [result] });
@@ -49,7 +48,7 @@ export function printRuns(terminal: Terminal, result: RunsResult): void {
  * Prints the last run, and a summary if there were several. The earlier ones have been printed
  * already. `extraNotes` are labelled lines to print with the result.
  */
-export function printSeries(terminal: Terminal, result: SeriesResult, extraNotes: readonly Note[] = []): void {
+export function printSeries(terminal: Terminal, result: RunSeries, extraNotes: readonly Note[] = []): void {
   const { runs } = result;
   const last = runs.at(-1);
   // Say what was not tested only if all runs passed.
@@ -69,23 +68,27 @@ export function printSeries(terminal: Terminal, result: SeriesResult, extraNotes
   terminal.print(`${runs.length} runs: ${describeVerdicts({ valid, invalid, 'without a verdict': undecided })}`);
   printNotes(terminal, notes);
   const worst = runs.find(({ status }) => status === result.status);
-  if (worst !== undefined && 'report' in worst) {
+  if (worst?.kind === 'checked') {
     printReportPath(terminal, worst.report);
   }
 }
 
 /** Returns a note on what none of the runs has tested, according to their summaries (`digest`). */
-function notTestedByAnyRun({ runs }: SeriesResult): Note[] {
-  const [first, ...others] = runs.flatMap((run) => ('folder' in run ? [run.digest] : []));
+function notTestedByAnyRun({ runs }: RunSeries): Note[] {
+  const [first, ...others] = runs.flatMap((run) => (run.kind === 'checked' ? [run.digest] : []));
   if (first === undefined) {
     return [];
   }
   // A fault that this machine cannot inject is listed only by the runs that planned to use it. So
   // take the union of those faults, but the intersection of everything else that was not tested.
-  const unavailable = runs.flatMap((run) => ('folder' in run ? unavailableNames(run) : []));
+  const unavailable = runs.flatMap((run) => (run.kind === 'checked' ? unavailableNames(run) : []));
   const common = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
   const notTested = [...new Set([...unavailable, ...common])];
-  return notTested.length === 0 ? [] : [['not tested', describeNotTested({ ...first, notTested })]];
+  const untestedFaults = first.untestedFaults.filter((kind) =>
+    others.every((other) => other.untestedFaults.includes(kind)),
+  );
+  const gaps = describeNotTested({ notTested, untestedFaults });
+  return gaps === null ? [] : [['not tested', `${gaps}; try \`${first.nextCommand}\``]];
 }
 
 const maxPrintedSeeds = 10;
@@ -173,7 +176,7 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
  * Lists the clients' errors. Errors are routine while a replicated system has faults, so a valid
  * swarm of such a system lists only errors that point to a line of the user's code.
  */
-function swarmErrorNotes({ status, errors, kind }: SwarmResult): Note[] {
+function swarmErrorNotes({ status, errors, systemKind: kind }: SwarmResult): Note[] {
   const rules = rulesOf(kind);
   if (status !== exitStatus.valid) {
     return errorNotes(describeErrors(errors, rules));

@@ -12,7 +12,7 @@ import type { Terminal } from './terminal.ts';
  */
 export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
   // A run without a folder failed before it recorded any history, so it has no result.
-  if (!('folder' in run)) {
+  if (run.kind === 'failed') {
     return;
   }
   // The exit status differs from that of the verdict if the harness failed and no anomaly was

@@ -81,7 +81,7 @@ export function printResults(terminal: Terminal, results: Results): void {
 export function printDigest(terminal: Terminal, run: CheckedRun): void {
   const { valid, digest, outages, servers = [] } = run;
   terminal.printVerdict(valid, markSimulated(valid === true ? digest.activity : headlineOf(run), run.backend));
-  printFindings(terminal, run, run.cause);
+  printFindings(terminal, run, run);
   printChecks(terminal, run, digest.checks);
 
   const unexplained = outages.filter(({ faults }) => faults.length === 0);
@@ -97,8 +97,11 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
   ]);
 }
 
+type Cause = Pick<CheckedRun, 'cause' | 'causeRule'>;
+
 /** Prints the findings, preceded by the `cause` of an invalid or unknown verdict, if any. */
-function printFindings(terminal: Terminal, results: Results, cause?: string): void {
+function printFindings(terminal: Terminal, results: Results, diagnosis: Cause = {}): void {
+  const { cause } = diagnosis;
   if (cause !== undefined) {
     printNotes(terminal, [['cause', cause]]);
   }
@@ -106,14 +109,14 @@ function printFindings(terminal: Terminal, results: Results, cause?: string): vo
     if (index > 0) {
       terminal.printText(labelOf('also'), finding.title);
     }
-    printNotes(terminal, describeFinding(results, finding, index === 0 ? cause : undefined));
+    printNotes(terminal, describeFinding(results, finding, index === 0 ? diagnosis : {}));
   }
 }
 
-function printChecks(terminal: Terminal, { valid, summary }: Results, checks: RunDigest['checks']): void {
+function printChecks(terminal: Terminal, { valid, quotedCheckers = [] }: Results, checks: RunDigest['checks']): void {
   const width = Math.max(...checks.map(({ name }) => name.length));
   for (const { outcome, name, text } of checks) {
-    const isInHeadline = valid === 'unknown' && outcome === 'unknown' && summary.includes(text);
+    const isInHeadline = valid === 'unknown' && quotedCheckers.includes(name);
     terminal.printCheck(outcome, name.padEnd(width), isInHeadline ? 'no verdict' : text);
   }
 }
@@ -149,12 +152,12 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
  * that coincided with it. `cause` has already been printed, so notes that would repeat it are left
  * out.
  */
-function describeFinding(results: Results, finding: Finding, cause: string | undefined): Note[] {
+function describeFinding(results: Results, finding: Finding, { cause, causeRule }: Cause): Note[] {
   const { anomalies, faults } = results;
   const notes: Note[] = [];
   const [exampleIndex] = finding.anomalies;
   const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
-  if (example !== undefined && !cause?.includes(example.sentence.replace(/\.$/, ''))) {
+  if (example !== undefined && example.kind !== causeRule) {
     notes.push(['example', describeExample(example)]);
   }
 

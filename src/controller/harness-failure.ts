@@ -18,5 +18,5 @@ export function withHarnessFailure(results: Results, { code, message }: ChaosErr
   const harness: CheckerResult = { valid: 'unknown', reason: message, anomalies: [], stats: { error: code } };
   const valid = mergeValidity([results.valid, harness.valid]);
   const summary = valid === false ? results.summary : asSentence(message);
-  return { ...results, valid, summary, checkers: { ...results.checkers, harness } };
+  return { ...results, valid, summary, quotedCheckers: undefined, checkers: { ...results.checkers, harness } };
 }

@@ -58,6 +58,8 @@ export type BatchResult = RunJson | SwarmJson;
 
 /** The result of a single run. A run that failed before it had a history has only the error. */
 export interface RunJson extends Partial<Results> {
+  /** Absent if the batch's process failed. */
+  readonly kind?: 'checked' | 'failed';
   readonly folder?: string;
   readonly seed?: number;
   readonly scenario?: string;
@@ -69,6 +71,7 @@ export interface RunJson extends Partial<Results> {
 
 /** The result of a swarm. */
 export interface SwarmJson {
+  readonly kind: 'swarm';
   readonly completed: number;
   readonly interrupted: boolean;
   readonly unknownReason?: string | null;
@@ -111,7 +114,9 @@ export function summarizeBatch(
   test: Pick<NightlyTest, 'name' | 'workload'>,
   nightlyFolder: string,
 ): Outcome {
-  return 'notValid' in result ? summarizeSwarm(result, test, nightlyFolder) : summarizeRun(result, test, nightlyFolder);
+  return result.kind === 'swarm'
+    ? summarizeSwarm(result, test, nightlyFolder)
+    : summarizeRun(result, test, nightlyFolder);
 }
 
 function summarizeRun(

@@ -10,29 +10,11 @@ import { type InvalidLine, parseTraceLine } from './parse-trace.ts';
 import type { TraceEvent } from './trace.ts';
 import { TraceCollector } from './trace-summary.ts';
 
-/**
- * Matches the clauses to remove from an explanation if the trace may be partial, because they rely
- * on the absence of an event:
- * - "with 1 of 5 votes", since the other votes may not have been traced;
- * - everything from "although", "because" or "despite" on, unless the clause cites a second leader
- *   or a second vote, which the trace does show.
- */
-const unprovenClause = / with 1 of \d+ votes|, (although|because|despite) (?!.*(is also leader|already voted)).*/g;
-
-/**
- * Explains an anomaly, which `focus` describes, from traces that may be partial. It uses the
- * explainer for complete traces, and removes the unproven clauses from each sentence (`row`) that
- * the explainer emits. It never assumes that the nodes' timestamps come from one clock (`isExact`).
- */
+/** Explains an anomaly from traces that may be partial, and may come from different clocks. */
 const explain: TraceObserver['explain'] = (focus, nodes, _isExact, emit) => {
-  const view = new ClusterView(nodes, { isExact: false });
+  const view = new ClusterView(nodes, { isExact: false, isPartial: true });
   const unknownElectionTimeoutMs = 0;
-  const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, (row) => {
-    const text = row.text.replace(unprovenClause, '');
-    // An "although" clause says which rule was broken. So a shortened sentence shows a violation
-    // only if it still has such a clause.
-    emit(text === row.text ? row : { ...row, text, isViolation: text.includes(', although') });
-  });
+  const explainer = new RaftExplainer(view, unknownElectionTimeoutMs, focus, emit);
 
   // Report lost messages only if the system traces `receive` lines. Otherwise every message would
   // seem to be lost.

@@ -46,8 +46,10 @@ export interface RunDigest {
   readonly warnings: readonly string[];
   /** The hard cases that were not reached, each with the reason. */
   readonly missedCases: readonly string[];
-  /** The other situations and kinds of faults that the run left out, in a few words each. */
+  /** The other situations that the run left out, in a few words each. */
   readonly notTested: readonly string[];
+  /** The kinds of faults that it left out. */
+  readonly untestedFaults: readonly string[];
   /** A command that tests more. */
   readonly nextCommand: string;
 }
@@ -70,8 +72,8 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     missedCases: describeMissedCases(results),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
-    notTested:
-      test.options.script === null ? [...untestedSituations(run, missed), ...kinds.map(faultGap), ...unlistedGap] : [],
+    notTested: test.options.script === null ? [...untestedSituations(run, missed), ...unlistedGap] : [],
+    untestedFaults: test.options.script === null ? kinds : [],
     nextCommand: nextCommand(test, kinds),
   };
 }
@@ -328,20 +330,16 @@ function nextCommand({ options, command }: RunData['test'], untestedKinds: reado
 
 const maxNamedGaps = 4;
 
-/** Names the first few things that were not tested, and the command that tests more. */
-export function describeNotTested({ notTested, nextCommand }: Pick<RunDigest, 'notTested' | 'nextCommand'>): string {
-  const kinds = nodeNemesisKinds.map(({ name }) => name).filter((kind) => notTested.includes(faultGap(kind)));
-  const others = notTested.filter((gap) => !kinds.map(faultGap).includes(gap));
-  const unnamed = others.length - maxNamedGaps;
+/** Names the first few things that were not tested. Returns null if there are none. */
+export function describeNotTested({
+  notTested,
+  untestedFaults,
+}: Pick<RunDigest, 'notTested' | 'untestedFaults'>): string | null {
+  const unnamed = notTested.length - maxNamedGaps;
   const parts = [
-    ...others.slice(0, maxNamedGaps),
-    kinds.length > 0 && faultGap(formatList(kinds)),
+    ...notTested.slice(0, maxNamedGaps),
+    untestedFaults.length > 0 && `${formatList(untestedFaults)} faults`,
     unnamed > 0 && `the report lists ${unnamed} more`,
-    `try \`${nextCommand}\``,
   ];
-  return parts.filter((part) => part !== false).join('; ');
-}
-
-function faultGap(kinds: string): string {
-  return `${kinds} faults`;
+  return parts.filter((part) => part !== false).join('; ') || null;
 }

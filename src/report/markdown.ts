@@ -9,9 +9,8 @@ export function escapeMarkdown(text: string): string {
     .replaceAll('<', '&lt;')
     .replaceAll('>', '&gt;');
   const escaped = oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
-  // Put the `#12` of "operation #12" in a code span, or GitHub would link it to issue 12. The
-  // pattern omits the first letter so that it also matches "Operation".
-  return escaped.replace(/(?<=peration )\\(#\d+)/g, '`$1`');
+  // Put the `#12` of "operation #12" in a code span, or GitHub would link it to issue 12.
+  return escaped.replace(/(?<= )\\(#\d+)/g, '`$1`');
 }
 
 /** Returns a summary heading that states the verdict and what was checked. */

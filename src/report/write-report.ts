@@ -27,6 +27,8 @@ const reportFiles: readonly string[] = [runFiles.report, runFiles.junit, runFile
 export interface Diagnosis {
   /** Describes the event that the report names as the cause of a failure, if there is one. */
   readonly cause?: string;
+  /** The rule of Raft whose violation `cause` quotes, if it does. */
+  readonly causeRule?: string | undefined;
   /**
    * The run's findings, which are groups of anomalies with one cause. If the report blames a fault
    * for a finding, that fault comes first in the finding's `faults`.
@@ -61,7 +63,10 @@ export async function writeReport(folder: string, run: RunData, { discardTraces 
   const index = input.explanations.findIndex(({ cause }) => cause !== null);
   const cause = describeCause(input.explanations[index]);
   const prefix = index > 0 ? `(of the ${findings[index]?.kind} finding) ` : '';
-  return { findings, ...(cause !== undefined && { cause: prefix + cause }) };
+  return {
+    findings,
+    ...(cause !== undefined && { cause: prefix + cause, causeRule: input.explanations[index]?.cause?.rule }),
+  };
 }
 
 function writeCiFiles(folder: string, run: RunData, explanations: ReportInput['explanations']): void {

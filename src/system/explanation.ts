@@ -68,6 +68,10 @@ export interface DiagramRow {
   readonly priority: 1 | 2 | 3 | 4 | 5 | 6;
   /** Whether this row shows something that a correct system would not do. */
   readonly isViolation?: boolean;
+  /** The rule of Raft whose recorded violation this row quotes. */
+  readonly rule?: string;
+  /** Set if the row shows a write to a file, without a sync. */
+  readonly write?: { readonly path: string; readonly bytes: number } | undefined;
   /** Whether, in this row, a node finds that a power cut has lost a file's unsynced data. */
   readonly isDataLoss?: boolean;
   /** Whether the anomaly is about this row. */

@@ -41,7 +41,7 @@ interface Settings {
 function record(nightlyDir: string, day: number, outcomes: Outcome[], settings: Settings = {}): NightlyRecord {
   const { retest = passes(1), accept = [], wasInterrupted = false } = settings;
   const startedAt = `2026-12-0${day}T23:00:00.000Z`;
-  const empty = summarizeBatch({ completed: 0, interrupted: false, notValid: [] }, swarm, '');
+  const empty = summarizeBatch({ kind: 'swarm' as const, completed: 0, interrupted: false, notValid: [] }, swarm, '');
   const batch = (test: string, { runs = [], ...outcome }: Outcome): BatchRecord => {
     return { ...empty, ...outcome, test, index: 0, startedAt, seconds: 1, runs: runs.map((run) => ({ ...run, test })) };
   };

@@ -163,7 +163,14 @@ describe('a run on a machine that was too busy', () => {
 it('warns of what no batch of a test has checked', () => {
   const batches = [['disk', 'clock'], ['disk']].map((kinds) => {
     const warnings = kinds.map((ineffectiveFault) => ({ sentence: '', ineffectiveFault }));
-    const swarm = { completed: 200, interrupted: false, notValid: [], unknownReason: 'no set was checked', warnings };
+    const swarm = {
+      kind: 'swarm' as const,
+      completed: 200,
+      interrupted: false,
+      notValid: [],
+      unknownReason: 'no set was checked',
+      warnings,
+    };
     return { ...batch('a', 200, []), ...summarizeBatch(swarm, test('a'), '') };
   });
   expect(nightlyWith(batches).warnings).toMatchSnapshot();
@@ -305,7 +312,10 @@ describe('triage', () => {
   } as const;
   it.each([
     ['in Docker', { valid: 'unknown', faults: [idleFault], checkers: { sanity } }],
-    ['in a swarm', { completed: 1, interrupted: false, notValid: [idleRun], excusedSeeds: [1] }],
+    [
+      'in a swarm',
+      { kind: 'swarm' as const, completed: 1, interrupted: false, notValid: [idleRun], excusedSeeds: [1] },
+    ],
   ] as const)('only warns of faults without an effect %s, unless they were chosen or all', (_, result) => {
     const idle = [1, 2, 3].map(() => batch('a', 0, [], summarizeBatch(result, test('a'), '')));
     const batches = [batch('a', 1, []), ...idle];

@@ -66,6 +66,6 @@ it('gives the reason for an unknown verdict once', () => {
 });
 
 it('names the untested kinds of faults together', () => {
-  const notTested = ['snapshots', 'pause faults', 'kill faults'];
-  expect(describeNotTested({ notTested, nextCommand: 'run' })).toBe('snapshots; pause and kill faults; try `run`');
+  const gaps = { notTested: ['snapshots'], untestedFaults: ['pause', 'kill'] };
+  expect(describeNotTested(gaps)).toBe('snapshots; pause and kill faults');
 });

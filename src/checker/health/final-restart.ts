@@ -7,12 +7,6 @@ import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
 import type { CheckerResult, Validity } from '../verdict.ts';
 
-const killAdvice =
-  "If the system need not survive a kill of all nodes, give it a `survives` without 'kill' and 'power'.";
-const powerAdvice =
-  'All nodes lost their power, and with it the writes that they had not synced. ' +
-  "If the system need not survive that, give it a `survives` without 'power'.";
-
 /** The harness events that directly follow a round of final reads, and so mark its end. */
 const roundEndEvents = ['closing', 'closing-actions', 'final-restart'] as const;
 
@@ -54,17 +48,8 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
       return result;
     }
 
-    const isPowerCut = hasFinalPowerCut(history);
-    const advice = isPowerCut ? powerAdvice : killAdvice;
-    const explain = (sentence: string): string => `After the final restart: ${sentence} ${advice}`;
-    return {
-      ...result,
-      anomalies: decisive.anomalies.map((each) => ({
-        ...each,
-        sentence: explain(each.sentence),
-        ...(isPowerCut && { details: { ...each.details, after: 'final-power-cut' } }),
-      })),
-    };
+    const after = hasFinalPowerCut(history) ? 'final-power-cut' : 'final-restart';
+    return { ...result, anomalies: decisive.anomalies.map((anomaly) => ({ ...anomaly, after })) };
   };
 }
 

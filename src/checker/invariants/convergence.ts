@@ -129,8 +129,7 @@ export class Convergence {
     const { time = 0 } = read.invocation;
     const elapsedNs = time - this.#startNs;
     const when = elapsedNs < 1e6 ? '' : ` ${formatDuration(elapsedNs)} into the final reads`;
-    const detail = problem.sentence.replace(/^./, (first) => first.toLowerCase());
-    const sentence = `No convergence on ${readerOf(read)}${when}: ${detail}`;
+    const sentence = `No convergence on ${readerOf(read)}${when}: ${problem.sentence}`;
 
     const anomaly = { ...problem, kind: 'not-converged', sentence, nodes: node === undefined ? undefined : [node] };
     this.report(anomaly.kind, read.completion.index, () => anomaly, missingAmount(problem));
@@ -157,7 +156,7 @@ export class Convergence {
       if (problem !== undefined) {
         this.reportNode(read, problem);
       } else if (this.mustAgree && formatState(read) !== formatState(correct)) {
-        const sentence = `It returned ${formatState(read)}, but ${readerOf(correct)} returned ${formatState(correct)}.`;
+        const sentence = `it returned ${formatState(read)}, but ${readerOf(correct)} returned ${formatState(correct)}.`;
         this.reportNode(read, { sentence, operations: sortedIndices(read.completion.index, correct.completion.index) });
       }
     }

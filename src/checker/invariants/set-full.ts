@@ -305,7 +305,7 @@ function describeMissing({ completion }: Success, missing: readonly TrackedEleme
   const elements = missing.slice(0, maxListedElements).map(({ attempt }) => attempt.element);
   const listed = abbreviate(missing, maxListedElements, ({ attempt }) => displayValue(attempt.element));
   const presentIndex = missing[0]?.present?.completion.index ?? completion.index;
-  const lack = `It is missing ${plural(missing.length, noun)} (operation #${completion.index})`;
+  const lack = `it is missing ${plural(missing.length, noun)} (operation #${completion.index})`;
   const sentence = `${lack} that other reads returned (operation #${presentIndex}): ${formatList(listed)}.`;
   return {
     sentence,

@@ -48,6 +48,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
       sentence: `Item ${item} has ${plural(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
       operations: [create.invocation.index, ...indices.slice(0, quantity + 1)],
       details: { item, quantity, taken: sales.length },
+      premises: {},
     }));
   }
 

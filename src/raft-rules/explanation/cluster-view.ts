@@ -69,10 +69,13 @@ export class ClusterView {
    */
   readonly #acknowledgements = new Map<string, { readonly term: number; readonly index: number }>();
   readonly isExact: boolean;
+  /** Whether the traces may omit events, so that the absence of one proves nothing. */
+  readonly isPartial: boolean;
 
   /** `isExact` is true if all timestamps come from a single clock, as in a simulation. */
-  constructor(names: readonly string[], { isExact }: { readonly isExact: boolean }) {
+  constructor(names: readonly string[], { isExact, isPartial = false }: { isExact: boolean; isPartial?: boolean }) {
     this.isExact = isExact;
+    this.isPartial = isPartial;
     this.#nodes = new Map(names.map((name) => [name, newView(name)]));
   }
 

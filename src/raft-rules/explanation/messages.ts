@@ -249,7 +249,7 @@ function describeRejection(
   if (prevIndex === 0 || isLeaderDeposed) {
     reason = `is already in term ${term}`;
   } else if (prevIndex > last) {
-    reason += `, because its log ends at ${last}`;
+    reason += view.isPartial ? '' : `, because its log ends at ${last}`;
   } else if (followerTerm !== undefined && leaderTerm !== undefined && followerTerm !== leaderTerm) {
     reason = `has entry ${prevIndex} of term ${followerTerm} instead of term ${leaderTerm}`;
   }
@@ -342,9 +342,10 @@ function describeFalseAck(
   const termKey = `false ${from} ${term}`;
   const keys = [termKey, ...cited.map((entry) => `${termKey} ${entry.index}`)];
   const newKeys = keys.filter((key) => context.isFirstMention(key));
-  const text = `${description.text}, although ${reason}`;
+  const isViolation = !context.view.isPartial;
+  const text = isViolation ? `${description.text}, although ${reason}` : description.text;
   if (newKeys.length > 0) {
-    return { text, priority: 1, isViolation: true };
+    return { text, priority: 1, isViolation };
   }
-  return { text, priority: 3, isViolation: true, groupKey: `false ${from} ${to}` };
+  return { text, priority: 3, isViolation, groupKey: `false ${from} ${to}` };
 }

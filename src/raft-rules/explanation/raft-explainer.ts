@@ -221,7 +221,7 @@ export class RaftExplainer implements TraceExplainer {
       // The first start is not a restart.
       return;
     }
-    const violation = durable > index ? `, although entry ${durable} was durable` : '';
+    const violation = durable > index ? this.#ifComplete(`, although entry ${durable} was durable`) : '';
     const from = snapshot > 0 ? `the snapshot up to entry ${snapshot} and ` : '';
     const text = `${name} restarts in term ${term}, from ${from}a log up to entry ${index}${violation}`;
     this.#emit({ timeNs: this.#nowNs, kind: 'start', nodes: [name], text, priority: 2, isViolation: violation !== '' });
@@ -243,7 +243,7 @@ export class RaftExplainer implements TraceExplainer {
     } else if (node.role === 'leader' && term > node.term) {
       this.#emitEvent(name, `${name} steps down: it has seen term ${term}`, { priority: 2, isViolation: false });
     } else if (node.role === 'leader') {
-      const violation = this.#rowDownViolation(node, time);
+      const violation = this.#ifComplete(this.#stepDownViolation(node, time));
       this.#emitEvent(name, `${name} steps down${violation}`, { priority: 2, isViolation: violation !== '' });
     } else if (leader !== null) {
       this.#emitEvent(name, `${name} follows ${leader} in term ${term}`, { priority: 4 });
@@ -273,9 +273,11 @@ export class RaftExplainer implements TraceExplainer {
       return;
     }
     if (this.#nowNs - sinceNs > slowAfterNs && this.#context.isFirstMention(`${name} could lead term ${term + 1}`)) {
-      const violation = `, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`;
+      const violation = this.#ifComplete(
+        `, although ${formatList([...prevotesFor])} granted it a pre-vote, which makes a majority`,
+      );
       const text = `${name} does not start an election in term ${term + 1}${violation}`;
-      this.#emitEvent(name, text, { priority: 1, isViolation: true });
+      this.#emitEvent(name, text, { priority: 1, isViolation: violation !== '' });
     }
   }
 
@@ -293,8 +295,10 @@ export class RaftExplainer implements TraceExplainer {
     const supporters = [node.name, ...(node.votesFor.get(term) ?? [])].filter((name) => voters.includes(name));
     const text = voters.length === 1 ? '' : ` with ${supporters.length} of ${voters.length} votes`;
     return {
-      text,
-      violation: this.#context.view.isMajority(supporters, node) ? '' : ', although that is not a majority',
+      text: supporters.length > 1 ? text : this.#ifComplete(text),
+      violation: this.#context.view.isMajority(supporters, node)
+        ? ''
+        : this.#ifComplete(', although that is not a majority'),
     };
   }
 
@@ -312,7 +316,7 @@ export class RaftExplainer implements TraceExplainer {
       const committer = view.nodes.find(({ commit, log }) => commit >= index && log.get(index)?.term === entryTerm);
       const isMissing = node.commit < index && node.log.get(index)?.term !== entryTerm;
       if (committer !== undefined && entryTerm < term && isMissing) {
-        return `, although it is missing entry ${index}, which ${committer.name} has committed`;
+        return this.#ifComplete(`, although it is missing entry ${index}, which ${committer.name} has committed`);
       }
     }
     return '';
@@ -322,7 +326,7 @@ export class RaftExplainer implements TraceExplainer {
    * Explains why a leader should not have stepped down, or returns an empty string. A leader that
    * hears from a majority must not step down unless it has been removed.
    */
-  #rowDownViolation(node: NodeView, atNs: number): string {
+  #stepDownViolation(node: NodeView, atNs: number): string {
     const responders = [...node.lastResponseNs]
       .filter(([, lastNs]) => atNs - lastNs < this.#electionTimeoutNs / 2)
       .map(([id]) => id);
@@ -352,7 +356,9 @@ export class RaftExplainer implements TraceExplainer {
       }
       const isLeader = node.role === 'leader';
       const violation =
-        isLeader && cited.primary.includes(citedEntry) ? describeSplit(entry, citedEntry.operation) : '';
+        isLeader && cited.primary.includes(citedEntry)
+          ? this.#ifComplete(describeSplit(entry, citedEntry.operation))
+          : '';
       const text = `${node.name} appends ${formatTracedEntry(index, entry)}${violation}`;
       this.#emitEvent(node.name, text, { priority: isLeader ? 1 : 4, isCited: true, isViolation: violation !== '' });
     }
@@ -400,7 +406,7 @@ export class RaftExplainer implements TraceExplainer {
       .find((pair) => pair !== undefined);
     let loss = '';
     if (commit > after) {
-      loss = `, although it had committed them up to ${commit}`;
+      loss = this.#ifComplete(`, although it had committed them up to ${commit}`);
     } else if (acknowledged !== undefined) {
       loss = `, including a write acknowledged to client ${acknowledged.invocation.process}`;
     }
@@ -409,11 +415,11 @@ export class RaftExplainer implements TraceExplainer {
     const dropped = log.get(after + 1);
     const matchesLeader = dropped !== undefined && leader?.log.get(after + 1)?.term === dropped.term;
     const reason = matchesLeader
-      ? `despite no conflict with leader ${leader?.name}`
-      : 'due to a conflict with the leader';
+      ? this.#ifComplete(`, despite no conflict with leader ${leader?.name}${loss}`)
+      : `, due to a conflict with the leader${loss}`;
 
-    const text = `${name} truncates ${formatEntryRange(after + 1, last)}, ${reason}${loss}`;
-    const isViolation = matchesLeader || loss !== '';
+    const text = `${name} truncates ${formatEntryRange(after + 1, last)}${reason}`;
+    const isViolation = matchesLeader ? !this.#context.view.isPartial : loss !== '';
     this.#emitEvent(name, text, { priority: cited.length > 0 ? 1 : 3, isViolation, isCited: cited.length > 0 });
   }
 
@@ -449,6 +455,11 @@ export class RaftExplainer implements TraceExplainer {
     const isFirst = this.#context.isFirstMention(`members ${JSON.stringify(members)}`);
     const text = `${name} applies a new configuration: ${formatTracedMembers(members)}${violation}`;
     this.#emitEvent(name, text, { priority: role === 'leader' || isFirst ? 2 : 4, isViolation: skipsJointConsensus });
+  }
+
+  /** Drops a clause that relies on the absence of an event, if the traces may omit events. */
+  #ifComplete(clause: string): string {
+    return this.#context.view.isPartial ? '' : clause;
   }
 
   #emitEvent(node: string, text: string, details: Pick<DiagramRow, 'priority'> & Partial<DiagramRow>): void {

@@ -4,6 +4,7 @@
 // Priority 1 is the most important. A *wrong row* (`isViolation`) shows something that a correct
 // system would not do.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
 import { maxImportantPriority } from './diagram-data.ts';
 import type { MissingSync } from './missing-sync.ts';
@@ -68,7 +69,9 @@ export function withMissingSync(
   const cut = allRows.findLast((row) => row.kind === 'crash' && isOnNode(row) && row.timeNs <= cause.timeNs);
   const restart = allRows.find((row) => row.kind === 'start' && isOnNode(row) && row.timeNs >= cause.timeNs);
   // If a node's trace already has a row for the write, use that row, which also shows the data.
-  const traced = allRows.find(({ timeNs, text }) => timeNs === write.timeNs && text.startsWith(write.text));
+  const traced = allRows.find(
+    (row) => row.timeNs === write.timeNs && isOnNode(row) && isDeepStrictEqual(row.write, write.write),
+  );
   const rows = allRows.map(
     (row): DiagramRow => ([cut, restart, traced].includes(row) ? { ...row, priority: 1, isCited: true } : row),
   );

@@ -187,15 +187,18 @@ export class ExplanationBuilder {
 
   /** Adds a response to a client. It is a violation if it contradicts the traces, or is stale. */
   addCompletion(pair: Pair): void {
-    const row = responseRow(this.#withTracedResponder(pair), this.#focus);
+    const isOk = pair.completion?.type === 'ok';
+    const traced = isOk ? this.#traceExplainer?.describeConflict(pair) : undefined;
+    // A broadcast's position counts only broadcasts, but the traces name a log index, which counts
+    // all entries. Side by side they would look like an off-by-one error.
+    const row = responseRow(this.#withTracedResponder(pair), this.#focus, { showsPosition: !traced });
     this.#nowNs = Math.max(this.#nowNs, row.timeNs);
 
     // The conflict is a clause that continues the row's text. It is empty if there is none.
-    const isOk = pair.completion?.type === 'ok';
-    const conflict = isOk ? this.#traceExplainer?.describeConflict(pair) || this.#describeStaleRead(pair, row) : '';
+    const conflict = isOk ? traced || this.#describeStaleRead(pair, row) : '';
     this.#addRow({
       ...row,
-      text: withConflict(row.text, conflict),
+      text: row.text + conflict,
       priority: 1,
       isCited: true,
       isViolation: conflict !== '',
@@ -329,19 +332,4 @@ export class ExplanationBuilder {
       remaining--;
     }
   }
-}
-
-/**
- * Appends the clause `conflict` to the text of a response. A response may name a broadcast's
- * position, which counts only broadcasts. The clause may name a Raft log index, which counts all
- * entries. Side by side they would look like an off-by-one error, so one of the two numbers is
- * dropped.
- */
-function withConflict(response: string, conflict: string): string {
-  const position = /, at position \d+$/;
-  if (!position.test(response)) {
-    return response + conflict;
-  }
-  const clause = conflict.replace(/entry \d+ on disk/, 'its entry on disk');
-  return (/entry \d/.test(clause) ? response.replace(position, '') : response) + clause;
 }

@@ -101,7 +101,7 @@ export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evid
   const row = { kind: 'event', nodes: [node], priority: 1, isCited: true } as const;
   return {
     operation: best.operation,
-    write: { ...row, timeNs, text: `${node} writes ${plural(bytes, 'byte')} to ${path}` },
+    write: { ...row, timeNs, text: `${node} writes ${plural(bytes, 'byte')} to ${path}`, write: { path, bytes } },
     cause: { ...row, timeNs: cutNs, text: describe(best), isViolation: true },
     isCertain: best.doubts.length === 0,
   };

@@ -36,10 +36,10 @@ export function requestRow({ invocation, completion }: Pair, { isRead }: Focus):
  * Returns the row in which an operation completes. It is marked as a response to the client only
  * if the operation succeeded, because an error need not have come from a node.
  */
-export function responseRow(pair: Pair, focus: Focus): DiagramRow {
+export function responseRow(pair: Pair, focus: Focus, { showsPosition = true } = {}): DiagramRow {
   const { invocation, completion } = pair;
   const row = operationRow((completion ?? invocation).index, completion?.time ?? 0, responderOf(pair));
-  const text = describeResponse(pair, focus);
+  const text = describeResponse(pair, focus, showsPosition);
   return completion?.type === 'ok' ? { ...row, client: 'response', text } : { ...row, text };
 }
 
@@ -72,7 +72,7 @@ export function formatRequest(invocation: Operation): string {
  * Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also
  * explains how the response relates to the anomaly.
  */
-function describeResponse(pair: Pair, { anomaly, isRead }: Focus): string {
+function describeResponse(pair: Pair, { anomaly, isRead }: Focus, showsPosition: boolean): string {
   const { invocation, completion } = pair;
   const { process, key, node: asked } = invocation;
   const responder = responderOf(pair) ?? 'the node';
@@ -86,7 +86,7 @@ function describeResponse(pair: Pair, { anomaly, isRead }: Focus): string {
     return `The request of client ${process} fails: ${error}`;
   }
 
-  const result = formatResult(pair, isRead(invocation));
+  const result = formatResult(pair, isRead(invocation), showsPosition);
   if (!isRead(invocation)) {
     return `${node} responds to client ${process}: ${result}`;
   }
@@ -95,7 +95,7 @@ function describeResponse(pair: Pair, { anomaly, isRead }: Focus): string {
   return `${node} responds to client ${process}${subject} ${details}`;
 }
 
-function formatResult({ invocation, completion }: Pair, isRead: boolean): string {
+function formatResult({ invocation, completion }: Pair, isRead: boolean, showsPosition: boolean): string {
   const value = completion?.value;
   if (isDeliveries(value)) {
     if (value.messages.length === 0) {
@@ -105,7 +105,7 @@ function formatResult({ invocation, completion }: Pair, isRead: boolean): string
     return `${plural(value.messages.length, 'message')} from position ${value.from} on, the first of them ${first}`;
   }
   if (isRecord(value) && typeof value['position'] === 'number') {
-    return `ok, at position ${value['position']}`;
+    return showsPosition ? `ok, at position ${value['position']}` : 'ok';
   }
   const logResult = describeLogResult({ invocation, completion });
   if (logResult !== null) {

@@ -2,14 +2,13 @@
 // is taken as the cause of a failed run, even if the report lists another anomaly first, such as a
 // lost write.
 
-import type { RuleViolation } from '../../checker/protocol.ts';
-import { eventsOf } from '../../history/events.ts';
+import { type EventValue, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
 
-export function violationRow({ sentence, nodes }: Omit<RuleViolation, 'rule'>, timeNs: number): DiagramRow {
+export function violationRow({ rule, sentence, nodes }: EventValue<'broken-rule'>, timeNs: number): DiagramRow {
   const text = `Raft invariant violated: ${sentence}`;
-  return { timeNs, kind: 'event', nodes: nodes.slice(0, 1), text, priority: 1, isCited: true, isViolation: true };
+  return { timeNs, kind: 'event', nodes: nodes.slice(0, 1), text, rule, priority: 1, isCited: true, isViolation: true };
 }
 
 /**

@@ -134,13 +134,11 @@ interface Example {
 }
 
 /**
- * Renders the anomaly's sentence and a link to its time. The sentence is left out if the title, the
- * cause or the diagram of a cycle already says the same.
+ * Renders the anomaly's sentence and a link to its time. The sentence is left out if the cause
+ * or the diagram of a cycle already says the same.
  */
 function anomalyLine({ finding, anomaly, id, cause, mark }: Example, context: AnomalyContext): Content {
-  const statement = anomaly.sentence.replace(/\.$/, '');
-  const isQuoted = finding.title.includes(statement) || cause?.text.includes(statement);
-  const isRepeated = isQuoted || (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
+  const isRepeated = cause?.rule === anomaly.kind || (cause === null && cycleDiagram(anomaly, context.pairOf) !== null);
   // Without a cause, only this line links to the anomaly's time.
   const needsLink = cause === null && mark !== undefined;
   if (isRepeated && !needsLink) {

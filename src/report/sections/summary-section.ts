@@ -1,4 +1,4 @@
-import { asSentence } from '../../checker/verdict.ts';
+import { capitalize } from '../../checker/verdict.ts';
 import { describeNotTested, type RunDigest } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
@@ -16,7 +16,7 @@ export function summarySection({ results, explanations }: ReportInput, digest: R
   const lines = isValid
     ? [digest.checks.map(({ outcome, name, text }) => checkLine(outcome, name, text)), limits(digest)]
     : html`<dt>Reason</dt><dd>${results.summary}</dd>`;
-  const headlines = { true: asSentence(digest.activity).slice(0, -1), false: 'A check failed', unknown: 'No verdict' };
+  const headlines = { true: capitalize(digest.activity), false: 'A check failed', unknown: 'No verdict' };
   const headline = headlines[`${results.valid}`];
 
   const cause = explanations[0]?.cause ?? null;
@@ -30,11 +30,10 @@ export function summarySection({ results, explanations }: ReportInput, digest: R
 function limits(digest: RunDigest): Content {
   const [warning, ...others] = digest.warnings;
   const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
-  // The description ends with a command in backticks, which would test more.
-  const [gaps = '', command = ''] = describeNotTested(digest).split('`');
+  const gaps = describeNotTested(digest);
   return [
     warning !== undefined && html`<dt class="note">warning</dt><dd>${warning}${more}</dd>`,
-    digest.notTested.length > 0 &&
-      html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}<code>${command}</code></dd>`,
+    gaps !== null &&
+      html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}; try <code>${digest.nextCommand}</code></dd>`,
   ];
 }

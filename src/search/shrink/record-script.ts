@@ -1,7 +1,9 @@
 // The first step of shrinking. An ordinary run draws its faults and operations from its seed, so
 // none can be removed without changing the rest. A script lists them, and can be edited.
 
+import { stringify } from '../../base/stringify.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { type Anomaly } from '../../checker/verdict.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
@@ -103,20 +105,22 @@ export default async function recordScript(
     failure: { signature: failure.signature.id, kind: anomaly.kind },
     sentence: anomaly.sentence,
     detectedMs: detectionTimeMs(anomaly, history),
-    suspectTimesNs: findSuspects(anomaly.sentence, history),
+    suspectTimesNs: findSuspects(anomaly, history),
   };
 }
 
 /**
  * Guesses which operations caused a failure, and returns their invocation times. Finds the first
- * word of `sentence` that is also an operation's value, such as `order-7`, and selects all
- * operations with that value.
+ * word in the anomaly's details that is also an operation's value, such as `order-7`, and selects
+ * all operations with that value.
  *
- * The text is searched because a user's check of the final state does not point to operations. But
+ * Words are searched because a user's check of the final state does not point to operations. But
  * it usually quotes database rows, which contain the values that clients sent.
  */
-function findSuspects(sentence: string, history: readonly Operation[]): readonly number[] {
+function findSuspects({ details = {} }: Anomaly, history: readonly Operation[]): readonly number[] {
   const invocations = clientPairs(history).map(({ invocation }) => invocation);
-  const named = sentence.match(/[\w-]+/g)?.find((word) => invocations.some(({ value }) => value === word));
+  const named = stringify(Object.values(details))
+    .match(/[\w-]+/g)
+    ?.find((word) => invocations.some(({ value }) => value === word));
   return named === undefined ? [] : invocations.filter(({ value }) => value === named).map(({ time = 0 }) => time);
 }

@@ -43,6 +43,7 @@ export class NotSimulatedError extends Error {
   override readonly name = 'NotSimulated';
   readonly code = 'ERR_NOT_SIMULATED';
   readonly remedy: string | undefined;
+  readonly apiName: string;
 
   /**
    * `apiName` is the function's name, such as `dgram.createSocket`. The message includes the
@@ -51,6 +52,7 @@ export class NotSimulatedError extends Error {
   constructor(apiName: string, remedy = findRemedy(apiName)) {
     super(`${apiName} is not simulated${currentRefusals()?.callSite() ?? ''}`);
     this.remedy = remedy;
+    this.apiName = apiName;
   }
 
   static {

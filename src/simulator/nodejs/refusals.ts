@@ -101,7 +101,7 @@ export class Refusals {
     this.note(error);
     // A `fork` is fatal even during startup, because a program that forks needs the child process,
     // and is not merely testing whether the feature exists.
-    if (isServing || /^\w+\.fork /.test(error.message)) {
+    if (isServing || error.apiName.endsWith('.fork')) {
       this.#process.terminate(error);
     } else if (error.remedy !== undefined) {
       machine.warn?.(`${error.message}, and the program went on without it`);

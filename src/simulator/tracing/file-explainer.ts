@@ -109,7 +109,7 @@ export class FileCallExplainer {
   }
 
   #explainChange(timeNs: number, traced: TracedFileCall, file: ChangedFile): DiagramRow {
-    const { node, text: data = '', error } = traced;
+    const { node, call, path, bytes = 0, text: data = '', error } = traced;
     const isRelevant = file.isRelevant || this.#isRelevant(data);
     // Describe the call first, because its text depends on the file's state before it.
     const text = describeCall(traced, file, null);
@@ -119,7 +119,8 @@ export class FileCallExplainer {
     }
 
     const priority = this.#priorityOf(traced, isRelevant);
-    return { timeNs, kind: 'event', nodes: [node], text, priority, groupKey: groupKeyOf(traced) };
+    const write = call === 'write' ? { path, bytes } : undefined;
+    return { timeNs, kind: 'event', nodes: [node], text, write, priority, groupKey: groupKeyOf(traced) };
   }
 
   #priorityOf({ node, error }: TracedFileCall, isRelevant: boolean): DiagramRow['priority'] {

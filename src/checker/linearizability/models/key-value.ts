@@ -6,6 +6,7 @@ import {
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
+import { truncateMiddle } from '../values.ts';
 import { casRegister } from './register.ts';
 
 /** The names that different stores use for the same operation on a key. */
@@ -83,5 +84,6 @@ function describe(action: RegisterAction): ActionText {
   if (action.value === 'null') {
     return { name: 'delete', outcome: 'deleted the value', brief: 'delete' };
   }
-  return { name: 'put', outcome: brief.replace('write of', 'put'), brief: brief.replace('write', 'put') };
+  const value = truncateMiddle(action.value);
+  return { name: 'put', outcome: `put ${value}`, brief: `put of ${value}` };
 }
