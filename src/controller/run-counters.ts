@@ -1,7 +1,6 @@
 import { faultTitle } from '../checker/health/faults.ts';
-import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { NewOperation } from '../history/operation.ts';
-import { DamageMonitor } from './monitors/damage-monitor.ts';
+import { FaultMonitor } from './monitors/fault-monitor.ts';
 
 export interface OperationCounts {
   readonly ok: number;
@@ -12,9 +11,8 @@ export interface OperationCounts {
 /** Tracks operation outcomes and active faults while a run is in progress. */
 export class RunCounters {
   readonly #counts = { ok: 0, fail: 0, info: 0 };
-  readonly #activeFaults = new Map<string, string>();
   #lastError = '';
-  readonly #damage = new DamageMonitor();
+  readonly #faults = new FaultMonitor();
 
   /** The message of the most recent client error. Empty if there was none. */
   get lastError(): string {
@@ -27,12 +25,12 @@ export class RunCounters {
 
   /** Descriptions of the active faults, oldest first. */
   get faults(): readonly string[] {
-    return [...this.#activeFaults.values()];
+    return [...this.#faults.active.values()].map(faultTitle);
   }
 
   /** The nodes whose disks have been full, failing or corrupted because of a fault. */
   get damagedNodes(): ReadonlySet<string> {
-    return this.#damage.nodes;
+    return this.#faults.damagedNodes;
   }
 
   count(operation: NewOperation): void {
@@ -45,12 +43,6 @@ export class RunCounters {
       return;
     }
 
-    this.#damage.observe(operation);
-    const event = faultEventOf(operation);
-    if (event?.phase === 'injecting') {
-      this.#activeFaults.set(event.fault, faultTitle({ ...declarationOf(operation), nemesis: event.nemesis }));
-    } else if (event?.phase === 'healed') {
-      this.#activeFaults.delete(event.fault);
-    }
+    this.#faults.observe(operation);
   }
 }

@@ -20,16 +20,14 @@ import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { clientOpener } from '../workload/workloads.ts';
 import { Bursts } from './clients/bursts.ts';
 import { Clients, type ClientsDeps } from './clients/clients.ts';
-import { ActiveFaults } from './monitors/active-faults.ts';
 import { CallMonitor } from './monitors/call-monitor.ts';
 import { CrashMonitor } from './monitors/crash-monitor.ts';
-import { DamageMonitor } from './monitors/damage-monitor.ts';
-import { createServiceMonitor } from './monitors/failover-monitor.ts';
+import { FaultMonitor } from './monitors/fault-monitor.ts';
 import { delayToleranceOf, LoadMonitor } from './monitors/load-monitor.ts';
 import { MemberMonitor } from './monitors/member-monitor.ts';
 import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
-import { createWriteMonitor } from './monitors/write-monitor.ts';
+import { RecentWrites } from './monitors/write-monitor.ts';
 import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
 import { fullEnding, type ScriptEnding } from './script.ts';
 import { workloadOf } from './spec/definitions.ts';
@@ -57,7 +55,7 @@ export class Run {
   readonly machine: LoadMonitor;
   readonly crashes: CrashMonitor;
   /** Tells whether enough operations have succeeded for a verdict. */
-  readonly successes: SuccessMonitor;
+  readonly successes = new SuccessMonitor();
   /** Pairs the clients' invocations with their completions. */
   readonly calls: CallMonitor;
   /** Reports events in simulated nodes that can trigger a fault, such as an election. */
@@ -65,16 +63,13 @@ export class Run {
   /** Checks that the nodes report the same digest of their state at the same log index. */
   readonly replicas: ReplicaMonitor;
   readonly members: MemberMonitor;
-  readonly activeFaults = new ActiveFaults();
-  readonly writes: ReturnType<typeof createWriteMonitor>;
-  /** Tracks whether clients are served during a fault. Undefined if there is no `failoverMs`. */
-  readonly service: ReturnType<typeof createServiceMonitor> | undefined;
+  readonly faults = new FaultMonitor();
+  readonly writes: RecentWrites;
   /**
    * The keys on which an operation failed in the closing phase. Each maps to the number of
    * operations that must still be served on it before the workload may stop using it.
    */
   readonly failingKeys = new Map<string, number>();
-  readonly #damage = new DamageMonitor();
   /**
    * The history so far, without times. While the run waits for replicas to catch up, it must know
    * how many values they lack. If the workload has no `lag` function to say so, the checkers count
@@ -103,21 +98,19 @@ export class Run {
     this.workloadDefinition = workloadOf(options, context.definitions);
     this.traits = new TraitTable(this.workloadDefinition.traits);
 
-    const { failoverMs } = options.system;
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
-    this.successes = new SuccessMonitor(this.traits);
-    this.calls = new CallMonitor(cluster.clock, this.traits);
+    this.calls = new CallMonitor(cluster.clock, this.traits, this.faults);
     this.triggers = new TriggerFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
     this.members = new MemberMonitor({
       timeoutMs: options.system.convergenceMs ?? undefined,
       createDeadline: (timeoutMs) => this.machine.deadline(timeoutMs),
-      isFaulted: (node) => this.activeFaults.affects(node) || this.damagedNodes.has(node),
+      isFaulted: (node) => this.faults.affects(node),
       onViolation: (violation) => recordEvent(this.record, 'broken-rule', violation, { rule: violation.rule }),
     });
-    this.writes = createWriteMonitor(cluster.clock, servingNodes(cluster), options.recoveryTimeoutMs, this.traits);
-    this.service = failoverMs === null ? undefined : createServiceMonitor(cluster.clock, failoverMs, this.traits);
+    this.writes = new RecentWrites(this.calls, servingNodes(cluster), options.recoveryTimeoutMs);
+    this.calls.observers.push(this.writes, this.successes);
 
     this.workloadFailure = cluster.clock.promise<never>((_, reject) => {
       this.#rejectWorkload = reject;
@@ -152,7 +145,7 @@ export class Run {
 
   /** The nodes whose disks a fault has filled up, made fail or corrupted. */
   get damagedNodes(): ReadonlySet<string> {
-    return this.#damage.nodes;
+    return this.faults.damagedNodes;
   }
 
   /** The nodes that must recover. The others may refuse to run, as after damage to their files. */
@@ -172,14 +165,10 @@ export class Run {
       return;
     }
 
-    this.#damage.observe(operation);
-    this.activeFaults.observe(operation);
+    this.faults.observe(operation);
     if (this.workloadDefinition.converges === true && this.workload.lag === undefined) {
       this.history.push({ ...operation, index: this.history.length });
     }
-    this.service?.observe(operation);
-    this.writes.observe(operation);
-    this.successes.observe(operation);
     this.calls.observe(operation);
     this.context.record(operation);
   };

@@ -54,7 +54,7 @@ export interface WriteMonitor {
  */
 export interface Write {
   readonly node: string;
-  readonly startNs: number;
+  readonly beginNs: number;
 }
 
 export interface AcknowledgedWrite extends Write {

@@ -1,13 +1,23 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import type { Clock } from '../../src/base/ports/clock.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { statusTimeoutsMs } from '../../src/cluster/view.ts';
-import { createServiceMonitor } from '../../src/controller/monitors/failover-monitor.ts';
+import { CallMonitor } from '../../src/controller/monitors/call-monitor.ts';
+import { FaultMonitor } from '../../src/controller/monitors/fault-monitor.ts';
+import { SuccessMonitor } from '../../src/controller/monitors/success-monitor.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import { importedTraits } from '../../src/history/operation-traits.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { raft } from '../../src/node/raft.ts';
 import { specOf } from '../support/spec.ts';
 import { runNemeses } from './run-nemeses.ts';
+
+function createMonitors(clock: Clock, failoverMs: number) {
+  const calls = new CallMonitor(clock, importedTraits, new FaultMonitor());
+  const successes = new SuccessMonitor();
+  calls.observers.push(successes);
+  return { calls, monitor: successes.forFailover(clock, failoverMs) };
+}
 
 /**
  * The start and end of each fault in a run, in seconds. Clients are served again `servedAfterMs`
@@ -18,7 +28,7 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
   await cluster.drive(cluster.start());
   const { clock } = cluster;
   const beginNs = clock.nowNs();
-  const monitor = createServiceMonitor(clock, 10_000, importedTraits);
+  const { calls, monitor } = createMonitors(clock, 10_000);
   const faults: { [f: string]: number } = {};
   const record: FaultDeps['record'] = ({ type, f }) => {
     if (type === 'invoke') {
@@ -32,8 +42,8 @@ async function faultTimes(servedAfterMs: number, partitionPeriod = '', killPerio
     const request = (): void => {
       const isServed = clock.nowNs() - beginNs > servedAfterMs * 1e6;
       for (const [process, node] of ['n1', 'n2'].entries()) {
-        monitor.observe({ process, type: 'invoke', f: 'write', node });
-        monitor.observe({ process, type: isServed && node === 'n2' ? 'ok' : 'info', f: 'write', node });
+        calls.observe({ process, type: 'invoke', f: 'write', node });
+        calls.observe({ process, type: isServed && node === 'n2' ? 'ok' : 'info', f: 'write', node });
       }
       if (faults['stop-partition'] === undefined) {
         clock.setTimer(200, request);
@@ -74,22 +84,18 @@ it.each([
 
 it('clients count as served only if every kind of operation has succeeded recently', async () => {
   let nowNs = 1;
-  const monitor = createServiceMonitor(
-    { nowNs: () => nowNs } as Parameters<typeof createServiceMonitor>[0],
-    1000,
-    importedTraits,
-  );
+  const { calls, monitor } = createMonitors({ nowNs: () => nowNs } as Clock, 1000);
   const request = (process: number, f: string, type: 'ok' | 'fail' | 'info') => {
-    monitor.observe({ process, type: 'invoke', f, node: 'n2' });
-    monitor.observe({ process, type, f, node: 'n2' });
+    calls.observe({ process, type: 'invoke', f, node: 'n2' });
+    calls.observe({ process, type, f, node: 'n2' });
   };
   expect(monitor.isServed(0, [])).toBe(false);
   request(1, 'read', 'ok');
   expect(monitor.isServed(0, [])).toBe(true);
   expect(monitor.isServed(0, ['n2'])).toBe(false);
-  monitor.observe({ process: 2, type: 'invoke', f: 'write', node: 'n2' });
+  calls.observe({ process: 2, type: 'invoke', f: 'write', node: 'n2' });
   expect(monitor.isServed(0, [])).toBe(false);
-  monitor.observe({ process: 2, type: 'ok', f: 'write', node: 'n2' });
+  calls.observe({ process: 2, type: 'ok', f: 'write', node: 'n2' });
   expect(monitor.isServed(0, [])).toBe(true);
   nowNs += 3e9;
   expect(monitor.isServed(0, [])).toBe(false);

@@ -4,18 +4,34 @@ import { isEvent } from '../../history/events.ts';
 import { faultEventOf } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable } from '../../history/operation-traits.ts';
+import type { FaultMonitor } from './fault-monitor.ts';
 
-/** A client's completed operation. */
-export interface Call {
+/** An operation that a client has invoked. Times are on the cluster's clock. */
+export interface PendingCall {
   readonly invocation: NewOperation;
-  readonly completion: NewOperation;
   /** The node to which the client first sent the operation. */
   readonly node: string;
   readonly f: string;
+  /** Whether it may change data that the nodes share. */
+  readonly isWrite: boolean;
+  readonly beginNs: number;
+}
+
+/** A client's completed operation. */
+export interface Call extends PendingCall {
+  readonly completion: NewOperation;
   readonly keys: readonly string[];
   readonly outcome: CallOutcome;
-  /** The time of the invocation, on the cluster's clock. */
-  readonly beginNs: number;
+  readonly endNs: number;
+}
+
+/**
+ * Sees the calls of the whole run, except for local ones, such as moving a consumer's cursor. Those
+ * depend on only one node or client, and so do not show that the cluster works.
+ */
+export interface CallObserver {
+  onInvocation?(call: PendingCall): void;
+  onCompletion(call: Call): void;
 }
 
 /**
@@ -33,14 +49,14 @@ export class CallMonitor {
    * than this, or the apparent recovery might be just another remission.
    */
   longestRemissionNs = 0;
+  /** When the healing of a fault last began or ended. Earlier calls show no recovery. */
+  healedNs = 0;
+  readonly observers: CallObserver[] = [];
 
   readonly #clock: Clock;
   readonly #traits: TraitTable;
-  readonly #pending = new Map<
-    NewOperation['process'],
-    { readonly invocation: NewOperation; readonly beginNs: number }
-  >();
-  readonly #activeFaults = new Set<string>();
+  readonly #faults: FaultMonitor;
+  readonly #pending = new Map<NewOperation['process'], PendingCall>();
   /** The time of the first response since the last fault or failure. Infinity if there is none. */
   #servedSinceNs = Infinity;
   /** Receives each completed call after the main load has ended. Null until then. */
@@ -48,43 +64,24 @@ export class CallMonitor {
   /** The `loadCount` at the first and the last write of each key. */
   readonly #writes = new Map<string, { readonly first: number; last: number }>();
 
-  constructor(clock: Clock, traits: TraitTable) {
+  constructor(clock: Clock, traits: TraitTable, faults: FaultMonitor) {
     this.#clock = clock;
     this.#traits = traits;
+    this.#faults = faults;
   }
 
   observe(operation: NewOperation): void {
-    const { process, type, f } = operation;
-    // This event marks the start and the end of the trial operations that verify the clients before
-    // the load. Forget their names, because the load may never use such operations.
-    if (isEvent(operation, 'first-operations')) {
-      this.loadKinds.clear();
+    if (operation.process === 'nemesis') {
+      this.#observeEvent(operation);
+    } else if (operation.type === 'invoke') {
+      this.#invoke(operation);
+    } else {
+      this.#complete(operation);
     }
-    if (process === 'nemesis') {
-      this.#trackFaults(operation);
-      return;
-    }
-    if (type === 'invoke') {
-      this.#pending.set(process, { invocation: operation, beginNs: this.#clock.nowNs() });
-      return;
-    }
+  }
 
-    const { invocation, beginNs } = this.#pending.get(process)!;
-    this.#pending.delete(process);
-    if (this.#listener === null) {
-      this.#countLoad(invocation, operation);
-      this.#trackRemission(operation, beginNs);
-      return;
-    }
-    this.#listener({
-      invocation,
-      completion: operation,
-      node: invocation.node ?? '',
-      f,
-      keys: this.#traits.keysOf(invocation),
-      outcome: this.#traits.outcomeOf(operation),
-      beginNs,
-    });
+  pendingWrites(): PendingCall[] {
+    return [...this.#pending.values()].filter(({ isWrite }) => isWrite);
   }
 
   /**
@@ -104,32 +101,61 @@ export class CallMonitor {
     return [...this.#writes].filter(([, { first, last }]) => first < quarter && last > 3 * quarter).map(([key]) => key);
   }
 
-  #trackFaults(operation: NewOperation): void {
-    const event = faultEventOf(operation);
-    if (event?.phase === 'injecting') {
-      this.#activeFaults.add(event.fault);
+  #observeEvent(operation: NewOperation): void {
+    const phase = faultEventOf(operation)?.phase;
+    if (phase === 'injecting') {
       this.#servedSinceNs = Infinity;
-    } else if (event?.phase === 'healed') {
-      this.#activeFaults.delete(event.fault);
+    } else if (phase === 'healing' || phase === 'healed') {
+      this.healedNs = this.#clock.nowNs();
+    } else if (isEvent(operation, 'first-operations')) {
+      // The load may never use the kinds of operation that have verified the clients.
+      this.loadKinds.clear();
     }
   }
 
-  #trackRemission(completion: NewOperation, beginNs: number): void {
+  #invoke(invocation: NewOperation): void {
+    const { process, f, node = '' } = invocation;
+    const isWrite = this.#traits.isClusterWrite(invocation);
+    const call = { invocation, node, f, isWrite, beginNs: this.#clock.nowNs() };
+    this.#pending.set(process, call);
+    for (const observer of this.#traits.isLocal(call) ? [] : this.observers) {
+      observer.onInvocation?.(call);
+    }
+  }
+
+  #complete(completion: NewOperation): void {
+    const { invocation, node, f, isWrite, beginNs } = this.#pending.get(completion.process)!;
+    this.#pending.delete(completion.process);
+    const keys = this.#traits.keysOf(invocation);
     const outcome = this.#traits.outcomeOf(completion);
+    const call = { invocation, node, f, isWrite, beginNs, completion, keys, outcome, endNs: this.#clock.nowNs() };
+    for (const observer of this.#traits.isLocal(call) ? [] : this.observers) {
+      observer.onCompletion(call);
+    }
+
+    if (this.#listener === null) {
+      this.#countLoad(call);
+      this.#trackRemission(call);
+    } else {
+      this.#listener(call);
+    }
+  }
+
+  #trackRemission({ completion, outcome, beginNs, endNs }: Call): void {
     if (outcome === 'failed' && !this.#traits.mayBlock(completion)) {
       this.longestRemissionNs = Math.max(this.longestRemissionNs, beginNs - this.#servedSinceNs);
       this.#servedSinceNs = Infinity;
-    } else if (isServed(outcome) && this.#activeFaults.size === 0) {
-      this.#servedSinceNs = Math.min(this.#servedSinceNs, this.#clock.nowNs());
+    } else if (isServed(outcome) && this.#faults.active.size === 0) {
+      this.#servedSinceNs = Math.min(this.#servedSinceNs, endNs);
     }
   }
 
-  #countLoad(invocation: NewOperation, { type, f }: NewOperation): void {
+  #countLoad({ invocation, f, keys, outcome }: Call): void {
     const count = ++this.loadCount;
-    if (type === 'ok') {
+    if (outcome === 'succeeded') {
       this.loadKinds.add(f);
     }
-    for (const key of this.#traits.isRead(invocation) ? [] : this.#traits.keysOf(invocation)) {
+    for (const key of this.#traits.isRead(invocation) ? [] : keys) {
       getOrCreate(this.#writes, key, () => ({ first: count, last: count })).last = count;
     }
   }

@@ -1,48 +1,75 @@
+import { getOrCreate } from '../../base/multimap.ts';
+import type { Clock } from '../../base/ports/clock.ts';
 import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-successes.ts';
-import type { NewOperation } from '../../history/operation.ts';
-import { isServed, type TraitTable } from '../../history/operation-traits.ts';
+import { isServed } from '../../history/operation-traits.ts';
+import type { ServiceMonitor } from '../../nemesis/ports.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
+import type { Call, CallObserver, PendingCall } from './call-monitor.ts';
 
-/** Tells during a run whether enough operations have succeeded for a verdict. */
-export class SuccessMonitor {
-  /** Whether any counted operation has completed with `ok`. */
+/**
+ * A run's first fault tests the system's guaranteed failover time. If clients are still not served
+ * when that time has passed, the fault stays active for up to this many more milliseconds.
+ * Operations that fail meanwhile prove to the progress checker that the guarantee was violated.
+ */
+const marginMs = 5000;
+/** How recent a served operation must be to show that clients are currently being served. */
+const recentMs = 2000;
+
+/** How many calls there were, and when the latest one at each node began. */
+interface Tally {
+  count: number;
+  readonly latestNs: Map<string, number>;
+}
+
+/**
+ * Tells whether each kind of operation (`f`) is served. A call that a working system declines, such
+ * as a compare-and-set that finds another value, counts as served.
+ */
+export class SuccessMonitor implements CallObserver {
+  /** Whether any operation has completed with `ok`. */
   hasAny = false;
-  #attempted = 0;
-  /**
-   * The number of operations that succeeded, or that a working system declined, such as a
-   * compare-and-set that found another value. Both count as successes for the verdict.
-   */
-  #answered = 0;
-  readonly #attemptsByFunction = new Map<string, number>();
-  readonly #answeredFunctions = new Set<string>();
-  readonly #traits: TraitTable;
+  readonly #attempted = new Map<string, Tally>();
+  readonly #served = new Map<string, Tally>();
 
-  constructor(traits: TraitTable) {
-    this.#traits = traits;
+  onInvocation(call: PendingCall): void {
+    addCall(this.#attempted, call);
   }
 
-  observe(operation: NewOperation): void {
-    // A local operation, such as moving a consumer's cursor, depends on only one node or client, so
-    // its success does not show that the cluster works.
-    if (operation.process === 'nemesis' || this.#traits.isLocal(operation)) {
-      return;
-    }
-    if (operation.type === 'invoke') {
-      this.#attempted++;
-      this.#attemptsByFunction.set(operation.f, (this.#attemptsByFunction.get(operation.f) ?? 0) + 1);
-    } else if (isServed(this.#traits.outcomeOf(operation))) {
-      this.#answered++;
-      this.#answeredFunctions.add(operation.f);
-      this.hasAny ||= operation.type === 'ok';
+  onCompletion(call: Call): void {
+    if (isServed(call.outcome)) {
+      addCall(this.#served, call);
+      this.hasAny ||= call.outcome === 'succeeded';
     }
   }
 
+  /** Whether enough operations were served for a verdict, including one of each frequent kind. */
   hasEnough({ timeLimitMs, rate }: RunSpec): boolean {
     const load = { seconds: timeLimitMs / 1000, rate, isMachineTooBusy: false };
-    // Each kind of operation (`f`) that was attempted often must have been answered at least once.
-    const hasUnansweredFunction = [...this.#attemptsByFunction].some(
-      ([f, attempts]) => attempts >= minFailedAttempts && !this.#answeredFunctions.has(f),
+    const total = (tallies: Map<string, Tally>) => [...tallies.values()].reduce((sum, { count }) => sum + count, 0);
+    const hasEachKind = [...this.#attempted].every(
+      ([f, { count }]) => count < minFailedAttempts || this.#served.has(f),
     );
-    return !hasUnansweredFunction && this.#answered >= neededSuccesses(this.#attempted, load);
+    return hasEachKind && total(this.#served) >= neededSuccesses(total(this.#attempted), load);
   }
+
+  /** Returns the monitor for the failover test of a system that guarantees `failoverMs`. */
+  forFailover(clock: Clock, failoverMs: number): ServiceMonitor {
+    return {
+      timeoutMs: failoverMs + marginMs,
+      // Each kind of operation that was sent to the healthy nodes needs a recent response.
+      isServed: (sinceNs, hit) => {
+        const hasCallAfter = (tally: Tally | undefined, timeNs: number): boolean =>
+          [...(tally?.latestNs ?? [])].some(([node, beginNs]) => beginNs > timeNs && !hit.includes(node));
+        const recentNs = Math.max(sinceNs, clock.nowNs() - recentMs * 1e6);
+        const sent = [...this.#attempted].filter(([, tally]) => hasCallAfter(tally, sinceNs));
+        return sent.length > 0 && sent.every(([f]) => hasCallAfter(this.#served.get(f), recentNs));
+      },
+    };
+  }
+}
+
+function addCall(tallies: Map<string, Tally>, { f, node, beginNs }: PendingCall): void {
+  const tally = getOrCreate(tallies, f, (): Tally => ({ count: 0, latestNs: new Map() }));
+  tally.count++;
+  tally.latestNs.set(node, Math.max(beginNs, tally.latestNs.get(node) ?? 0));
 }

@@ -1,87 +1,74 @@
-import type { Clock } from '../../base/ports/clock.ts';
-import { faultEventOf } from '../../history/fault-events.ts';
-import type { NewOperation } from '../../history/operation.ts';
-import { isServed, type TraitTable } from '../../history/operation-traits.ts';
+import { isServed } from '../../history/operation-traits.ts';
 import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
+import type { Call, CallMonitor, CallObserver } from './call-monitor.ts';
 
 /** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
 /** Writes count as stalled once this many have failed in a row. */
 const failuresPerStall = 3;
 
-/**
- * Tracks the clients' writes, for the nemeses that time their faults by them. Pass every operation
- * of the history to `observe`. `timeoutMs` is how long a nemesis may wait for all nodes to
- * acknowledge a write, and `traits` tells which operations are writes.
- */
-export function createWriteMonitor(
-  clock: Clock,
-  nodes: readonly string[],
-  timeoutMs: number,
-  traits: TraitTable,
-): WriteMonitor & {
-  readonly observe: (operation: NewOperation) => void;
-  /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
-  readonly areStalled: () => boolean;
-} {
-  // The nodes that have acknowledged no write since a fault was last healed.
-  let pendingNodes = new Set(nodes);
-  let healedNs = 0;
-  let writeCount = 0;
-  // When a write last succeeded, or was declined for a normal reason such as a failed comparison.
-  let servedNs = 0;
-  let failuresInRow = 0;
-  const inFlight = new Map<NewOperation['process'], Write>();
-  const acknowledged: AcknowledgedWrite[] = [];
-  const indeterminate: Write[] = [];
+/** Tracks the clients' writes, for the nemeses that time their faults by them. */
+export class RecentWrites implements WriteMonitor, CallObserver {
+  readonly timeoutMs: number;
+  readonly #calls: CallMonitor;
+  readonly #nodes: readonly string[];
+  readonly #acknowledged: AcknowledgedWrite[] = [];
+  readonly #indeterminate: Write[] = [];
+  /** When the latest acknowledged write that was first sent to each node began. */
+  readonly #writtenNs = new Map<string, number>();
+  #count = 0;
+  /** When a write last succeeded, or was declined for a reason such as a failed comparison. */
+  #servedNs = 0;
+  #failuresInRow = 0;
 
-  const complete = ({ type, node = '' }: NewOperation, write: Write): void => {
-    const { startNs } = write;
+  constructor(calls: CallMonitor, nodes: readonly string[], timeoutMs: number) {
+    this.#calls = calls;
+    this.#nodes = nodes;
+    this.timeoutMs = timeoutMs;
+  }
+
+  onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: Call): void {
+    if (!isWrite) {
+      return;
+    }
+    const { type, node: responder = '' } = completion;
     if (type === 'info') {
-      keep(indeterminate, { node, startNs });
+      keep(this.#indeterminate, { node: responder, beginNs });
     } else if (type === 'ok') {
-      writeCount++;
-      keep(acknowledged, { node, startNs, endNs: clock.nowNs() });
-      // A late response to a request from before the healing shows no recovery.
-      if (startNs >= healedNs) {
-        pendingNodes.delete(write.node);
-      }
+      this.#count++;
+      keep(this.#acknowledged, { node: responder, beginNs, endNs });
+      this.#writtenNs.set(node, Math.max(beginNs, this.#writtenNs.get(node) ?? 0));
     }
-  };
 
-  const observe = (operation: NewOperation): void => {
-    const { process, type, node = '' } = operation;
-    const write = inFlight.get(process);
-    if (process === 'nemesis') {
-      const phase = faultEventOf(operation)?.phase;
-      if (phase === 'healing' || phase === 'healed') {
-        healedNs = clock.nowNs();
-        pendingNodes = new Set(nodes);
-      }
-    } else if (type === 'invoke' && traits.isClusterWrite(operation)) {
-      inFlight.set(process, { node, startNs: clock.nowNs() });
-    } else if (write !== undefined) {
-      inFlight.delete(process);
-      complete(operation, write);
-      if (isServed(traits.outcomeOf(operation))) {
-        servedNs = clock.nowNs();
-        failuresInRow = 0;
-      } else {
-        failuresInRow++;
-      }
+    if (isServed(outcome)) {
+      this.#servedNs = endNs;
+      this.#failuresInRow = 0;
+    } else {
+      this.#failuresInRow++;
     }
-  };
+  }
 
-  return {
-    timeoutMs,
-    observe,
-    areStalled: () =>
-      writeCount > 0 && (failuresInRow >= failuresPerStall || (servedNs < healedNs && inFlight.size > 0)),
-    acknowledgedWrites: () => writeCount,
-    acknowledged: () => acknowledged,
-    open: () => [...indeterminate, ...inFlight.values()],
-    haveAllWritten: () => pendingNodes.size === 0,
-  };
+  /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
+  areStalled(): boolean {
+    const areHanging = this.#servedNs < this.#calls.healedNs && this.#calls.pendingWrites().length > 0;
+    return this.#count > 0 && (this.#failuresInRow >= failuresPerStall || areHanging);
+  }
+
+  haveAllWritten(): boolean {
+    return this.#nodes.every((node) => (this.#writtenNs.get(node) ?? -1) >= this.#calls.healedNs);
+  }
+
+  acknowledgedWrites(): number {
+    return this.#count;
+  }
+
+  acknowledged(): readonly AcknowledgedWrite[] {
+    return this.#acknowledged;
+  }
+
+  open(): readonly Write[] {
+    return [...this.#indeterminate, ...this.#calls.pendingWrites()];
+  }
 }
 
 function keep<Item>(latest: Item[], item: Item): void {

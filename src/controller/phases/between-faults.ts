@@ -18,7 +18,7 @@ const maxWaitUnderLoadMs = 500;
  */
 export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean> {
   const { cluster, clients } = run;
-  const hadFault = run.activeFaults.track();
+  const hadFault = run.faults.track();
   const isDisturbed = (): boolean =>
     hadFault() ||
     run.damagedNodes.size > 0 ||

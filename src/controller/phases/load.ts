@@ -70,18 +70,16 @@ async function extendLoad({ cluster, options, successes, interrupt, offsets }: R
 }
 
 function createNemeses(run: Run): RunningNemesis {
-  const { context, cluster, service, writes } = run;
+  const { context, cluster, successes, writes } = run;
+  const { failoverMs } = run.options.system;
   const ports: FaultDeps = {
     cluster,
     userNemeses: context.definitions.userNemeses,
     record: (operation) => run.record({ process: 'nemesis', ...operation }),
-    service,
+    service: failoverMs === null ? undefined : successes.forFailover(cluster.clock, failoverMs),
     writes,
     staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
-    load: {
-      restrict: (limit) => run.clients.restrict(limit),
-      requestCount: (node) => run.clients.requestCount(node),
-    },
+    load: run.clients,
   };
 
   const plan = context.scriptedFaults ?? run.options.script?.faults;

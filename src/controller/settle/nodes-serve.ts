@@ -131,7 +131,7 @@ class Recovery {
       return 'all nodes were restarted';
     }
     // Healing can fail because of the system, for example if it refuses to readmit a member.
-    const isAnyFaultActive = this.#run.activeFaults.track();
+    const isAnyFaultActive = this.#run.faults.track();
     return isAnyFaultActive() ? 'the last attempt to heal the faults' : 'all faults were healed';
   }
 

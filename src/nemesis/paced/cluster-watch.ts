@@ -132,7 +132,7 @@ export class ClusterWatch {
     // A write in flight is listed under the first node that was asked, even after a redirect. If
     // only `node` accepts writes, all writes end up there, so all of them count.
     const isRedirected = this.soleWriter() === node;
-    return this.#writes.open().filter((write) => (isRedirected || write.node === node) && write.startNs >= sinceNs)
+    return this.#writes.open().filter((write) => (isRedirected || write.node === node) && write.beginNs >= sinceNs)
       .length;
   }
 
@@ -328,12 +328,12 @@ export class ClusterWatch {
   }
 
   #acknowledged(nodes: readonly string[], sinceNs: number): readonly AcknowledgedWrite[] {
-    return this.#writes.acknowledged().filter(({ node, startNs }) => startNs >= sinceNs && nodes.includes(node));
+    return this.#writes.acknowledged().filter(({ node, beginNs }) => beginNs >= sinceNs && nodes.includes(node));
   }
 
   /** Returns the shortest gap between acknowledged writes that counts as an outage. */
   #stallMs(): number {
-    const times = this.#sample.map(({ startNs }) => startNs / 1e6);
+    const times = this.#sample.map(({ beginNs }) => beginNs / 1e6);
     const intervalMs = times.length < 2 ? 0 : (Math.max(...times) - Math.min(...times)) / (times.length - 1);
     return Math.max(minStallMs * this.#cluster.timeScale, intervalsPerStall * intervalMs);
   }
