@@ -2,7 +2,6 @@
 // statuses whether a change has been committed.
 
 import { ChaosError, failure, type Outcome, success } from '../base/errors.ts';
-import { deadlineAfter, pollUntil } from '../base/ports/clock.ts';
 import type { Actions } from '../system/actions.ts';
 import type { NodeDescriptor } from '../system/cluster-info.ts';
 import { isRefused, TestedNode } from '../system/tested-node.ts';
@@ -32,24 +31,19 @@ export async function changeMembership(
   const { voters } = membership;
   let lastOutcome: Outcome<void> = adminFailure('no leader');
   let attempts = 0;
-  await pollUntil(
-    cluster.clock,
-    pollIntervalMs * cluster.timeScale,
-    deadlineAfter(cluster.clock, timeoutMs),
-    async () => {
-      // If the system defines no `status` function, the leader is unknown. Try the voters in turn.
-      const nextVoter = voters[attempts % voters.length];
-      attempts++;
-      const viaNode = !cluster.view.hasStatus ? nextVoter : await cluster.view.leader('normal');
-      if (viaNode == null) {
-        lastOutcome = adminFailure('no leader');
-        return null;
-      }
+  await cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
+    // If the system defines no `status` function, the leader is unknown. Try the voters in turn.
+    const nextVoter = voters[attempts % voters.length];
+    attempts++;
+    const viaNode = cluster.view.hasStatus ? await cluster.view.leader('normal') : nextVoter;
+    if (viaNode == null) {
+      lastOutcome = adminFailure('no leader');
+      return null;
+    }
 
-      lastOutcome = await requestMembership(cluster, viaNode, membership);
-      return lastOutcome.ok ? lastOutcome : null;
-    },
-  );
+    lastOutcome = await requestMembership(cluster, viaNode, membership);
+    return lastOutcome.ok ? lastOutcome : null;
+  });
   return lastOutcome;
 }
 
@@ -120,10 +114,10 @@ export async function membersReporting(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
-  const statuses = await Promise.all([...voters, ...learners].map((node) => cluster.view.status(node, 'normal')));
+  const statuses = await cluster.view.statuses([...voters, ...learners], 'normal');
   const reportsMembership = (status: ReportedStatus): boolean =>
     status.members === undefined ? acceptUnknown : hasMembers(status, membership);
-  return statuses.flatMap((status) => (status !== null && reportsMembership(status) ? [status.node] : []));
+  return statuses.filter(reportsMembership).map(({ node }) => node);
 }
 
 export function isMajority(nodes: readonly string[], { voters }: MemberNames): boolean {
@@ -141,15 +135,10 @@ export async function awaitMembership(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   let reporters: readonly string[] = [];
-  await pollUntil(
-    cluster.clock,
-    pollIntervalMs * cluster.timeScale,
-    deadlineAfter(cluster.clock, timeoutMs),
-    async () => {
-      reporters = await membersReporting(cluster, membership, { acceptUnknown });
-      return isMajority(reporters, membership) ? reporters : null;
-    },
-  );
+  await cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
+    reporters = await membersReporting(cluster, membership, { acceptUnknown });
+    return isMajority(reporters, membership) ? reporters : null;
+  });
   return reporters;
 }
 
@@ -162,7 +151,7 @@ export async function awaitMembership(
 export async function areAllVoters(cluster: Cluster, timeoutMs: number): Promise<boolean | null> {
   const leader = await cluster.view.awaitLeader(timeoutMs);
   if (leader === null) {
-    return !cluster.view.hasStatus ? false : null;
+    return cluster.view.hasStatus ? null : false;
   }
   const membership = { voters: servingNodes(cluster), learners: [] };
   const [status, reporters] = await Promise.all([

@@ -1,14 +1,22 @@
 // What the harness knows about the state of the nodes. Only this file calls the system's `status`
 // function, decides how long to wait for it, and infers a leader from the responses.
 
-import { type Deadline, deadlineAfter, pollUntil } from '../base/ports/clock.ts';
-import { roleTimeoutMs } from '../checker/health/fault-coverage.ts';
+import {
+  type CancellableSleep,
+  cancellableSleep,
+  type Deadline,
+  deadlineAfter,
+  pollUntil,
+} from '../base/ports/clock.ts';
+import { rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { NodeStatus } from '../system/node-status.ts';
+import type { Trigger } from '../system/observer.ts';
 import { type NodeAccess, TestedNode } from '../system/tested-node.ts';
 import { awaitResponse } from './await-response.ts';
 import type { Inspector } from './inspector.ts';
+import { TriggerFeed } from './triggers.ts';
 
 export interface ReportedStatus extends NodeStatus {
   readonly node: string;
@@ -31,6 +39,23 @@ type Patience = keyof typeof statusTimeoutsMs;
 const maxStatusAgeMs = 4000;
 const leaderPollMs = 20;
 const firstLeaderPollMs = 50;
+const triggerPollMs = 10;
+/** `watch` polls real nodes this often if they respond quickly, to see brief leaderships. */
+export const minPollMs = 100;
+/** The pause after a poll is this many times its duration, so a slow `status` adds little load. */
+const pausePerLatency = 5;
+
+/** One request of `ClusterView.watch`. */
+interface Poll {
+  readonly node: string;
+  /** Null if the node did not respond. */
+  readonly status: ReportedStatus | null;
+  /** Changes whenever the node may have restarted. Null if it was started during the request. */
+  readonly incarnation: string | null;
+  readonly sentNs: number;
+  /** The time until the node's next poll. */
+  readonly pauseMs: number;
+}
 
 /** The parts of a `Cluster` that its view needs. */
 interface ViewedCluster extends NodeAccess {
@@ -39,6 +64,7 @@ interface ViewedCluster extends NodeAccess {
   readonly plan: ClusterInfo;
   readonly timeScale: number;
   readonly inspector: Inspector | null;
+  startCount(node: string): number;
   observe(node: string): Promise<{ readonly state: string }>;
 }
 
@@ -50,6 +76,10 @@ interface CachedStatus {
 
 /** If the system defines no `status`, no node ever responds. Only `request` can reject. */
 export class ClusterView {
+  /** The triggers and the leader that the simulator reports, or that `watch` has seen. */
+  readonly triggers: TriggerFeed;
+  /** The shortest pause of `watch` between two polls of a node. */
+  readonly minPauseMs: number;
   readonly #cluster: ViewedCluster;
   readonly #nodes: readonly string[];
   /** Each real node's latest response. There is no entry if the latest request failed. */
@@ -63,6 +93,8 @@ export class ClusterView {
   constructor(cluster: ViewedCluster, servingNodes: readonly string[]) {
     this.#cluster = cluster;
     this.#nodes = servingNodes;
+    this.triggers = new TriggerFeed(cluster.inspector);
+    this.minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
   }
 
   /** Whether the system defines `status`. */
@@ -79,6 +111,19 @@ export class ClusterView {
   async statuses(nodes = this.#nodes, patience: Patience = 'patient'): Promise<ReportedStatus[]> {
     const statuses = await Promise.all(nodes.map((node) => this.status(node, patience)));
     return statuses.filter((status) => status !== null);
+  }
+
+  /**
+   * Like `status`, but reads a simulated node directly if possible. A request affects the
+   * simulation, so a replay that lacks it might take a different course.
+   */
+  async peek(node: string): Promise<ReportedStatus | null> {
+    const inspectStatus = this.#cluster.inspector?.status;
+    if (!inspectStatus) {
+      return this.status(node, 'normal');
+    }
+    const status = inspectStatus(node);
+    return status && toReportedStatus(node, status);
   }
 
   /** Like `status`, but waits as long as the request lasts, and rejects with its failure. */
@@ -101,15 +146,74 @@ export class ClusterView {
 
   /** Waits for a leader. Resolves to null on timeout, or at once without `status`. */
   async awaitLeader(timeoutMs: number): Promise<string | null> {
-    const { clock, timeScale } = this.#cluster;
-    const deadline = deadlineAfter(clock, timeoutMs);
-    return this.hasStatus ? pollUntil(clock, leaderPollMs * timeScale, deadline, () => this.leader('normal')) : null;
+    return this.hasStatus ? this.poll(leaderPollMs, timeoutMs, () => this.leader('normal')) : null;
   }
 
   /** Like `awaitLeader`, but gives up on no request, because nodes are slow while they start. */
   awaitFirstLeader(deadline: Deadline): Promise<string | null> {
     const { clock, timeScale } = this.#cluster;
     return pollUntil(clock, firstLeaderPollMs * timeScale, deadline, () => this.#leader(maxStatusAgeMs));
+  }
+
+  /**
+   * Resolves to the first result of `attempt` that is not null, or to null on timeout. It is called
+   * at least once. Only `intervalMs` is multiplied by the cluster's time scale.
+   */
+  poll<Result>(intervalMs: number, timeoutMs: number, attempt: () => Promise<Result | null>): Promise<Result | null> {
+    const { clock, timeScale } = this.#cluster;
+    return pollUntil(clock, intervalMs * timeScale, deadlineAfter(clock, timeoutMs), attempt);
+  }
+
+  /**
+   * Polls each node 2 to 10 times a second, for the monitors of a run and for `triggers`. The polls
+   * of one node never overlap. Returns a function that stops the polling.
+   */
+  watch(listener: (poll: Poll) => void): () => Promise<void> {
+    const sleeper = cancellableSleep(this.#cluster.clock);
+    const pollers = Promise.all(this.#nodes.map((node) => this.#watchNode(node, sleeper, listener)));
+    return async () => {
+      sleeper.cancel();
+      await pollers;
+    };
+  }
+
+  /**
+   * Polls `nodes` until `sleeper` is cancelled, so rapidly that their triggers are noticed only a
+   * few milliseconds late.
+   */
+  async pollTriggers(nodes: readonly string[], sleeper: CancellableSleep, listener: (trigger: Trigger) => void) {
+    const feed = new TriggerFeed(null);
+    feed.subscribe(listener);
+    const serving = this.#nodes.filter((node) => nodes.includes(node));
+    while (!sleeper.isCancelled) {
+      await Promise.all(serving.map(async (node) => feed.observe(node, await this.status(node, 'brief'))));
+      await sleeper.sleep(triggerPollMs);
+    }
+  }
+
+  async #watchNode(node: string, sleeper: CancellableSleep, listener: (poll: Poll) => void): Promise<void> {
+    const cluster = this.#cluster;
+    let silences = 0;
+    while (!sleeper.isCancelled) {
+      const starts = cluster.startCount(node);
+      const sentNs = cluster.clock.nowNs();
+      const status = await this.status(node, 'normal');
+      if (sleeper.isCancelled) {
+        return;
+      }
+
+      // `starts` counts only the starts that the harness knows of, but a program may also restart
+      // inside its container. `boot` shows that. Without it, any silence may have been a restart.
+      if (status === null) {
+        silences++;
+      }
+      const incarnation = starts === cluster.startCount(node) ? `${starts} ${status?.boot ?? silences}` : null;
+      const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;
+      const pauseMs = Math.min(rolePollMs, Math.max(this.minPauseMs, pausePerLatency * latencyMs));
+      listener({ node, status, incarnation, sentNs, pauseMs });
+      this.triggers.observe(node, status);
+      await sleeper.sleep(pauseMs);
+    }
   }
 
   async #leader(timeoutMs: number): Promise<string | null> {

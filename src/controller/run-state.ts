@@ -11,7 +11,6 @@ import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { TraitTable } from '../history/operation-traits.ts';
-import { TriggerFeed } from '../nemesis/triggers.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { WorkingOperations } from '../workload/client-bugs.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -58,8 +57,6 @@ export class Run {
   readonly successes = new SuccessMonitor();
   /** Pairs the clients' invocations with their completions. */
   readonly calls: CallMonitor;
-  /** Reports events in simulated nodes that can trigger a fault, such as an election. */
-  readonly triggers: TriggerFeed;
   /** Checks that the nodes report the same digest of their state at the same log index. */
   readonly replicas: ReplicaMonitor;
   readonly members: MemberMonitor;
@@ -101,7 +98,6 @@ export class Run {
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
     this.calls = new CallMonitor(cluster.clock, this.traits, this.faults);
-    this.triggers = new TriggerFeed(cluster);
     this.replicas = new ReplicaMonitor(cluster, this.record);
     this.members = new MemberMonitor({
       timeoutMs: options.system.convergenceMs ?? undefined,

@@ -171,17 +171,7 @@ function createFault<Observation>(
     cluster: clusterControls(cluster, faultName, effects),
   });
 
-  // A node that did not respond before the fault has no baseline, and so cannot show an effect.
-  const before = new Map<string, Observation>();
-  const collectEvidence = async (phase: string): Promise<Evidence> => {
-    const observations = await Promise.all(hitNodes.map((node) => observeNode(definition, cluster, node)));
-    const effective = hitNodes.some((node, index) => {
-      const baseline = before.get(node);
-      return baseline !== undefined && definition.hasEffect(baseline, observations[index] ?? null);
-    });
-    const evidence = hitNodes.map((node, index) => `${node}: ${phase}, ${formatObservation(observations[index])}`);
-    return { evidence, effective, observed: { [phase]: observations } };
-  };
+  const { takeBaselines, collectEvidence } = observerOf(definition, cluster, hitNodes);
 
   return {
     description: hitNodes.join(' '),
@@ -189,16 +179,9 @@ function createFault<Observation>(
     leavesQuorum: leavesQuorum(cluster, hitNodes),
     hit: hitNodes,
     inject: async (faultName) => {
-      for (const node of hitNodes) {
-        const observation = await observeNode(definition, cluster, node);
-        if (observation !== null) {
-          before.set(node, observation);
-        }
-      }
-
+      const baselines = await takeBaselines();
       const error = await captureError(cluster, () => definition.inject(createContext(faultName)));
       const during = await collectEvidence('during the fault');
-      const baselines = hitNodes.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
       const failed = error === null ? [] : [`inject failed: ${error}`];
       injectedCount = effects.length;
       return {
@@ -224,6 +207,37 @@ function createFault<Observation>(
       return { ...healed, evidence: [...during.evidence, `heal failed: ${error}`], stillActive: true };
     },
   };
+}
+
+/** Compares the user's observations of `hitNodes` with those from before the fault. */
+function observerOf<Observation>(
+  definition: NemesisDefinition<Observation>,
+  cluster: Cluster,
+  hitNodes: readonly string[],
+) {
+  // A node that did not respond before the fault has no baseline, and so cannot show an effect.
+  const before = new Map<string, Observation>();
+  const takeBaselines = async (): Promise<string[]> => {
+    for (const node of hitNodes) {
+      const observation = await observeNode(definition, cluster, node);
+      if (observation !== null) {
+        before.set(node, observation);
+      }
+    }
+    return hitNodes.map((node) => `${node}: before the fault, ${formatObservation(before.get(node))}`);
+  };
+
+  const collectEvidence = async (phase: string): Promise<Evidence> => {
+    const observations = await Promise.all(hitNodes.map((node) => observeNode(definition, cluster, node)));
+    const effective = hitNodes.some((node, index) => {
+      const baseline = before.get(node);
+      return baseline !== undefined && definition.hasEffect(baseline, observations[index] ?? null);
+    });
+    const evidence = hitNodes.map((node, index) => `${node}: ${phase}, ${formatObservation(observations[index])}`);
+    return { evidence, effective, observed: { [phase]: observations } };
+  };
+
+  return { takeBaselines, collectEvidence };
 }
 
 /** The functions of `fault.cluster`. They add what they do to `effects`. */

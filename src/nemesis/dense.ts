@@ -12,14 +12,13 @@
 // Three groups of nemeses run side by side, each with its own timer: those that stop or cut off
 // nodes, those that make planned changes such as transfers, and those that degrade links.
 
-import { type CancellableSleep, cancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import { type DenseTriggerKind, denseTriggerKinds, type Trigger } from '../system/observer.ts';
 import { injectAndHeal } from './inject.ts';
 import type { ChosenFault, Fault } from './nemesis.ts';
-import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
+import type { FaultDeps, ScheduledNemesis, SchedulerSettings } from './ports.ts';
 import { leavesQuorum } from './targets.ts';
-import type { TriggerFeed } from './triggers.ts';
+import type { Waits } from './waits.ts';
 
 /** Faults range from too short for any timeout to longer than an election. */
 const faultDurations = [0.1, 0.7, 2.5, 2.5, 5];
@@ -62,42 +61,33 @@ const minUnitsPerRun = 10;
 
 type DenseNemesis = ScheduledNemesis<'dense'>;
 
-interface DenseSettings {
-  readonly random: Random;
-  readonly triggers: TriggerFeed;
-  readonly minElectionTimeoutMs: number | undefined;
-  readonly measuredFailoverMs: number | undefined;
-}
-
 /** A nemesis with its active faults. Its `turnCount` is the number of faults that it has begun. */
 interface Source extends DenseNemesis {
   readonly activeFaults: Set<Fault>;
 }
 
 /** The one scheduler of a run's dense nemeses. */
-export class DenseScheduler implements RunningNemesis {
+export class DenseScheduler {
   /** The three groups of nemeses. The first is the group that stops or cuts off nodes. */
   readonly #faultSources: readonly Source[];
   readonly #changeSources: readonly Source[];
   readonly #linkSources: readonly Source[];
   readonly #ports: FaultDeps;
-  readonly #settings: DenseSettings;
   readonly #random: Random;
-  readonly #sleeper: CancellableSleep;
+  readonly #wait: Waits;
   readonly #beginNs: number;
   readonly #unitMs: number;
   readonly #odds = new Map<DenseTriggerKind, { readonly chance: number; count: number }>();
   readonly #attempts: Promise<void>[] = [];
 
-  constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, settings: DenseSettings) {
+  constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, wait: Waits, settings: SchedulerSettings) {
     const sources = nemeses.map((nemesis) => ({ ...nemesis, activeFaults: new Set<Fault>() }));
     this.#faultSources = sources.filter(({ nemesis }) => nemesis.impact === 'outage');
     this.#linkSources = sources.filter(({ nemesis }) => nemesis.impact === 'degradation');
     this.#changeSources = sources.filter(({ nemesis }) => nemesis.impact === 'planned-change');
     this.#ports = ports;
-    this.#settings = settings;
-    this.#random = settings.random;
-    this.#sleeper = cancellableSleep(ports.cluster.clock);
+    this.#random = settings.random.fork('dense');
+    this.#wait = wait.fork();
     this.#beginNs = ports.cluster.clock.nowNs();
     this.#unitMs = unitMsOf(settings, Math.max(...sources.map((source) => this.#untilEndMs(source))));
     for (const kind of denseTriggerKinds) {
@@ -107,7 +97,7 @@ export class DenseScheduler implements RunningNemesis {
   }
 
   async run(): Promise<void> {
-    const unsubscribe = this.#settings.triggers.subscribe((trigger) => this.#onTrigger(trigger));
+    const unsubscribe = this.#ports.cluster.view.triggers.subscribe((trigger) => this.#onTrigger(trigger));
     await Promise.all([
       this.#runTimer(this.#faultSources, this.#random.pick(meanFaultGaps)),
       this.#runTimer(this.#changeSources, this.#random.pick(meanChangeGaps)),
@@ -117,14 +107,10 @@ export class DenseScheduler implements RunningNemesis {
     await Promise.all(this.#attempts);
   }
 
-  stop(): void {
-    this.#sleeper.cancel();
-  }
-
   async #runTimer(sources: readonly Source[], meanGap: number): Promise<void> {
     while (sources.some((source) => this.#remainingMs(source) > 0)) {
       const gapMs = this.#toMs(2 * meanGap * this.#random.fraction());
-      await this.#sleeper.sleep(Math.min(gapMs, ...sources.map((source) => this.#maxGapMs(source))));
+      await this.#wait.sleep(Math.min(gapMs, ...sources.map((source) => this.#maxGapMs(source))));
       this.#startAttempt(sources, null);
     }
   }
@@ -159,7 +145,7 @@ export class DenseScheduler implements RunningNemesis {
     const attempt = this.#attempt(sources, trigger);
     this.#attempts.push(attempt);
     // This ends the timers, so that `run` gets to report the error.
-    attempt.catch(() => this.stop());
+    attempt.catch(() => this.#wait.stop());
   }
 
   /** Injects and heals a fault, if one may start now. `trigger` is null if a timer started it. */
@@ -172,7 +158,7 @@ export class DenseScheduler implements RunningNemesis {
     if (sources.every((source) => this.#remainingMs(source) < delayMs)) {
       return;
     }
-    await this.#sleeper.sleep(delayMs);
+    await this.#wait.sleep(delayMs);
 
     const ready = sources.filter((source) => this.#isReady(source));
     if (ready.length === 0) {
@@ -189,7 +175,7 @@ export class DenseScheduler implements RunningNemesis {
   }
 
   #aim(trigger: Trigger | null): string {
-    for (const node of [trigger?.node ?? null, this.#settings.triggers.leader()]) {
+    for (const node of [trigger?.node ?? null, this.#ports.cluster.view.triggers.leader()]) {
       if (node !== null && this.#random.fraction() < aimChance) {
         return node;
       }
@@ -225,9 +211,7 @@ export class DenseScheduler implements RunningNemesis {
     source.turnCount++;
     activeFaults.add(chosen.fault);
     const named = { name: `${name}-${source.turnCount}`, nemesis: nemesis.name, leader, ...chosen };
-    await injectAndHeal(this.#ports, named, () =>
-      this.#sleeper.sleep(Math.max(0, Math.min(durationMs, this.#untilEndMs(source)))),
-    );
+    await injectAndHeal(this.#ports, named, () => this.#wait.sleep(Math.min(durationMs, this.#untilEndMs(source))));
     activeFaults.delete(chosen.fault);
   }
 
@@ -241,7 +225,7 @@ export class DenseScheduler implements RunningNemesis {
 
   /** For how much longer a nemesis may start faults. Not positive once it has finished. */
   #remainingMs(source: Source): number {
-    return this.#sleeper.isCancelled || source.turnCount === source.schedule.times ? 0 : this.#untilEndMs(source);
+    return this.#wait.isStopped || source.turnCount === source.schedule.times ? 0 : this.#untilEndMs(source);
   }
 
   #untilEndMs({ endNs }: Source): number {
@@ -258,9 +242,9 @@ export class DenseScheduler implements RunningNemesis {
 }
 
 /** Returns the minimum election timeout, as stated or as estimated from a measured failover. */
-function unitMsOf({ minElectionTimeoutMs, measuredFailoverMs }: DenseSettings, remainingMs: number): number {
+function unitMsOf({ electionTimeoutMs, measuredFailoverMs }: SchedulerSettings, remainingMs: number): number {
   return measuredFailoverMs === undefined
-    ? (minElectionTimeoutMs ?? assumedTimeoutMs)
+    ? (electionTimeoutMs?.[0] ?? assumedTimeoutMs)
     : Math.max(minMeasuredTimeoutMs, Math.min(measuredFailoverMs, remainingMs / minUnitsPerRun));
 }
 

@@ -21,7 +21,7 @@ import type { Fault } from './nemesis.ts';
 import { fewWrites } from './paced/cluster-watch.ts';
 import type { FaultDeps, ScheduledNemesis, ServiceMonitor } from './ports.ts';
 import { chooseQuorumPreserving, minGapMs, Turns } from './turns.ts';
-import { Waits } from './waits.ts';
+import type { Waits } from './waits.ts';
 
 /** A paced tester holds its fault this long, so that connections and leases time out. */
 const longFaultMs = 5000;
@@ -107,12 +107,12 @@ export class FailoverTest {
   /** Times the fault if the tester has a timed or triggered schedule. Null otherwise. */
   readonly #turns: Turns | null;
 
-  constructor(plan: FailoverPlan, ports: FaultDeps) {
+  constructor(plan: FailoverPlan, ports: FaultDeps, wait: Waits) {
     const { schedule } = plan.tester;
     this.#plan = plan;
     this.#ports = ports;
-    this.#wait = new Waits(ports.cluster, plan.deadlineNs);
-    this.#turns = 'forMs' in schedule ? new Turns({ ...plan.tester, schedule }, ports) : null;
+    this.#wait = wait.fork(plan.deadlineNs);
+    this.#turns = 'forMs' in schedule ? new Turns({ ...plan.tester, schedule }, ports, wait) : null;
   }
 
   /** Resolves to the duration of the failover in milliseconds, if it was measured. */
@@ -124,11 +124,6 @@ export class FailoverTest {
       return this.#searchLeader();
     }
     return (await this.#runTurn())?.failoverMs;
-  }
-
-  stop(): void {
-    this.#wait.stop();
-    this.#turns?.stop();
   }
 
   /**
@@ -171,7 +166,7 @@ export class FailoverTest {
     const aim = start.node ?? found ?? suspect;
     const { target, fault } = await chooseQuorumPreserving(nemesis, cluster, aim, tester.turnCount + 1, suspect);
     const latest = await queryLeader(this.#ports);
-    const leader = latest.leader === null ? found : latest.leader;
+    const leader = latest === null ? found : latest;
     const isMeasured = measuresElection && mayForceElection(fault, leader);
     if (tester.schedule.kind === 'dense' && !isMeasured && this.#plan.service === undefined) {
       return null;

@@ -3,21 +3,13 @@
 
 import { servingNodes } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
-import { type FaultDeclaration } from '../history/fault-events.ts';
+import type { FaultDeclaration } from '../history/fault-events.ts';
 import type { ChosenFault, Evidence, FaultTarget } from './nemesis.ts';
 import type { FaultDeps } from './ports.ts';
 
-/**
- * The leader at the time a fault started. Null if there was no leader, and absent if the leader was
- * not queried.
- */
-interface LeaderInfo {
-  readonly leader?: string | null | undefined;
-}
-
-export async function queryLeader({ cluster }: Pick<FaultDeps, 'cluster'>): Promise<LeaderInfo> {
-  const canQuery = isMonitored(cluster) || cluster.view.hasStatus;
-  return canQuery ? { leader: await cluster.view.leader('brief') } : {};
+/** Resolves to null if there is no leader, and to undefined if the system cannot tell. */
+export async function queryLeader({ cluster }: Pick<FaultDeps, 'cluster'>): Promise<string | null | undefined> {
+  return isMonitored(cluster) || cluster.view.hasStatus ? cluster.view.leader('brief') : undefined;
 }
 
 export interface NamedFault {
@@ -25,6 +17,11 @@ export interface NamedFault {
   /** The kind of nemesis that injected the fault, such as `kill`. */
   readonly nemesis: string;
   readonly target: FaultTarget;
+}
+
+interface Injection extends NamedFault, ChosenFault {
+  /** The leader when the fault starts. Null if there is none, and undefined if it is unknown. */
+  readonly leader: string | null | undefined;
 }
 
 /**
@@ -35,7 +32,7 @@ export interface NamedFault {
  */
 export async function injectAndHeal(
   ports: FaultDeps,
-  named: NamedFault & ChosenFault & LeaderInfo,
+  named: Injection,
   waitForEnd: () => Promise<void>,
 ): Promise<void> {
   await injectFault(ports, named);
@@ -44,10 +41,7 @@ export async function injectAndHeal(
 }
 
 /** Injects a fault, and records its `start-` operation. */
-export async function injectFault(
-  { cluster, record }: FaultDeps,
-  named: NamedFault & ChosenFault & LeaderInfo,
-): Promise<Evidence> {
+export async function injectFault({ cluster, record }: FaultDeps, named: Injection): Promise<Evidence> {
   const { name, nemesis, target, fault, leader } = named;
   const { leavesQuorum, hit, hub, title, verb, effects, action } = fault;
   const { note } = target;
@@ -75,10 +69,7 @@ export async function injectFault(
 }
 
 /** Heals a fault, and records its `stop-` operation. */
-export async function healFault(
-  { record }: FaultDeps,
-  { name, nemesis, fault }: NamedFault & ChosenFault,
-): Promise<Evidence> {
+export async function healFault({ record }: FaultDeps, { name, nemesis, fault }: Injection): Promise<Evidence> {
   record({ type: 'invoke', f: `stop-${nemesis}`, value: { fault: name } });
   const healed = await fault.heal(name);
   record({ type: 'info', f: `stop-${nemesis}`, value: { fault: name, ...healed } });

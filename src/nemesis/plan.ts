@@ -34,12 +34,9 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
     // The history records who was leader when a fault began. In a monitored simulation, that is
     // known at once. Otherwise the nodes must be queried, so start early enough for the query to
     // finish before the fault is due.
-    if (!isMonitored(ports.cluster)) {
-      await sleepUntil(planned.startNs - statusTimeoutsMs.brief * 1e6);
-    } else {
-      await sleepUntil(planned.startNs);
-    }
-    const leaderInfo = await queryLeader(ports);
+    const leadMs = isMonitored(ports.cluster) ? 0 : statusTimeoutsMs.brief;
+    await sleepUntil(planned.startNs - leadMs * 1e6);
+    const leader = await queryLeader(ports);
     // Do not sleep if the fault is already due. Even a sleep of 0 ms would let another fault be
     // healed first, so that two back-to-back faults would have a gap between them.
     if (clock.nowNs() < originNs + planned.startNs) {
@@ -50,7 +47,7 @@ export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, or
     }
 
     const fault = getNemesisKind(planned.nemesis, ports.userNemeses).createFault(planned.target, ports.cluster);
-    await injectAndHeal(ports, { ...planned, fault, ...leaderInfo }, () => sleepUntil(planned.stopNs));
+    await injectAndHeal(ports, { ...planned, fault, leader }, () => sleepUntil(planned.stopNs));
   };
 
   return { run: async () => void (await Promise.all(plan.map(runFault))), stop: () => sleeper.cancel() };

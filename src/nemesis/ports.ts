@@ -3,6 +3,7 @@
 // The *failover test* is a run's first fault. It leaves a quorum, and measures how long the cluster
 // takes to serve clients again.
 
+import type { Range } from '../base/duration.ts';
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Operation } from '../history/operation.ts';
@@ -87,6 +88,19 @@ export interface ScheduledNemesis<Kind extends Schedule['kind'] = Schedule['kind
   readonly endNs: number;
   /** How many faults or hard cases the nemesis has begun, including in the failover test. */
   turnCount: number;
+}
+
+/** What the schedulers know about their run. */
+export interface SchedulerSettings {
+  readonly random: Random;
+  /** The run may exceed its time limit by this much, to finish its hard cases. */
+  readonly maxExtensionMs: number;
+  /** Whether the system claims to survive a kill of all nodes at once. */
+  readonly mayKillAll: boolean;
+  /** The system's stated election timeout. If undefined, the failover test measures an election. */
+  readonly electionTimeoutMs: Range | undefined;
+  /** How long the cluster took to replace a lost leader in the failover test. */
+  readonly measuredFailoverMs?: number | undefined;
 }
 
 /** An active nemesis. It runs until all its faults have ended or it is stopped. */

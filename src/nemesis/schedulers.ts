@@ -10,41 +10,25 @@
 //
 // - `DenseScheduler` runs the nemeses that inject many short faults (`dense`).
 
-import type { Range } from '../base/duration.ts';
-import type { Random } from '../base/random.ts';
 import { DenseScheduler } from './dense.ts';
 import { FailoverTest, planFailoverTest } from './failover-test.ts';
 import type { Nemesis, Schedule } from './nemesis.ts';
 import { PacedScheduler } from './paced/scheduler.ts';
-import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
+import type { FaultDeps, RunningNemesis, ScheduledNemesis, SchedulerSettings } from './ports.ts';
 import { periodOf, type RunFacts } from './schedule.ts';
-import type { TriggerFeed } from './triggers.ts';
 import { Turns } from './turns.ts';
 import { Waits } from './waits.ts';
-
-interface SchedulerSettings extends RunFacts {
-  readonly random: Random;
-  /** Reports the nodes' triggers, which start dense faults. */
-  readonly triggers: TriggerFeed;
-  /** The run may exceed its time limit by this much, to finish its hard cases. */
-  readonly maxExtensionMs: number;
-  /** Whether a hard case may kill all nodes at once. */
-  readonly mayKillAll: boolean;
-  /** The system's stated election timeout. If undefined, the failover test measures an election. */
-  readonly electionTimeoutMs: Range | undefined;
-}
 
 /** Runs the nemeses. The times in their schedules count from the creation of this object. */
 export class Schedulers implements RunningNemesis {
   readonly #nemeses: readonly ScheduledNemesis[];
   readonly #ports: FaultDeps;
-  readonly #settings: SchedulerSettings;
+  readonly #settings: SchedulerSettings & RunFacts;
   readonly #wait: Waits;
-  readonly #started: Pick<RunningNemesis, 'stop'>[] = [];
   /** The result of the check that `#staysStuck` shares among the schedulers, or null if none. */
   #stuckCheck: Promise<boolean> | null = null;
 
-  constructor(nemeses: readonly Nemesis[], ports: FaultDeps, settings: SchedulerSettings) {
+  constructor(nemeses: readonly Nemesis[], ports: FaultDeps, settings: SchedulerSettings & RunFacts) {
     const originNs = ports.cluster.clock.nowNs();
     this.#nemeses = nemeses.map((nemesis, index) => {
       const [beginMs, endMs] = periodOf(nemesis.schedule, settings.timeLimitMs);
@@ -68,9 +52,7 @@ export class Schedulers implements RunningNemesis {
   }
 
   stop(): void {
-    for (const started of [this.#wait, ...this.#started]) {
-      started.stop();
-    }
+    this.#wait.stop();
   }
 
   /**
@@ -98,18 +80,15 @@ export class Schedulers implements RunningNemesis {
       hasSpareReplica && electionTimeoutMs === undefined,
       this.#settings.maxExtensionMs,
     );
-    const failoverMs = plan === null ? undefined : await this.#start(new FailoverTest(plan, this.#ports));
+    const measuredFailoverMs = plan === null ? undefined : await new FailoverTest(plan, this.#ports, this.#wait).run();
 
-    await Promise.all([
-      ...this.#runTurns('timed', 'triggered'),
-      this.#runPaced(failoverMs),
-      this.#runDense(failoverMs),
-    ]);
+    const settings = { ...this.#settings, measuredFailoverMs };
+    await Promise.all([...this.#runTurns('timed', 'triggered'), this.#runPaced(settings), this.#runDense(settings)]);
   }
 
   #runTurns(...kinds: readonly ('once' | 'timed' | 'triggered')[]): readonly Promise<unknown>[] {
     return this.#ofKind(...kinds).map((scheduled) =>
-      this.#start(new Turns(scheduled, this.#ports, () => this.#stuckCheck)),
+      new Turns(scheduled, this.#ports, this.#wait).run(() => this.#stuckCheck),
     );
   }
 
@@ -117,33 +96,25 @@ export class Schedulers implements RunningNemesis {
    * A nemesis's *period* is the part of the run in which it is active. Any two paced nemeses have
    * the same period or periods that do not overlap, so one scheduler runs for each period in turn.
    */
-  async #runPaced(measuredFailoverMs: number | undefined): Promise<void> {
+  async #runPaced(settings: SchedulerSettings): Promise<void> {
     const paced = this.#ofKind('paced').toSorted((a, b) => a.beginNs - b.beginNs);
-    const random = this.#settings.random.fork('pace');
-    const maxElectionTimeoutMs = this.#settings.electionTimeoutMs?.[1];
+    const random = settings.random.fork('pace');
     for (const beginNs of new Set(paced.map((scheduled) => scheduled.beginNs))) {
       await this.#wait.until(beginNs);
+      if (this.#wait.isStopped) {
+        return;
+      }
       const group = paced.filter((scheduled) => scheduled.beginNs === beginNs);
       const mustEnd = group.some(({ schedule }) => schedule.untilMs !== undefined);
-      const maxExtensionMs = mustEnd ? 0 : this.#settings.maxExtensionMs;
-      const settings = {
-        random,
-        endNs: group[0]!.endNs,
-        maxExtensionMs,
-        mayKillAll: this.#settings.mayKillAll,
-        maxElectionTimeoutMs,
-        measuredFailoverMs,
-      };
-      await this.#start(new PacedScheduler(group, this.#ports, settings));
+      const maxExtensionMs = mustEnd ? 0 : settings.maxExtensionMs;
+      await new PacedScheduler(group, this.#ports, this.#wait, { ...settings, random, maxExtensionMs }).run();
     }
   }
 
-  async #runDense(measuredFailoverMs: number | undefined): Promise<void> {
+  async #runDense(settings: SchedulerSettings): Promise<void> {
     const dense = this.#ofKind('dense');
     if (dense.length > 0) {
-      const { random, triggers, electionTimeoutMs } = this.#settings;
-      const timing = { minElectionTimeoutMs: electionTimeoutMs?.[0], measuredFailoverMs };
-      await this.#start(new DenseScheduler(dense, this.#ports, { random: random.fork('dense'), triggers, ...timing }));
+      await new DenseScheduler(dense, this.#ports, this.#wait, settings).run();
     }
   }
 
@@ -151,10 +122,5 @@ export class Schedulers implements RunningNemesis {
     return this.#nemeses.filter((scheduled): scheduled is ScheduledNemesis<Kind> =>
       kinds.some((kind) => kind === scheduled.schedule.kind),
     );
-  }
-
-  #start<Result>(task: { run(): Promise<Result>; stop(): void }): Promise<Result | undefined> {
-    this.#started.push(task);
-    return this.#wait.isStopped ? Promise.resolve(undefined) : task.run();
   }
 }

@@ -7,7 +7,7 @@ import { UsageError } from '../base/errors.ts';
 import type { Random } from '../base/random.ts';
 import { type Cluster, type Link, servingNodes, targetNodes } from '../cluster/cluster.ts';
 import type { ChooseTarget, FaultTarget, NemesisContext, NemesisOptions } from './nemesis.ts';
-import { parseChoice, randomChoiceOption, ShuffledCycle } from './options.ts';
+import { allowedChoices, randomChoiceOption, ShuffledCycle } from './options.ts';
 
 /** The possible targets of a fault: a number of nodes, or the leader. */
 export const targets = ['one', 'minority', 'majority', 'all', 'leader'] as const;
@@ -168,17 +168,16 @@ export class NodeTargets {
    * a UsageError if the options are invalid.
    */
   constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
-    const option = options.get('target');
     // `knownLeader` is set only with `every=dense`.
     const candidates = context.knownLeader === undefined ? defaultTargets : denseTargets;
     const defaults = candidates.filter((target) => allowed.includes(target));
-    const choices = option === undefined ? defaults : [parseChoice(option, allowed, 'target')];
+    const choices = allowedChoices(options, 'target', allowed, defaults);
     this.#selector = new TargetSelector(choices, 'leader', context);
     this.#random = context.random;
     this.#nemesis = nemesis;
     this.#named = parseNodesOption(options, nemesis, context);
 
-    if (this.#named === undefined || option === undefined) {
+    if (this.#named === undefined || !options.has('target')) {
       return;
     }
     throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {

@@ -9,8 +9,8 @@ import { type Cluster, servingNodes } from '../cluster/cluster.ts';
 import type { TriggerKind } from '../system/observer.ts';
 import { injectAndHeal, queryLeader } from './inject.ts';
 import type { ChosenFault, Fault, Nemesis, TimedSchedule } from './nemesis.ts';
-import type { FaultDeps, RunningNemesis, ScheduledNemesis } from './ports.ts';
-import { Waits } from './waits.ts';
+import type { FaultDeps, ScheduledNemesis } from './ports.ts';
+import type { Waits } from './waits.ts';
 
 /**
  * Returns a random delay of up to `maxMs` milliseconds between a triggering event, such as an
@@ -47,31 +47,25 @@ export function minGapMs({ everyMs, forMs }: TimedSchedule): number {
  * Runs one nemesis, injecting either a single fault at a fixed time or repeated faults with healthy
  * gaps between them. A fault starts only if its full duration fits before the deadline.
  */
-export class Turns implements RunningNemesis {
+export class Turns {
   readonly #scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>;
   readonly #ports: FaultDeps;
   readonly #random: Random;
   readonly #wait: Waits;
-  readonly #stuckCheck: () => Promise<boolean> | null;
+
+  constructor(scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>, ports: FaultDeps, wait: Waits) {
+    this.#scheduled = scheduled;
+    this.#ports = ports;
+    this.#random = scheduled.random;
+    this.#wait = wait.fork(scheduled.endNs);
+  }
 
   /**
    * `stuckCheck` returns the pending check of whether the cluster is stuck, if there is one. A
    * recurring fault waits for its result, because the fault might get a stuck cluster going again
    * and so hide the bug.
    */
-  constructor(
-    scheduled: ScheduledNemesis<'once' | 'timed' | 'triggered'>,
-    ports: FaultDeps,
-    stuckCheck: () => Promise<boolean> | null = () => null,
-  ) {
-    this.#stuckCheck = stuckCheck;
-    this.#scheduled = scheduled;
-    this.#ports = ports;
-    this.#random = scheduled.random;
-    this.#wait = new Waits(ports.cluster, scheduled.endNs);
-  }
-
-  async run(): Promise<void> {
+  async run(stuckCheck: () => Promise<boolean> | null): Promise<void> {
     const { name, nemesis, schedule, beginNs } = this.#scheduled;
     const times = schedule.kind === 'once' ? 1 : (schedule.times ?? Number.POSITIVE_INFINITY);
     await this.#wait.until(beginNs);
@@ -81,21 +75,17 @@ export class Turns implements RunningNemesis {
       if (start === null) {
         return;
       }
-      const check = schedule.kind === 'once' ? null : this.#stuckCheck();
+      const check = schedule.kind === 'once' ? null : stuckCheck();
       // Stop if the cluster is stuck, or if the check has left no time for another fault.
       if (check !== null && ((await check) || !(await this.#pause(0)))) {
         return;
       }
       const turn = ++this.#scheduled.turnCount;
       const { target, fault } = await nemesis.choose(this.#ports.cluster, start.node, turn);
-      const { leader } = await queryLeader(this.#ports);
+      const leader = await queryLeader(this.#ports);
       const named = { name: `${name}-${turn}`, nemesis: nemesis.name, target, fault, leader };
       await injectAndHeal(this.#ports, named, () => this.awaitEnd(fault, leader ?? null));
     }
-  }
-
-  stop(): void {
-    this.#wait.stop();
   }
 
   /**
@@ -172,7 +162,7 @@ export class Turns implements RunningNemesis {
     if (gapMs > this.#slackMs() && this.#scheduled.turnCount > 0) {
       return false;
     }
-    await this.#wait.sleep(Math.max(0, Math.min(gapMs, this.#slackMs())));
+    await this.#wait.sleep(Math.min(gapMs, this.#slackMs()));
     return !this.#wait.isStopped;
   }
 

@@ -1,8 +1,8 @@
 import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { DenseTriggerKind } from '../system/observer.ts';
+import { isMonitored } from '../cluster/inspector.ts';
+import type { DenseTriggerKind, Trigger } from '../system/observer.ts';
 import type { ServiceMonitor, WriteMonitor } from './ports.ts';
-import { waitForTrigger } from './triggers.ts';
 
 const electionPollMs = 2;
 const writePollMs = 2;
@@ -15,11 +15,7 @@ export class Waits {
   readonly #clock: Clock;
   #endNs: number;
   readonly #sleeper: CancellableSleep;
-  /**
-   * The timeout of the latest `forTrigger` call. It is cancelled when the awaited trigger occurs,
-   * so it cannot share `#sleeper`, whose cancellation ends all waits.
-   */
-  #triggerSleeper: CancellableSleep | null = null;
+  readonly #forks: Waits[] = [];
 
   /**
    * `endNs` is the deadline until which the nemesis may act. Like all times here, it is on the
@@ -38,7 +34,19 @@ export class Waits {
 
   stop(): void {
     this.#sleeper.cancel();
-    this.#triggerSleeper?.cancel();
+    for (const fork of this.#forks) {
+      fork.stop();
+    }
+  }
+
+  /** Returns waits with their own deadline. They stop with these, and can also be stopped alone. */
+  fork(endNs = this.#endNs): Waits {
+    const fork = new Waits(this.#cluster, endNs);
+    this.#forks.push(fork);
+    if (this.isStopped) {
+      fork.stop();
+    }
+    return fork;
   }
 
   /** Moves the deadline, for the waits that begin from now on. */
@@ -51,8 +59,9 @@ export class Waits {
     return (this.#endNs - this.#clock.nowNs()) / 1e6;
   }
 
+  /** A negative duration counts as 0. */
   sleep(durationMs: number): Promise<void> {
-    return this.#sleeper.sleep(durationMs);
+    return this.#sleeper.sleep(Math.max(0, durationMs));
   }
 
   /** Sleeps until this time of the cluster's clock, unless it has passed. */
@@ -81,27 +90,15 @@ export class Waits {
     const minEndNs = this.#clock.nowNs() + minMs * 1e6;
     const lastPollNs = Math.min(this.#endNs, minEndNs + minMs * 1e6) - pollMs * 1e6;
 
-    await this.sleep(Math.max(0, minMs - pollMs));
-    while (this.#hasTimeUntil(lastPollNs)) {
-      const leader = await this.#cluster.view.leader('brief');
-      if (leader !== null && leader !== oldLeader) {
-        break;
-      }
-      await this.sleep(pollMs);
-    }
-    await this.sleep(Math.max(0, minEndNs - this.#clock.nowNs()) / 1e6);
+    await this.sleep(minMs - pollMs);
+    await this.#pollBefore(lastPollNs, pollMs, () => this.#isReplaced(oldLeader));
+    await this.sleep((minEndNs - this.#clock.nowNs()) / 1e6);
   }
 
   /** Waits until a node other than `oldLeader` leads. */
   async forElection(oldLeader: string | null, timeoutMs: number): Promise<void> {
     const deadlineNs = this.#clock.nowNs() + timeoutMs * 1e6;
-    while (this.#hasTimeUntil(deadlineNs)) {
-      const leader = await this.#cluster.view.leader('brief');
-      if (leader !== null && leader !== oldLeader) {
-        return;
-      }
-      await this.sleep(electionPollMs);
-    }
+    await this.#pollBefore(deadlineNs, electionPollMs, () => this.#isReplaced(oldLeader));
   }
 
   /**
@@ -110,43 +107,57 @@ export class Waits {
    */
   async forService(service: ServiceMonitor, hit: readonly string[], sinceNs: number): Promise<void> {
     const deadlineNs = Math.min(this.#endNs, sinceNs + service.timeoutMs * 1e6);
-    while (this.#hasTimeUntil(deadlineNs) && !service.isServed(sinceNs, hit)) {
-      await this.sleep(failoverPollMs * this.#cluster.timeScale);
-    }
+    await this.#pollBefore(deadlineNs, failoverPollMs * this.#cluster.timeScale, () => service.isServed(sinceNs, hit));
   }
 
   /** Waits until all nodes have acknowledged a write. Resolves to false on timeout. */
   async forWrites(writes: WriteMonitor, timeoutMs: number): Promise<boolean> {
     const deadlineNs = this.#clock.nowNs() + Math.min(timeoutMs, writes.timeoutMs) * 1e6;
+    return this.#pollBefore(deadlineNs, writePollMs, () => writes.haveAllWritten());
+  }
+
+  /**
+   * Waits until one of `nodes` reports a trigger of this kind. Resolves to that node, or to null on
+   * timeout. Ignores the first `skipCount` such triggers, unless they are detected by polling.
+   */
+  async forTrigger(kind: DenseTriggerKind, timeoutMs: number, skipCount = 0, nodes = this.#cluster.nodes) {
+    const cluster = this.#cluster;
+    const timeout = this.fork();
+    const skipped = isMonitored(cluster) ? skipCount : 0;
+    const reporters: string[] = [];
+    const onTrigger = (trigger: Trigger): void => {
+      if (trigger.kind === kind && nodes.includes(trigger.node)) {
+        reporters.push(trigger.node);
+      }
+      if (reporters.length > skipped) {
+        timeout.stop();
+      }
+    };
+
+    const unsubscribe = cluster.inspector?.onTrigger(onTrigger);
+    if (!isMonitored(cluster)) {
+      void cluster.view.pollTriggers(nodes, timeout.#sleeper, onTrigger);
+    }
+    await timeout.sleep(timeoutMs);
+    timeout.stop();
+    unsubscribe?.();
+    return reporters[skipped] ?? null;
+  }
+
+  /** Unlike `poll`, makes no attempt at or after the deadline, which would prolong a fault. */
+  async #pollBefore(deadlineNs: number, intervalMs: number, isDone: () => boolean | Promise<boolean>) {
     while (this.#hasTimeUntil(deadlineNs)) {
-      if (writes.haveAllWritten()) {
+      if (await isDone()) {
         return true;
       }
-      await this.sleep(writePollMs);
+      await this.sleep(intervalMs);
     }
     return false;
   }
 
-  /**
-   * Waits until a node reports a trigger of this kind, such as taking a snapshot or becoming the
-   * leader. Ignores the first `skipCount` such triggers. Resolves to that node, or to null on
-   * timeout.
-   */
-  forTrigger(
-    kind: DenseTriggerKind,
-    timeoutMs: number,
-    skipCount: number,
-    nodes?: readonly string[],
-  ): Promise<string | null> {
-    this.#triggerSleeper = cancellableSleep(this.#clock);
-    return waitForTrigger(
-      this.#cluster,
-      kind,
-      this.#triggerSleeper,
-      this.isStopped ? 0 : Math.max(0, timeoutMs),
-      skipCount,
-      nodes,
-    );
+  async #isReplaced(oldLeader: string | null): Promise<boolean> {
+    const leader = await this.#cluster.view.leader('brief');
+    return leader !== null && leader !== oldLeader;
   }
 
   #hasTimeUntil(deadlineNs: number): boolean {

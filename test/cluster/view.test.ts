@@ -27,6 +27,26 @@ async function leadersFound(delaysMs: readonly number[]) {
   return found;
 }
 
+it("a node's incarnation changes after a silence or a start, and is unknown during a start", async () => {
+  const clock = virtualClock();
+  const script = ['responds', 'responds', 'silent', 'responds', 'starts', 'responds'];
+  let starts = 1;
+  const status = async () => {
+    const behaviour = script.shift() ?? 'silent';
+    starts += behaviour === 'starts' ? 1 : 0;
+    return behaviour === 'silent' ? Promise.reject(new Error('refused')) : { isLeader: false };
+  };
+  const cluster = { clock, backend: 'docker', inspector: null, system: { status }, startCount: () => starts };
+  const incarnations: (string | null)[] = [];
+  const stop = new ClusterView(cluster as unknown as Cluster, ['n1']).watch((poll) => {
+    if (poll.status !== null) {
+      incarnations.push(poll.incarnation);
+    }
+  });
+  await clock.drive(sleep(clock, 5000).then(stop));
+  expect(incarnations).toEqual(['1 0', '1 0', '1 1', null, '2 1']);
+});
+
 const never = 1e6;
 
 it('finds a leader whose responses are slow, until they stop', async () => {

@@ -2,14 +2,13 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { FaultRecord } from '../../src/checker/verdict.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
-import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
+import { TriggerFeed } from '../../src/cluster/triggers.ts';
+import { simulateRun } from '../../src/controller/simulation.ts';
 import { prepareSystem } from '../../src/controller/spec/user-module.ts';
 import { extractFaultPlan } from '../../src/nemesis/plan.ts';
-import { TriggerFeed } from '../../src/nemesis/triggers.ts';
 import type { SystemDefinition } from '../../src/system/definition.ts';
 import { denseTriggerKinds, type Trigger } from '../../src/system/observer.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
-import { withOverrides } from './with-overrides.ts';
 
 const systemOptions = { heartbeat: '20ms', 'election-timeout': '60ms..120ms', 'snapshot-every': '10' };
 
@@ -139,8 +138,7 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
 });
 
 it('infers steps and the leader from statuses, if no observer reports them', () => {
-  const cluster = createSimulation(denseSpec(['kill']), { traced: false });
-  const feed = new TriggerFeed(withOverrides(cluster, { inspector: null }));
+  const feed = new TriggerFeed(null);
   const triggers: Trigger[] = [];
   feed.subscribe((trigger) => void triggers.push(trigger));
 

@@ -1,12 +1,12 @@
 // @module-tag integration
 
 import { expect, it } from 'vitest';
-import { cancellableSleep, sleep } from '../../src/base/ports/clock.ts';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
 import { createSimulation } from '../../src/controller/simulation.ts';
 import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { getNemesisKind } from '../../src/nemesis/spec.ts';
-import { waitForTrigger } from '../../src/nemesis/triggers.ts';
+import { Waits } from '../../src/nemesis/waits.ts';
 import { type Trigger, type TriggerKind, triggerKinds } from '../../src/system/observer.ts';
 import { callNode, untilBroadcast } from '../cluster/conformance-steps.ts';
 import { specOf } from '../support/spec.ts';
@@ -97,12 +97,12 @@ const causes: Readonly<Record<TriggerKind, (cluster: SimCluster) => Promise<unkn
 it.each(triggerKinds)('a %s step is detected by polling if the cluster does not report steps', async (kind) => {
   const options = specOf({ backend: 'sim', nodeCount: 3, systemOptions: { 'snapshot-every': '10' } }, 5);
   const cluster = createSimulation(options, { traced: false });
-  const unwatched = withOverrides(cluster, { inspector: null });
+  const wait = new Waits(withOverrides(cluster, { inspector: null }), Infinity);
   const run = async () => {
     await cluster.start();
     await untilBroadcast(cluster, 'n1', 'first');
-    const idleResult = await waitForTrigger(unwatched, kind, cancellableSleep(cluster.clock), 500);
-    const detected = waitForTrigger(unwatched, kind, cancellableSleep(cluster.clock), 20_000);
+    const idleResult = await wait.forTrigger(kind, 500);
+    const detected = wait.forTrigger(kind, 20_000);
     await sleep(cluster.clock, 50);
     await causes[kind](cluster);
     return [idleResult, await detected];

@@ -81,20 +81,17 @@ export class CrashMonitor {
     let seenStartMs = 0;
 
     return async () => {
-      // If a fault has allowed this node to exit, its exit is not reported as a crash, so ask.
-      if (this.#cluster.maintenance?.mayExit.has(node)) {
-        return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
-      }
       const last = this.#lastCrashes.get(node);
-      if (last === undefined) {
+      // If a fault has allowed this node to exit, its exit is not reported as a crash.
+      const mayExit = this.#cluster.maintenance?.mayExit.has(node);
+      if (last === undefined && !mayExit) {
         return 'stable';
       }
-      const { restart } = last.crash;
-      // `restart` counts the consecutive automatic restarts, and is undefined if none follows this
-      // crash. Even then, healing a fault restarts dead nodes, so the node may be running again.
-      if (restart === undefined) {
+      // Even without an automatic restart, the healing of a fault may have started the node again.
+      if (mayExit || last?.crash.restart === undefined) {
         return (await this.#cluster.observe(node)).state === 'dead' ? 'exited' : 'stable';
       }
+      const { restart } = last.crash;
 
       // A crash loop requires a crash after the deadline, when the time to recover is over.
       if (!deadline.isExpired()) {

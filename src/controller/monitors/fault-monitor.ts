@@ -1,5 +1,11 @@
 import { isPlainAction } from '../../checker/health/actions.ts';
-import { declarationOf, evidenceOf, type FaultDeclaration, faultEventOf, nodesWith } from '../../history/fault-events.ts';
+import {
+  declarationOf,
+  evidenceOf,
+  type FaultDeclaration,
+  faultEventOf,
+  nodesWith,
+} from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 
 /** Healthy networks have delays up to this long too, so they do not excuse a lack of progress. */

@@ -2,6 +2,7 @@
 // from the history alone. No verdict depends on these events.
 
 import type { Clock } from '../../base/ports/clock.ts';
+import { triggerDetectors } from '../../cluster/triggers.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
@@ -44,10 +45,10 @@ export class ReactionMonitor {
   }
 
   observeStatus(status: ReportedStatus): void {
-    const { node, isLeader, term, commitIndex } = status;
+    const { node, commitIndex } = status;
     const before = this.#statuses.get(node) ?? status;
     this.#statuses.set(node, status);
-    if (isLeader && (!before.isLeader || term !== before.term)) {
+    if (triggerDetectors.elected(before, status)) {
       this.#react(node, 'elected');
     }
 

@@ -2,10 +2,9 @@
 // feeds the `ReactionMonitor`, which records *reactions*: how the cluster responds to faults, for
 // example that a node has fallen behind.
 
-import { cancellableSleep } from '../../base/ports/clock.ts';
 import { rolePollMs } from '../../checker/health/fault-coverage.ts';
-import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import type { ReportedStatus } from '../../cluster/view.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { minPollMs, type ReportedStatus } from '../../cluster/view.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { type EventValue, recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
@@ -19,10 +18,6 @@ import type { StatusRules } from './status-rules.ts';
  * would inflate the history.
  */
 const stalledMs = 4 * rolePollMs;
-/** Real nodes are polled this often if they respond quickly, so that brief leaderships are seen. */
-const minPollMs = 100;
-/** The pause after a poll is this many times its duration, so a slow `status` adds little load. */
-const pausePerLatency = 5;
 
 /**
  * Records reactions from the triggers of simulated nodes, which then need not be polled. Returns a
@@ -35,100 +30,60 @@ export function watchTriggers(cluster: Cluster, record: RecordOperation): () => 
 }
 
 /**
- * Polls each node 2 to 10 times a second to see whether it leads. Role changes are recorded as
+ * Follows the polls of each node, to see whether it leads. Role changes are recorded as
  * `node-role` operations for the report. This is not needed for simulated nodes that write traces,
  * because their roles can be read from the traces.
  *
  * The responses also go to `rules`, which checks Raft's invariants on them, and to the parts of the
- * run that infer triggers (`triggers`), compare the replicas (`replicas`) and follow the membership
- * (`members`). Returns a function that stops the polling.
+ * run that compare the replicas and the members. Returns a function that stops the polling.
  */
 export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
-  const { cluster, record, triggers, replicas, members } = run;
-  const sleeper = cancellableSleep(cluster.clock);
+  const { cluster, record, replicas, members } = run;
   const observeSnapshots = watchSnapshots(record);
-  const minPauseMs = cluster.backend === 'sim' ? rolePollMs : minPollMs;
-  const reactions = new ReactionMonitor(cluster.clock, record, minPauseMs + minPollMs);
+  const reactions = new ReactionMonitor(cluster.clock, record, cluster.view.minPauseMs + minPollMs);
+  const observeRole = roleRecorder(record, { recordsCommits: rules !== null });
+  const rulesDueNs = new Map<string, number>();
 
-  const poll = async (node: string): Promise<void> => {
-    const roles = new RoleRecorder(node, record, { recordsCommits: rules !== null });
-    let silences = 0;
-    let rulesDueNs = 0;
-    while (!sleeper.isCancelled) {
-      const starts = cluster.startCount(node);
-      const sentNs = cluster.clock.nowNs();
-      const status = await cluster.view.status(node, 'normal');
-      if (sleeper.isCancelled) {
-        return;
+  return cluster.view.watch(({ node, status, incarnation, sentNs, pauseMs }) => {
+    if (status !== null && incarnation !== null) {
+      // `StatusRules` measures its grace periods in polls, so feed it at a fixed, slower rate.
+      if (sentNs >= (rulesDueNs.get(node) ?? 0)) {
+        rulesDueNs.set(node, sentNs + rolePollMs * 1e6);
+        rules?.add(status, incarnation, cluster.clock.nowNs());
       }
-
-      // `incarnation` must change whenever the node may have restarted. `starts` counts only the
-      // starts that the harness knows of, but a program may also restart inside its container. The
-      // status's `boot` counter shows that. Without it, treat every unanswered poll as a restart.
-      if (status === null) {
-        silences++;
-      } else if (starts === cluster.startCount(node)) {
-        const incarnation = `${starts} ${status.boot ?? silences}`;
-        // `StatusRules` measures its grace periods in polls, so feed it at a fixed, slower rate.
-        if (sentNs >= rulesDueNs) {
-          rulesDueNs = sentNs + rolePollMs * 1e6;
-          rules?.add(status, incarnation, cluster.clock.nowNs());
-        }
-        reactions.observeStatus(status);
-        replicas.observe(status);
-      }
-
-      const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;
-      const pauseMs = Math.min(rolePollMs, Math.max(minPauseMs, pausePerLatency * latencyMs));
-      roles.observe(status, pauseMs);
-      triggers.observe(node, status);
-      members.observe(node, status);
-      observeSnapshots(node, status);
-      await sleeper.sleep(pauseMs);
+      reactions.observeStatus(status);
+      replicas.observe(status);
     }
-  };
-
-  const pollers = Promise.all(servingNodes(cluster).map(poll));
-  return async () => {
-    sleeper.cancel();
-    await pollers;
-  };
+    observeRole(node, status, pauseMs);
+    members.observe(node, status);
+    observeSnapshots(node, status);
+  });
 }
 
-/** Turns the polls of one node into `node-role` events, leaving out those that say nothing new. */
-class RoleRecorder {
-  readonly #node: string;
-  readonly #record: RecordOperation;
-  readonly #recordsCommits: boolean;
-  #recorded: NodeRole | undefined;
-  #lastCommitIndex: number | null | undefined;
-  /** The sum of the pauses of the consecutive polls that have repeated `#lastCommitIndex`. */
-  #unchangedMs = 0;
+/** Returns a function that turns polls into `node-role` events, unless they say nothing new. */
+function roleRecorder(record: RecordOperation, { recordsCommits }: { readonly recordsCommits: boolean }) {
+  const recorded = new Map<string, NodeRole>();
+  // Each node's latest commit index, and the sum of the pauses of the polls that have repeated it.
+  const commits = new Map<string, { readonly commitIndex: number | null; readonly unchangedMs: number }>();
 
-  constructor(node: string, record: RecordOperation, { recordsCommits }: { readonly recordsCommits: boolean }) {
-    this.#node = node;
-    this.#record = record;
-    this.#recordsCommits = recordsCommits;
-  }
-
-  /** `status` is null if the node did not respond. */
-  observe(status: ReportedStatus | null, pauseMs: number): void {
-    const node = this.#node;
+  return (node: string, status: ReportedStatus | null, pauseMs: number): void => {
     const role = roleOf(status);
     // A term of 0 means that the node reports none.
     const term = status?.term || null;
     const commitIndex = status?.commitIndex ?? null;
-    this.#unchangedMs = commitIndex === this.#lastCommitIndex ? this.#unchangedMs + pauseMs : 0;
-    this.#lastCommitIndex = commitIndex;
+    const previous = commits.get(node);
+    const unchangedMs = previous?.commitIndex === commitIndex ? previous.unchangedMs + pauseMs : 0;
+    commits.set(node, { commitIndex, unchangedMs });
 
-    const hasChanged = role !== this.#recorded?.role || term !== this.#recorded.term;
-    const hasStalled = this.#unchangedMs >= stalledMs && commitIndex !== this.#recorded?.commitIndex;
-    if (hasChanged || (this.#recordsCommits && hasStalled)) {
-      this.#recorded = { node, role, term, commitIndex };
-      const value = this.#recordsCommits && term !== null ? this.#recorded : { node, role, term };
-      recordEvent(this.#record, 'node-role', value, { node });
+    const last = recorded.get(node);
+    const hasChanged = role !== last?.role || term !== last.term;
+    const hasStalled = unchangedMs >= stalledMs && commitIndex !== last?.commitIndex;
+    if (hasChanged || (recordsCommits && hasStalled)) {
+      const value = { node, role, term, commitIndex };
+      recorded.set(node, value);
+      recordEvent(record, 'node-role', recordsCommits && term !== null ? value : { node, role, term }, { node });
     }
-  }
+  };
 }
 
 function roleOf(status: ReportedStatus | null): NodeRole['role'] {

@@ -86,10 +86,10 @@ function createNemeses(run: Run): RunningNemesis {
   return plan === undefined ? scheduleNemeses(run, ports) : replayFaults(plan, ports, run.offsets.originNs);
 }
 
-function scheduleNemeses({ options, cluster, triggers, random }: Run, ports: FaultDeps): RunningNemesis {
+function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): RunningNemesis {
   const facts = runFactsOf(options);
   const { nodes, hosts } = cluster;
-  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => triggers.leader() };
+  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => cluster.view.triggers.leader() };
   const nemeses = options.nemeses.map((spec, index) =>
     createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
   );
@@ -100,7 +100,6 @@ function scheduleNemeses({ options, cluster, triggers, random }: Run, ports: Fau
     maxExtensionMs,
     mayKillAll: options.finalRestart === 'all',
     random,
-    triggers,
     electionTimeoutMs,
   });
 }

@@ -75,41 +75,32 @@ export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
  */
 export async function measureClockOffsets(cluster: Cluster): Promise<ClockOffsets> {
   const { clock } = cluster;
-  // Simulated nodes already timestamp their traces with the simulation clock, so there is no skew
-  // to measure.
-  const skewedNodes = cluster.backend === 'sim' ? [] : servingNodes(cluster);
-  const offsets = await Promise.all(
-    skewedNodes.map(async (node) => {
-      let best = { roundTripNs: Number.POSITIVE_INFINITY, node, offsetNs: 0 };
-      for (let attempt = 0; attempt < 3; attempt++) {
-        const startNs = clock.nowNs();
-        const status = await cluster.view.status(node);
-        const roundTripNs = clock.nowNs() - startNs;
-        if (status?.nowNs !== undefined && roundTripNs < best.roundTripNs) {
-          best = { roundTripNs, node, offsetNs: Math.round(startNs + roundTripNs / 2 - status.nowNs) };
-        }
-      }
-      return best;
-    }),
-  );
+  // Simulated nodes already timestamp their traces with the simulation clock.
+  const skews =
+    cluster.backend === 'sim'
+      ? cluster.nodes.map((node) => ({ node, skewNs: 0 }))
+      : (await Promise.all(servingNodes(cluster).map((node) => measureSkew(cluster, node)))).filter(
+          (skew) => skew !== undefined,
+        );
 
   const originNs = clock.nowNs();
-  const traceOffsetsNs: { [node: string]: number } = {};
-  for (const { node, roundTripNs, offsetNs } of offsets) {
-    if (Number.isFinite(roundTripNs)) {
-      traceOffsetsNs[node] = offsetNs - originNs;
-    }
-  }
+  const offsets =
+    cluster.system.observer?.traceFile?.clock === 'wall'
+      ? cluster.nodes.map((node) => [node, -clock.wallMs() * 1e6])
+      : skews.map(({ node, skewNs }) => [node, skewNs - originNs]);
+  return { originNs, traceOffsetsNs: Object.fromEntries(offsets) };
+}
 
-  if (cluster.backend === 'sim') {
-    for (const node of cluster.nodes) {
-      traceOffsetsNs[node] = -originNs;
+/** How far a node's clock is behind the run's. Undefined if the node does not report its time. */
+async function measureSkew({ clock, view }: Cluster, node: string) {
+  const samples = [];
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const startNs = clock.nowNs();
+    const status = await view.request(node).catch(() => null);
+    const roundTripNs = clock.nowNs() - startNs;
+    if (status?.nowNs !== undefined) {
+      samples.push({ node, roundTripNs, skewNs: Math.round(startNs + roundTripNs / 2 - status.nowNs) });
     }
   }
-  if (cluster.system.observer?.traceFile?.clock === 'wall') {
-    for (const node of cluster.nodes) {
-      traceOffsetsNs[node] = -clock.wallMs() * 1e6;
-    }
-  }
-  return { originNs, traceOffsetsNs };
+  return samples.sort((a, b) => a.roundTripNs - b.roundTripNs)[0];
 }

@@ -5,7 +5,6 @@
 // called a *strike*.
 
 import { UsageError } from '../../base/errors.ts';
-import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
@@ -138,7 +137,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
 }
 
 async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext): Promise<string | null> {
-  return knownLeader === undefined ? ((await queryLeader({ cluster })).leader ?? null) : knownLeader();
+  return knownLeader === undefined ? ((await queryLeader({ cluster })) ?? null) : knownLeader();
 }
 
 /** Whether the system survives a fault inside an action, at least with some of its options. */
@@ -164,14 +163,13 @@ const returnPollMs = 100;
  * there is a leader. Otherwise the next action might fail at once, and test nothing.
  */
 async function awaitRecovery(cluster: Cluster, node: string): Promise<void> {
-  const { clock, system, timeScale } = cluster;
-  await pollUntil(clock, returnPollMs * timeScale, deadlineAfter(clock, returnTimeoutMs * timeScale), async () => {
+  await cluster.view.poll(returnPollMs, returnTimeoutMs * cluster.timeScale, async () => {
     const { state, connection } = await cluster.observe(node);
     // It is no use to wait for a node that another fault has stopped.
     if (state !== 'running') {
       return true;
     }
-    if (system.status === undefined) {
+    if (!cluster.view.hasStatus) {
       return connection === 'accepted' || null;
     }
     return (await cluster.view.status(node, 'normal')) && cluster.view.leader('normal');

@@ -197,14 +197,14 @@ class Replacement {
    */
   async #request(action: 'removeMember' | 'addMember'): Promise<boolean> {
     const cluster = this.#cluster;
-    const { actions, status } = cluster.system;
+    const { actions } = cluster.system;
     if (actions?.[action] === undefined) {
       return true;
     }
 
     const others = servingNodes(cluster).filter((node) => node !== this.node);
     const nextInTurn = others[this.#requestCount++ % others.length]!;
-    const viaNode = status === undefined ? nextInTurn : await cluster.view.leader('normal');
+    const viaNode = cluster.view.hasStatus ? await cluster.view.leader('normal') : nextInTurn;
     if (viaNode === null) {
       return this.#fail(`no leader for ${action}`);
     }

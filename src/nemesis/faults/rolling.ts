@@ -1,4 +1,3 @@
-import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { awaitResponse } from '../../cluster/await-response.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
@@ -44,18 +43,14 @@ export function rollingRestart(
     // No node is down for the whole duration of the fault.
     hit: [],
     inject: async () => {
-      const { clock } = cluster;
       const timeoutMs = Math.round(readyTimeoutMs * cluster.timeScale);
       const evidence: string[] = [];
       let restarts = 0;
       for (const node of nodes) {
         const before = await cluster.observe(node);
         const note = await restart(node);
-        const isReady = await pollUntil(
-          clock,
-          pollIntervalMs * cluster.timeScale,
-          deadlineAfter(clock, timeoutMs),
-          async () => ((await isServing(cluster, node)) ? true : null),
+        const isReady = await cluster.view.poll(pollIntervalMs, timeoutMs, async () =>
+          (await isServing(cluster, node)) ? true : null,
         );
 
         const after = await cluster.observe(node);
@@ -100,7 +95,7 @@ export async function isServing(cluster: Cluster, node: string): Promise<boolean
   } catch {
     return false;
   }
-  return system.status === undefined || hasLeader(cluster, node);
+  return !cluster.view.hasStatus || hasLeader(cluster, node);
 }
 
 /**

@@ -1,4 +1,3 @@
-import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
@@ -109,10 +108,8 @@ interface TransferResult {
 }
 
 export async function transferTo(cluster: Cluster, transferee: string): Promise<TransferResult> {
-  const deadline = deadlineAfter(cluster.clock, transferTimeoutMs * cluster.timeScale);
-  const leader = await pollUntil(cluster.clock, pollIntervalMs * cluster.timeScale, deadline, () =>
-    cluster.view.leaderStatus('normal'),
-  );
+  const timeoutMs = transferTimeoutMs * cluster.timeScale;
+  const leader = await cluster.view.poll(pollIntervalMs, timeoutMs, () => cluster.view.leaderStatus('normal'));
   if (leader === null) {
     return { sentence: `transfer to ${transferee} skipped: no leader`, witness: null, error: 'no leader' };
   }
@@ -121,12 +118,7 @@ export async function transferTo(cluster: Cluster, transferee: string): Promise<
   const result = await requestTransfer(cluster, leader.node, transferee);
 
   // After a failed request, look for a confirmation without waiting for one.
-  const witness = await waitForConfirmation(
-    cluster,
-    transferee,
-    leader,
-    result.ok ? transferTimeoutMs * cluster.timeScale : 0,
-  );
+  const witness = await waitForConfirmation(cluster, transferee, leader, result.ok ? timeoutMs : 0);
   const error = result.ok ? null : result.error.message;
   const failure = error === null ? '' : `, transfer request failed (${error})`;
   if (witness === null) {
@@ -162,27 +154,21 @@ function describeLeader(node: string, term: number): string {
 async function waitForConfirmation(cluster: Cluster, transferee: string, before: ReportedStatus, timeoutMs: number) {
   const others = servingNodes(cluster).filter((node) => node !== transferee);
   const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === noTerm;
-  return pollUntil(
-    cluster.clock,
-    pollIntervalMs * cluster.timeScale,
-    deadlineAfter(cluster.clock, timeoutMs),
-    async () => {
-      const statuses = await Promise.all(others.map((node) => cluster.view.status(node, 'normal')));
-      const responses = statuses.filter((status) => status !== null);
-      const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
-      if (witness !== undefined) {
-        return witness;
-      }
+  return cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
+    const responses = await cluster.view.statuses(others, 'normal');
+    const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
+    if (witness !== undefined) {
+      return witness;
+    }
 
-      // Some systems do not report which leader a node follows. In that case, the old leader must
-      // report that it has stepped down, and the new leader must report that it has taken over.
-      const oldLeader = responses.find(
-        ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
-      );
-      if (oldLeader !== undefined && (await cluster.view.status(transferee, 'normal'))?.isLeader) {
-        return oldLeader;
-      }
-      return null;
-    },
-  );
+    // Some systems do not report which leader a node follows. In that case, the old leader must
+    // report that it has stepped down, and the new leader must report that it has taken over.
+    const oldLeader = responses.find(
+      ({ node, isLeader, leader }) => node === before.node && !isLeader && leader === undefined,
+    );
+    if (oldLeader !== undefined && (await cluster.view.status(transferee, 'normal'))?.isLeader) {
+      return oldLeader;
+    }
+    return null;
+  });
 }

@@ -115,11 +115,6 @@ export class Agenda {
     return candidates.includes(next) ? next : this.nextNemesis(candidates);
   }
 
-  /** Counts a turn, and returns its one-based number. */
-  beginTurn(paced: PacedNemesis): number {
-    return ++paced.turnCount;
-  }
-
   /**
    * Returns the next hard case, or null if a plain fault is next. The same case is returned until
    * `recordResult` is called.

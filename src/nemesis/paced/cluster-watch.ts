@@ -12,7 +12,7 @@ import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { DenseTriggerKind } from '../../system/observer.ts';
-import type { AcknowledgedWrite, FaultDeps, Write, WriteMonitor } from '../ports.ts';
+import type { AcknowledgedWrite, FaultDeps, SchedulerSettings, Write, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 
 /** After this many writes in a row, the followers also know that the first one is committed. */
@@ -44,38 +44,36 @@ const writesPerSample = 12;
 const intervalsPerStall = 8;
 const minStallMs = 100;
 
-export interface ElectionTimes {
-  /** The longest election timeout, if the system states it. */
-  readonly statedMs: number | undefined;
-  /** How long clients must go unserved before the liveness checker can report a failed failover. */
-  readonly failoverTimeoutMs: number | undefined;
-}
-
 export class ClusterWatch {
   readonly nodes: readonly string[];
   readonly hasStatus: boolean;
   readonly #cluster: Cluster;
   readonly #writes: WriteMonitor;
   readonly #wait: Waits;
-  readonly #times: ElectionTimes;
-  #failoversMs: number[] = [];
+  /** The longest election timeout, if the system states it. */
+  readonly #statedMs: number | undefined;
+  /** How long clients must go unserved before the liveness checker can report a failed failover. */
+  readonly #failoverTimeoutMs: number;
+  #failoversMs: number[];
   /** The last writes that were acknowledged before the current fault or hard case began. */
   #sample: readonly Write[] = [];
   #guessCount = 0;
   #recoveryObstacle = '';
 
-  constructor({ cluster, writes }: FaultDeps, wait: Waits, times: ElectionTimes) {
+  constructor({ cluster, writes, service }: FaultDeps, wait: Waits, settings: SchedulerSettings) {
     this.nodes = servingNodes(cluster);
     this.hasStatus = cluster.view.hasStatus;
     this.#cluster = cluster;
     this.#writes = present(writes, 'paced faults require a write monitor');
     this.#wait = wait;
-    this.#times = times;
+    this.#statedMs = settings.electionTimeoutMs?.[1];
+    this.#failoverTimeoutMs = service?.timeoutMs ?? 0;
+    this.#failoversMs = settings.measuredFailoverMs === undefined ? [] : [settings.measuredFailoverMs];
   }
 
   /** Whether the cluster is known to replace a leader that is lost. */
   get hasElections(): boolean {
-    return this.#times.statedMs !== undefined || this.#failoversMs.length > 0;
+    return this.#statedMs !== undefined || this.#failoversMs.length > 0;
   }
 
   /** Says why `forCalm` last found no leader. */
@@ -101,20 +99,16 @@ export class ClusterWatch {
   get electionMs(): number {
     const medianMs = this.#failoversMs.toSorted((a, b) => a - b)[Math.floor(this.#failoversMs.length / 2)];
     const measuredMs = medianMs === undefined ? assumedElectionMs : Math.max(minElectionMs, timeoutSpread * medianMs);
-    return this.#times.statedMs ?? measuredMs;
+    return this.#statedMs ?? measuredMs;
   }
 
   get longFaultMs(): number {
-    return Math.max(minLongFaultMs, electionsPerLongFault * (this.#times.statedMs ?? 0), 2 * this.electionMs);
+    return Math.max(minLongFaultMs, electionsPerLongFault * (this.#statedMs ?? 0), 2 * this.electionMs);
   }
 
   /** The longest wait for a healthy majority to react, for example by electing a leader. */
   get reactionTimeoutMs(): number {
-    return Math.max(this.longFaultMs, this.#times.failoverTimeoutMs ?? 0);
-  }
-
-  recordFailover(durationMs: number): void {
-    this.#failoversMs.push(durationMs);
+    return Math.max(this.longFaultMs, this.#failoverTimeoutMs);
   }
 
   nowNs(): number {
@@ -153,21 +147,12 @@ export class ClusterWatch {
 
   /** Sleeps for the given number of election timeouts, or until the run's time limit. */
   sleep(elections: number): Promise<void> {
-    return this.#wait.sleep(Math.max(0, Math.min(elections * this.electionMs, this.#wait.remainingMs())));
+    return this.#wait.sleep(Math.min(elections * this.electionMs, this.#wait.remainingMs()));
   }
 
-  /**
-   * Reads a node's status, directly from the simulated node if possible. A status request would
-   * affect the simulation. A replay injects the recorded faults without this class, so it would
-   * lack that request, and might take a different course.
-   */
-  async status(node: string): Promise<ReportedStatus | null> {
-    const inspectStatus = this.#cluster.inspector?.status;
-    if (!inspectStatus) {
-      return this.#cluster.view.status(node, 'normal');
-    }
-    const status = inspectStatus(node);
-    return status && { term: 0, ...status, node };
+  /** Avoids a request if possible, because a replay injects its faults without this class. */
+  status(node: string): Promise<ReportedStatus | null> {
+    return this.#cluster.view.peek(node);
   }
 
   /** The statuses of those nodes that respond. */
@@ -217,7 +202,7 @@ export class ClusterWatch {
     if (successor === null || (!this.knowsLeader && elapsedMs < this.#stallMs())) {
       return null;
     }
-    this.recordFailover(elapsedMs);
+    this.#failoversMs.push(elapsedMs);
     return successor;
   }
 

@@ -201,18 +201,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         return { kind: 'unreachable', outcome: '`status` needs snapshotIndex and lastIndex to place a snapshot' };
       }
       await postponeSnapshots(context);
-      // Pause the load so that operations queue up. They then start in a burst, and form the tail
-      // before the isolated leader steps down.
-      stopLoad(context);
-      await watch.sleep(0.5);
-      const [isolation] = await isolateAnd(context, () => {
-        // If no single node acknowledges all writes, followers forward them. Then use only the
-        // leader's clients, because a follower could hold a write until the successor is elected,
-        // and so lengthen the successor's log.
-        load.restrict(watch.soleWriter() === null ? { nodes: [leader] } : null);
-        return watch.sleep(0.2);
-      });
-      stopLoad(context);
+      const isolation = await isolateWithTail(context);
       // The tail consists of the entries after `sharedEnd`, up to `staleEnd`.
       const sharedEnd = Math.max(0, ...(await watch.statuses(followers)).map((status) => logEndOf(status) ?? 0));
       const successor = await watch.forLeader(followers);
@@ -251,6 +240,24 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         : missed(`${leader} caught up without a snapshot; make the system keep fewer log entries`);
     },
   };
+}
+
+/** Cuts off the leader, lets clients append entries to its log, and stops the load. */
+async function isolateWithTail(context: CaseContext): Promise<CaseFault> {
+  const { leader, watch, load } = context;
+  // Pause the load so that operations queue up. They then start in a burst, and form the tail
+  // before the isolated leader steps down.
+  stopLoad(context);
+  await watch.sleep(0.5);
+  const [isolation] = await isolateAnd(context, () => {
+    // If no single node acknowledges all writes, followers forward them. Then use only the
+    // leader's clients, because a follower could hold a write until the successor is elected,
+    // and so lengthen the successor's log.
+    load.restrict(watch.soleWriter() === null ? { nodes: [leader] } : null);
+    return watch.sleep(0.2);
+  });
+  stopLoad(context);
+  return isolation;
 }
 
 /** Resolves to whether the deposed leader catches up to `index` by means of a snapshot. */

@@ -20,9 +20,9 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
 import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
-import type { FaultDeps, RunningNemesis } from '../ports.ts';
+import type { FaultDeps, SchedulerSettings } from '../ports.ts';
 import { chooseQuorumPreserving } from '../turns.ts';
-import { Waits } from '../waits.ts';
+import type { Waits } from '../waits.ts';
 import { Agenda, type PacedNemesis } from './agenda.ts';
 import { ClusterWatch, fewWrites } from './cluster-watch.ts';
 import { type CaseContext, type CaseFault, type CaseNemesis, faultVerbs, type HardCase, missed } from './hard-case.ts';
@@ -39,24 +39,7 @@ const maxFailedRecoveries = 2;
 /** The result of a hard case that the run had no time to finish. */
 const outOfTimeResult = missed(outOfTime);
 
-export interface PaceSettings {
-  readonly random: Random;
-  /** The run's time limit without any extension, on the cluster's clock. */
-  readonly endNs: number;
-  /** The run may go on for this much longer, to finish its hard cases. */
-  readonly maxExtensionMs: number;
-  /** Whether the system claims to survive a kill of all nodes at once. */
-  readonly mayKillAll: boolean;
-  /**
-   * How long the cluster took to replace a lost leader in the failover test, which runs before this
-   * scheduler if the system states no election timeout.
-   */
-  readonly measuredFailoverMs: number | undefined;
-  /** Undefined if the system does not state it. Measured failover times are then used instead. */
-  readonly maxElectionTimeoutMs: number | undefined;
-}
-
-export class PacedScheduler implements RunningNemesis {
+export class PacedScheduler {
   readonly #ports: FaultDeps;
   readonly #random: Random;
   readonly #wait: Waits;
@@ -73,25 +56,22 @@ export class PacedScheduler implements RunningNemesis {
   readonly #active = new Set<CaseFault>();
   /** How many faults have hit each node. Hard cases prefer the followers with the fewest. */
   readonly #hits = new Map<string, number>();
-  readonly #settings: PaceSettings;
+  readonly #settings: SchedulerSettings;
+  /** The end of the nemeses' period without any extension, on the cluster's clock. */
+  readonly #endNs: number;
   #longFaultDueMs: number;
   #failedRecoveries = 0;
   #isExtended = false;
   #isStuck = false;
 
-  constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, settings: PaceSettings) {
+  constructor(nemeses: readonly PacedNemesis[], ports: FaultDeps, wait: Waits, settings: SchedulerSettings) {
     this.#ports = ports;
     this.#settings = settings;
     this.#random = settings.random;
-    this.#wait = new Waits(ports.cluster, settings.endNs);
-    this.#watch = new ClusterWatch(ports, this.#wait, {
-      statedMs: settings.maxElectionTimeoutMs,
-      failoverTimeoutMs: ports.service?.timeoutMs,
-    });
+    this.#endNs = nemeses[0]!.endNs;
+    this.#wait = wait.fork(this.#endNs);
+    this.#watch = new ClusterWatch(ports, this.#wait, settings);
     this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
-    if (settings.measuredFailoverMs !== undefined) {
-      this.#watch.recordFailover(settings.measuredFailoverMs);
-    }
 
     // In a short run, bring the first long fault forward so that it ends with the run, unless it
     // would then take up more than a third of the run.
@@ -127,10 +107,6 @@ export class PacedScheduler implements RunningNemesis {
         await this.#playFault(paced);
       }
     }
-  }
-
-  stop(): void {
-    this.#wait.stop();
   }
 
   #nowMs(): number {
@@ -179,10 +155,10 @@ export class PacedScheduler implements RunningNemesis {
   }
 
   #updateExtension(): void {
-    const { endNs, maxExtensionMs } = this.#settings;
+    const { maxExtensionMs } = this.#settings;
     const canPlay = this.#watch.hasElections && this.#failedRecoveries < maxFailedRecoveries;
     this.#isExtended = maxExtensionMs > 0 && canPlay && this.#agenda.unfinished.length > 0;
-    this.#wait.endAt(this.#isExtended ? endNs + maxExtensionMs * 1e6 : endNs);
+    this.#wait.endAt(this.#endNs + (this.#isExtended ? maxExtensionMs * 1e6 : 0));
   }
 
   /** Records the cases that were never played, so that the verdict can say why. */
@@ -230,11 +206,11 @@ export class PacedScheduler implements RunningNemesis {
 
   async #injectPlain(paced: PacedNemesis, preservesQuorum: boolean) {
     const { cluster } = this.#ports;
-    const turn = this.#agenda.beginTurn(paced);
+    const turn = ++paced.turnCount;
     const chosen = preservesQuorum
       ? await chooseQuorumPreserving(paced.nemesis, cluster, undefined, turn)
       : await paced.nemesis.choose(cluster, undefined, turn);
-    const { leader } = await queryLeader(this.#ports);
+    const leader = await queryLeader(this.#ports);
     await this.#inject(paced, `${paced.name}-${turn}`, chosen, leader);
     return { fault: chosen.fault, leader };
   }
@@ -281,7 +257,7 @@ export class PacedScheduler implements RunningNemesis {
 
   async #playCase(paced: PacedNemesis, hardCase: HardCase, initial: ReportedStatus): Promise<void> {
     const { cluster, record } = this.#ports;
-    const turn = this.#agenda.beginTurn(paced);
+    const turn = ++paced.turnCount;
     const faults: string[] = [];
     const context = this.#createContext(paced, initial, (injector, target) => {
       // Record the leader only if it is known without a request, which could delay the fault.
