@@ -1,5 +1,5 @@
-// All that the rest of the harness knows of services. Only controller/kinds.ts imports this folder,
-// and it documents the fields.
+// All that the rest of the harness knows of services. Only controller/kinds.ts imports this folder.
+// Its `KindRules` documents the fields of `rules`.
 
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
 import type { SystemDefinition } from '../system/definition.ts';

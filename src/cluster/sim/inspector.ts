@@ -5,8 +5,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import type { ShutdownValue } from '../../history/event-values.ts';
 import type { MemoryWorld } from '../../simulator/world/world.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
-import type { ClusterMonitor, Trigger } from '../../system/observer.ts';
-import { observerHooksOf } from '../../system/observer.ts';
+import { type ClusterMonitor, observerHooksOf, type Trigger } from '../../system/observer.ts';
 import type { Inspector, PendingWork } from '../inspector.ts';
 import { findHalfOpenConnection, mustRequestsEnd } from './hangs.ts';
 import { Listeners } from './listeners.ts';
@@ -106,7 +105,8 @@ export class SimInspector implements Inspector {
       .all()
       .flatMap((node) => node.pendingWork)
       .filter(
-        ({ node, request }) => request === undefined || (this.#options.nodes.includes(node) && this.#mustRespond()),
+        ({ node, request }) =>
+          request === undefined || (this.#options.nodes.includes(node) && mustRequestsEnd(this.#options)),
       );
   }
 
@@ -138,10 +138,6 @@ export class SimInspector implements Inspector {
   reachedStates(): readonly string[] {
     const watched = this.monitor?.reachedStates(this.#nodes.all().map(({ host }) => host.disk)) ?? [];
     return [...watched, ...this.#reachedStates];
-  }
-
-  #mustRespond(): boolean {
-    return mustRequestsEnd(this.#options);
   }
 
   #createMonitor(): ClusterMonitor | null {

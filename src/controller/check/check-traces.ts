@@ -44,15 +44,7 @@ export async function recordRuleViolations(
   let timeNs = 0;
   const onViolation = (violation: RuleViolation) =>
     getOrCreate(firstByRule, violation.rule, () => ({ timeNs, ...violation }));
-  const { nemeses } = test.options;
-  const monitor = observer.check(onViolation, {
-    nodes: test.options.nodes,
-    mayChangeMembers: nemeses.some(mayChangeMembers),
-    // A membership fault erases a node's data only if the system defines `removeMember`. A system
-    // with traces is not allowed to define it.
-    mayWipeNodes: nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember: false })),
-    damagedNodes,
-  });
+  const monitor = observer.check(onViolation, { ...clusterFactsOf(test.options), damagedNodes });
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
     timeNs = next.timeNs;
@@ -82,6 +74,17 @@ export async function recordRuleViolations(
   for (const violation of firstByRule.values()) {
     recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
   }
+}
+
+/** The nodes of a run, and what its nemeses may do to them. */
+function clusterFactsOf({ nodes, nemeses }: TracedRun['options']) {
+  return {
+    nodes,
+    mayChangeMembers: nemeses.some(mayChangeMembers),
+    // A membership fault erases a node's data only if the system defines `removeMember`. A system
+    // with traces is not allowed to define it.
+    mayWipeNodes: nemeses.some((spec) => mayWipeNodes(spec, { hasRemoveMember: false })),
+  };
 }
 
 /**

@@ -65,26 +65,17 @@ export const namedCheckers: readonly NamedChecker[] = [
   {
     name: 'total-order',
     summary: 'every node delivers the same messages in the same order',
-    functions: totalOrderVocabulary.functions,
-    options: [],
-    checker: () => checkTotalOrder,
-    streamChecker: () => checkTotalOrder,
+    ...ofLog(totalOrderVocabulary, checkTotalOrder),
   },
   {
     name: 'log',
     summary: 'consumers poll every acknowledged record at its offset, without skipping or going back',
-    functions: offsetsVocabulary.functions,
-    options: [],
-    checker: () => checkOffsets,
-    streamChecker: () => checkOffsets,
+    ...ofLog(offsetsVocabulary, checkOffsets),
   },
   {
     name: 'watch',
     summary: 'watchers get every change once, in order, and a whole revision at a time',
-    functions: watchVocabulary.functions,
-    options: [],
-    checker: () => checkWatch,
-    streamChecker: () => checkWatch,
+    ...ofLog(watchVocabulary, checkWatch),
   },
   linearizability,
   ...invariants,
@@ -98,18 +89,14 @@ export const namedCheckers: readonly NamedChecker[] = [
   {
     name: 'list-append',
     summary: 'transactions that read and append to lists show no forbidden anomaly',
-    functions: ['txn'],
     options: ['partial', 'consistencyModels', 'anomalies', 'timeMs'],
-    checker: (request) => independently(listAppendChecker(request)),
-    streamChecker: (request, head) => unlessKeyed(head, listAppendChecker(request)),
+    ...ofTransactions('checkListAppend'),
   },
   {
     name: 'rw-register',
     summary: 'transactions that read and write registers show no forbidden anomaly',
-    functions: ['txn'],
     options: ['initial', 'partial', 'consistencyModels', 'anomalies', 'timeMs'],
-    checker: (request) => independently(rwRegisterChecker(request)),
-    streamChecker: (request, head) => unlessKeyed(head, rwRegisterChecker(request)),
+    ...ofTransactions('checkRwRegister'),
   },
 ];
 
@@ -187,14 +174,20 @@ function loadElle(): typeof import('../../checker/elle/check.ts') {
   return createRequire(import.meta.url)('../../checker/elle/check.js');
 }
 
-function listAppendChecker(request: CheckerOptions): StreamChecker {
-  const options = { ...request, budget: createBudget(request) };
-  return (history) => loadElle().checkListAppend(history, options);
+function ofLog({ functions }: Pick<NamedChecker, 'functions'>, check: StreamChecker) {
+  return { functions, options: [], checker: () => check, streamChecker: () => check };
 }
 
-function rwRegisterChecker(request: CheckerOptions): StreamChecker {
-  const options = { ...request, budget: createBudget(request) };
-  return (history) => loadElle().checkRwRegister(history, options);
+function ofTransactions(name: 'checkListAppend' | 'checkRwRegister') {
+  const create = (request: CheckerOptions): StreamChecker => {
+    const options = { ...request, budget: createBudget(request) };
+    return (history) => loadElle()[name](history, options);
+  };
+  return {
+    functions: ['txn'],
+    checker: (request: CheckerOptions) => independently(create(request)),
+    streamChecker: (request: CheckerOptions, head: readonly Operation[]) => unlessKeyed(head, create(request)),
+  };
 }
 
 /**

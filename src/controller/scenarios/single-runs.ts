@@ -278,7 +278,7 @@ function timedStandard(run: ScenarioRun): Plan {
 function standardFaults(run: ScenarioRun): readonly NemesisSpec[] {
   const all = allowedFaults(run).filter(({ name }) => run.backend === 'sim' || !getNemesisKind(name).needsSimulator);
   // Omit thread pauses by default. They conflict with other faults, and have their own scenario.
-  return run.given.nemeses !== undefined || all.every(pausesThread) ? all : all.filter((spec) => !pausesThread(spec));
+  return all.every(pausesThread) ? all : all.filter((spec) => !pausesThread(spec));
 }
 
 /**

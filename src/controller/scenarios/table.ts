@@ -3,6 +3,7 @@
 // 1 (choice.ts). To add a scenario, add a row here and in docs/reference/faults.md. A system may
 // add rows of its own (system-scenarios.ts).
 //
+// - `needs` says when a row can be used.
 // - `isDense` rows get a small cluster and short timeouts, to fit many faults into a run.
 // - `combining` plans a dense run with one nemesis from each list.
 // - `repairs` plans the given hard cases, in which a deposed leader's log is repaired.

@@ -1,6 +1,7 @@
 // The scenarios that services add to swarms. Most need only dependencies or connections, so a
 // replicated system that has those gets them too.
 
+import type { ResetFault } from '../../base/ports/conditions.ts';
 import { allows, mayUse } from '../../planning/allowed-faults.ts';
 import { hasDependencies, type Scenario, type ScenarioContext } from '../../planning/scenario.ts';
 import { optionalDependenciesOf } from '../../system/dependencies.ts';
@@ -31,24 +32,9 @@ export const scenarios: readonly Scenario[] = [
     weight: 2,
     plan: races,
   },
-  {
-    name: 'drop-responses',
-    summary: 'connections to dependencies are reset in place of a response',
-    needs: [hasDependencies, mayReset],
-    plan: (run) => resets(run, ['drop-responses']),
-  },
-  {
-    name: 'cut-responses',
-    summary: 'connections to dependencies are reset in the middle of a response',
-    needs: [hasDependencies, mayReset],
-    plan: (run) => resets(run, ['cut-responses']),
-  },
-  {
-    name: 'reset-handshakes',
-    summary: 'new connections to dependencies are reset',
-    needs: [hasDependencies, mayReset],
-    plan: (run) => resets(run, ['reset-handshakes']),
-  },
+  resetting('drop-responses', 'connections to dependencies are reset in place of a response'),
+  resetting('cut-responses', 'connections to dependencies are reset in the middle of a response'),
+  resetting('reset-handshakes', 'new connections to dependencies are reset'),
   {
     name: 'http-errors',
     summary: 'stubs of outside services respond with errors',
@@ -111,6 +97,11 @@ export const scenarios: readonly Scenario[] = [
     plan: (run) => outage(run, 'silent'),
   },
 ];
+
+/** A scenario with one kind of connection reset, after which it is named. */
+function resetting(fault: ResetFault, summary: string): Scenario {
+  return { name: fault, summary, needs: [hasDependencies, mayReset], plan: (run) => resets(run, [fault]) };
+}
 
 function mayReset(context: ScenarioContext): boolean {
   return hasConnections(context) && allows(context, 'network');
