@@ -179,6 +179,29 @@ describe('layers', () => {
   });
 });
 
+describe('services', () => {
+  const outside = files.filter((file) => !file.startsWith('services/'));
+
+  it('are imported in one place, as one object', () => {
+    const imports = outside.flatMap((file) =>
+      importedFiles(file)
+        .filter((name) => name.startsWith('services/'))
+        .map((name) => [file, name]),
+    );
+    expect(imports).toEqual([['controller/kinds.ts', 'services/services.ts']]);
+  });
+
+  it('are recognized by their kind only where kinds are defined', () => {
+    expect(outside.filter((file) => /([=!]==|case) 'service'/.test(sourceOf(file)))).toEqual(['system/kind.ts']);
+  });
+
+  it('keep their subjects out of the code that plans, executes and reports runs', () => {
+    const generic = outside.filter((file) => /^(planning|controller|search|report|api|nightly|cli)\//.test(file));
+    const subject = /cron|stub|5xx|http-?errors|late-?writes|onShutdown|handlesSigterm/i;
+    expect(generic.filter((file) => subject.test(sourceOf(file)))).toEqual([]);
+  });
+});
+
 describe('language', () => {
   it('uses `#` for private members, except constructors', () => {
     const isPrivate = /^\s+private (?!constructor)/m;

@@ -13,8 +13,8 @@ import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
-import { mayBeTimeout } from '../../services/checks/errors.ts';
 import type { ClosingLoad, Pace } from '../clients/clients.ts';
+import { rulesOf } from '../kinds.ts';
 import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { describeFailures } from './failures.ts';
@@ -86,8 +86,7 @@ class StreakSearch implements ClosingLoad {
     const { calls, cluster, options, requiredNodes: nodes } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
     this.nodes = nodes;
-    // Replicated systems handle batches efficiently, but a batch might overload a service.
-    this.batchSize = options.system.kind === 'replicated' ? Infinity : 1;
+    this.batchSize = rulesOf(options.system.kind).closingBatchSize;
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
     this.#lateFromNs = this.#beginNs + recoveryTimeoutMs * 1e6;
@@ -235,13 +234,12 @@ class StreakSearch implements ClosingLoad {
   /**
    * Returns the pace of the load after a failure. The load gets lighter if failures persist,
    * because it may be causing them through conflicts or overload. It stays the same after a
-   * service's immediate 5xx response or lost connection, because a correct service does not fail
-   * that way under load.
+   * failure that load cannot cause in a correct system of this kind.
    */
   #paceAfter(failure: FailedRequest): Pace {
     const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
     const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
-    const mayComeFromLoad = system.kind === 'replicated' || failure.kind === 'other' || mayBeTimeout(failure);
+    const mayComeFromLoad = rulesOf(system.kind).mayComeFromLoad(failure);
     if (
       !mayComeFromLoad ||
       this.#failures.length < minLateFailures ||

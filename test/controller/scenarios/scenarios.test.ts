@@ -38,6 +38,13 @@ it.each([0, 1001, 2 ** 32 - 14])("has all of a service's scenarios in the 14 see
   expect(names.slice(0, 8)).toContain('races');
 });
 
+it('gives a replicated system the scenarios for its dependencies, but no deployment', () => {
+  const namesOf = (kind: string) =>
+    namesIn({ system: systemWith({ kind, program: 'a.js', dependencies: { db: program } }) });
+  const replicated = namesOf('replicated');
+  expect(namesOf('service').filter((name) => !replicated.includes(name))).toEqual(['deployment']);
+});
+
 it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
   const system = systemWith({ kind: 'replicated', survives: ['pause:target=minority', 'kill:target=minority'] });
   const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'short-faults');
