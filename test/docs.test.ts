@@ -146,12 +146,11 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'checkers of all runs': [
       (page) => captured(page, /^\*\*`(\w+)`\.\*\*/gm),
       [
-        ...captured(
-          sourceOf('controller/check/check-run.ts'),
-          /(\w+): (?:check|atEachFinalState|\(\) =>|\(operations)/g,
+        ...captured(sourceOf('controller/check/check-run.ts'), /applicable\(\{(.*?)^ {4}\}\)/gms).flatMap((table) =>
+          captured(table, /^ {6}(\w+):/gm),
         ),
-        ...captured(sourceOf('controller/check/check-run.ts'), /checkers\['(\w+)'\] =/g),
-        ...captured(sourceOf('controller/check/check-service.ts'), /(\w+): \(\) =>/g),
+        ...captured(sourceOf('services/checks/check-service.ts'), /(\w+): (?:result|check)/g),
+        ...captured(sourceOf('services/checks/hangs.ts'), /results: \{ (\w+):/g),
         ...captured(sourceOf('checker/analyze.ts'), /\.\.\.checked, (\w+):/g),
       ],
     ],
