@@ -69,7 +69,7 @@ function summarizeSeries(series: RunSeries, fallback = { summary: '', seed: 0 })
     valid,
     summary,
     anomalies: checked?.anomalies ?? [],
-    warnings: [...new Set(warnings)],
+    warnings: [...new Set(warnings.map(({ sentence }) => sentence))],
     report: checked?.report ?? null,
     seed: worst?.seed ?? fallback.seed,
     shrunk: null,

@@ -144,8 +144,7 @@ export class SwarmTally {
   }
 
   #addWarnings({ options, warnings = [], faultKinds = {} }: SwarmRun): void {
-    // Warnings that differ only in numbers, such as node names or times, are counted together.
-    for (const [key, sentence] of new Map(warnings.map((text) => [text.replaceAll(/\w*\d[\w-]*/g, '#'), text]))) {
+    for (const [key, sentence] of new Map(warnings.map((each) => [each.topic ?? each.sentence, each.sentence]))) {
       this.#countWarning({ sentence }, options.seed, key);
     }
     // Also warn of faults that the user asked for, but that this run's scenario left out. A short

@@ -8,6 +8,7 @@
 // in full. The others are only counted.
 
 import { addToList } from '../base/multimap.ts';
+import type { Caveat } from '../history/event-values.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import { countAnomalies } from './anomaly-kinds.ts';
 
@@ -112,7 +113,7 @@ export interface FaultRecord {
   /** The unsynced writes that each node has lost or torn, in this power cut and earlier ones. */
   readonly lostWrites?: Readonly<Record<string, number>> | undefined;
   /** The system's reactions to the fault that violate no guarantee, but may indicate a bug. */
-  readonly warnings?: readonly string[] | undefined;
+  readonly warnings?: readonly Caveat[] | undefined;
   /**
    * The start and end of injection, followed by the start and end of healing, in nanoseconds since
    * the start of the run. The last two are absent if the fault was never healed.
@@ -177,6 +178,8 @@ export interface HardCaseRecord {
   readonly reached: boolean;
   /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
   readonly outcome: string;
+  /** Set if the run ended during the attempt. */
+  readonly isOutOfTime?: true | undefined;
   /** Indices into `Results.faults`, in the order of injection. */
   readonly faults: readonly number[];
 }
@@ -308,6 +311,30 @@ export interface ErrorGroup {
   readonly afterFinalRestart?: number | undefined;
 }
 
+/** Something that the user should know about a run, but that does not change its verdict. */
+export interface Warning {
+  /**
+   * - `behaviour`: something happened that may be a bug, or that limits what any run can test.
+   * - `restarts`: a supervisor restarted crashed nodes.
+   * - `coverage`: the run tested less than it could have, which other seeds may make up for.
+   * - `missed-target`: likewise, a kind of fault never hit some nodes.
+   * - `unavailable-fault`: the machine cannot inject a default fault.
+   */
+  readonly kind: 'behaviour' | 'restarts' | 'coverage' | 'missed-target' | 'unavailable-fault';
+  readonly sentence: string;
+  /** Identifies the warning across runs, if its sentence differs between them. */
+  readonly topic?: string;
+}
+
+export function toWarnings(kind: Warning['kind'], caveats: readonly Caveat[]): Warning[] {
+  return caveats.map((caveat) => (typeof caveat === 'string' ? { kind, sentence: caveat } : { kind, ...caveat }));
+}
+
+/** Returns the sentences of the warnings of some kinds. */
+export function warningsOf({ warnings = [] }: Results, ...kinds: readonly Warning['kind'][]): string[] {
+  return warnings.filter(({ kind }) => kinds.includes(kind)).map(({ sentence }) => sentence);
+}
+
 /** The contents of `results.json`. */
 export interface Results {
   readonly valid: Validity;
@@ -328,7 +355,7 @@ export interface Results {
    * Warnings about the run: restarts after crashes, gaps in fault coverage, and features that the
    * cluster lacks. Absent for imported histories.
    */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly Warning[];
   /**
    * For each dependency that several kinds of server can simulate, the kind that this run used,
    * such as `db: installed`.

@@ -141,8 +141,8 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
   for (const text of abbreviate(unproven, maxListed, (fault) => `${describeFault(fault)}: ${describeEffect(fault)}`)) {
     notes.push(['unproven', text]);
   }
-  for (const warning of warnings) {
-    notes.push(['warning', warning]);
+  for (const { sentence } of warnings) {
+    notes.push(['warning', sentence]);
   }
   return notes;
 }

@@ -271,7 +271,7 @@ export function withoutFrame(id: string): string {
 }
 
 /** Replaces what differs between runs: numbers, words with digits, UUIDs and lists of them. */
-function mask(message: string): string {
+export function mask(message: string): string {
   return withoutData(message)
     .replaceAll(/\b[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}\b/gi, '#')
     .replaceAll(/\w+/g, (word) => (/\d/.test(word) ? '#' : word))

@@ -19,6 +19,13 @@ function asReported<T>() {
 const strings = v.array(v.string());
 const numbersByName = v.record(v.string(), v.number());
 
+export const caveat = v.union([v.string(), v.object({ sentence: v.string(), topic: v.string() })]);
+/**
+ * The text of a warning. A sentence that differs between runs, as by a node's name or a time, comes
+ * with a `topic` that does not. A swarm counts the warnings of one topic together.
+ */
+export type Caveat = ValueOf<typeof caveat>;
+
 /**
  * Describes one kind of operation, `f`, for the liveness checks.
  * - `local`: it depends on only one node, so its success does not show that the cluster works.
@@ -108,13 +115,12 @@ export const hardCase = v.object({
   reached: v.boolean(),
   /** Says how the cluster reacted, or else why the situation was not reached. */
   outcome: v.string(),
+  /** Set if the run ended during the attempt. */
+  isOutOfTime: v.optional(v.literal(true)),
   /** The names of the injected faults, in order. Empty if the case was never attempted. */
   faults: strings,
 });
 export type HardCaseValue = ValueOf<typeof hardCase>;
-
-/** A hard case has this outcome if the run had no time to finish it. */
-export const outOfTime = 'the run ended first';
 
 /** A violation of a protocol rule (`checker/protocol.ts`). `entry` is a log index. */
 export const brokenRule = v.object({

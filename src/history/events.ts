@@ -78,7 +78,7 @@ const eventSchemas = {
   /** The final restart cut these nodes' power right after new writes, instead of killing them. */
   'final-power-cut': v.array(v.string()),
   /** Warnings about what the run skipped, because the cluster lacks a feature or is stuck. */
-  'not-tried': v.array(v.string()),
+  'not-tried': v.array(values.caveat),
   /** The nodes' logs were searched for lines that show a failure. */
   'node-logs': values.nodeLogs,
   /** The nodes' traces were checked for violations of Raft's invariants. */

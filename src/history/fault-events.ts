@@ -8,7 +8,7 @@
 
 import * as v from 'valibot';
 import { recordOf } from '../base/value-checks.ts';
-import type { ValueOf } from './event-values.ts';
+import { caveat, type ValueOf } from './event-values.ts';
 import type { NewOperation } from './operation.ts';
 
 const nodes = v.array(v.string());
@@ -89,7 +89,7 @@ const faultEvidence = v.object({
   stillActive: flag,
   unnoticed: lenient(v.literal(true)),
   lostWrites: lenient(v.record(v.string(), v.number())),
-  warnings: texts,
+  warnings: lenient(v.array(caveat)),
   observed: lenient(
     v.object({
       /** The outcome of an action, as in `FaultRecord.action`. */

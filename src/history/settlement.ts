@@ -2,6 +2,7 @@
 
 import * as v from 'valibot';
 import type { ValueOf } from './event-values.ts';
+import { caveat } from './event-values.ts';
 
 const excuse = v.picklist([
   // The run was asked to stop, or another fault began.
@@ -65,7 +66,7 @@ const observation = v.object({
    */
   evidence: v.optional(v.picklist(['timeout', 'attempts', 'last-failures', 'certain'])),
   /** They contain no counts, so that a swarm can group equal ones across runs. */
-  warnings: v.optional(v.array(v.string())),
+  warnings: v.optional(v.array(caveat)),
   /** These three are as in a `CheckerResult`. */
   hasCaveat: v.optional(v.boolean()),
   untested: v.optional(v.boolean()),

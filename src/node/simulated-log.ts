@@ -41,8 +41,8 @@ export const logCorruption: CorruptionObserver = {
     if (!(error instanceof ChaosError) || error.code !== 'corrupt-log') {
       return false;
     }
-    // The message is "PATH PROBLEM (offset N)". Any other message matches no flip.
-    const [, path, offset] = /^(\S+) .*\(offset (\d+)\)$/.exec(error.message) ?? [];
+    // An error that names no place in a file matches no flip.
+    const { path, offset } = error as { readonly path?: string; readonly offset?: number };
     const sector = sectorOf(Number(offset));
     const pointsToFlip = readFlips.some((flip) => flip.path === path && sectorOf(flip.byte) === sector);
     return pointsToFlip && replayLog(files, currentFlips) !== null;

@@ -11,13 +11,19 @@ import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
-import { missedTargets, notTried } from '../checker/health/fault-coverage.ts';
+import { notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { checkedTraces } from '../checker/protocol.ts';
-import { type CheckerResult, checkOutcome, formatList, type HardCaseRecord, type Results } from '../checker/verdict.ts';
+import {
+  type CheckerResult,
+  checkOutcome,
+  formatList,
+  type HardCaseRecord,
+  type Results,
+  warningsOf,
+} from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
-import { outOfTime } from '../history/event-values.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
 import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -57,8 +63,7 @@ export interface RunDigest {
 type CheckLine = RunDigest['checks'][number];
 
 export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisodes(run.operations)): RunDigest {
-  const { test, results, operations } = run;
-  const missed = missedTargets(machinesOf(test.options), results.faults, operations);
+  const { test, results } = run;
   const untested = untestedFaults(test.options, results);
   const unlisted = untested.filter((kind) => test.options.system.unlistedNemeses?.includes(kind));
   const kinds = untested.filter((kind) => !unlisted.includes(kind));
@@ -68,11 +73,11 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     activity: describeActivity(run, episodes),
     checks: checkLines(run),
     errors: describeErrors(results.errors, rulesOf(test.options.system.kind)),
-    warnings: (results.warnings ?? []).filter((warning) => !missed.includes(warning)),
+    warnings: warningsOf(results, 'behaviour', 'unavailable-fault', 'restarts', 'coverage'),
     missedCases: describeMissedCases(results),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
-    notTested: test.options.script === null ? [...untestedSituations(run, missed), ...unlistedGap] : [],
+    notTested: test.options.script === null ? [...untestedSituations(run), ...unlistedGap] : [],
     untestedFaults: test.options.script === null ? kinds : [],
     nextCommand: nextCommand(test, kinds),
   };
@@ -253,7 +258,7 @@ function describeMissedCases({ hardCases = [] }: Results): string[] {
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
   const attempts = new Map<string, HardCaseRecord>();
   for (const attempt of hardCases) {
-    if (!reached.has(attempt.name) && (attempt.outcome !== outOfTime || !attempts.has(attempt.name))) {
+    if (!reached.has(attempt.name) && (!attempt.isOutOfTime || !attempts.has(attempt.name))) {
       attempts.set(attempt.name, attempt);
     }
   }
@@ -278,7 +283,7 @@ export function unavailableNames({ unavailableFaults = [] }: Results): string[] 
   return [...new Set(unavailableFaults.flatMap(({ faults }) => faults))];
 }
 
-function untestedSituations({ test, results, operations }: RunData, missed: readonly string[]): string[] {
+function untestedSituations({ test, results, operations }: RunData): string[] {
   const subjects = notTried(operations, test.options.finalRestart).map(({ subject }) => subject);
   const { progress, 'total-order': totalOrder } = results.checkers;
   return [
@@ -286,7 +291,7 @@ function untestedSituations({ test, results, operations }: RunData, missed: read
     ...(totalOrder?.stats?.['endReads'] === 0 ? ['linearizable reads'] : []),
     ...subjects,
     ...(progress?.untested === true ? ['availability under faults'] : []),
-    ...(missed.length > 0 ? ['hitting every node with each kind of fault'] : []),
+    ...(warningsOf(results, 'missed-target').length > 0 ? ['hitting every node with each kind of fault'] : []),
   ];
 }
 

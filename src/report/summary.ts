@@ -30,7 +30,10 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...faults(results),
     ...list('### Outages without a fault', outages(results)),
     ...list('### Errors', describeErrors(results.errors).map(escapeMarkdown)),
-    ...list('### Warnings', (results.warnings ?? []).map(escapeMarkdown)),
+    ...list(
+      '### Warnings',
+      (results.warnings ?? []).map(({ sentence }) => escapeMarkdown(sentence)),
+    ),
     ...list('### Not tested', (results.notTried ?? []).map(escapeMarkdown)),
     `### Run it again\n\n${codeBlock(test.command)}`,
   ];

@@ -84,6 +84,8 @@ export interface DiagramRow {
   readonly client?: 'request' | 'response';
   /** If the row is about a fault, that fault's index in the report's list of faults. */
   readonly fault?: number;
+  /** The nodes on which that fault has any effect, even if it stops or cuts off none. */
+  readonly touched?: readonly string[] | undefined;
   /**
    * A key for grouping repetitive rows, such as successive election attempts. The diagram shows
    * only the first and last in a series of rows with the same key.

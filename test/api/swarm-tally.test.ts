@@ -57,3 +57,10 @@ it('neither excuses nor hides a fault that the user named', () => {
   expect(tally.status(false)).toBe(exitStatus.unknown);
   expect(tally.warnings().map(({ ineffectiveFault }) => ineffectiveFault)).toEqual(['partition', 'clock']);
 });
+
+it('counts warnings by their topic, and keeps others apart even if only a number differs', () => {
+  const tally = new SwarmTally(2, []);
+  tally.add({ ...killed, warnings: [{ topic: 'damage', sentence: 'n1 is down' }, { sentence: 's3 has no stub' }] });
+  tally.add({ ...killed, warnings: [{ topic: 'damage', sentence: 'n2 is mute' }, { sentence: 'ec2 has no stub' }] });
+  expect(tally.warnings().map(({ runs }) => runs)).toEqual([2, 1, 1]);
+});

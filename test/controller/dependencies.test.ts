@@ -71,7 +71,7 @@ it.each([
 
 it('warns that a dependency was never killed', { tags: 'integration' }, async () => {
   const { results } = await simulated(await loadSystem(shop), 1, { nemeses: ['kill:nodes=n1+n2:at=0.5:for=0.2'] });
-  expect(results.warnings).toContain('ledger was never killed');
+  expect(results.warnings?.map(({ sentence }) => sentence)).toContain('ledger was never killed');
 });
 
 it('kills a dependency only if it guarantees durability, and always partitions it', async () => {

@@ -23,7 +23,7 @@ it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
       expect(first).toMatchObject({ effective: true, hit: [first?.leader] });
       expect(first?.startTime).toBeLessThan(20e9);
     }
-    expect(results.warnings?.join()).not.toContain('leader');
+    expect(results.warnings?.map(({ sentence }) => sentence).join()).not.toContain('leader');
   },
 );
 

@@ -160,10 +160,10 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   ignorePatterns: async (runner) => {
     expect(output(await fullRun(runner), 'n1')).toContain('INVARIANT holds');
     const warning = expect.stringContaining('ignorePatterns');
-    expect((await fullRun(runner)).json.warnings).not.toContainEqual(warning);
+    expect((await fullRun(runner)).json.warnings?.map(({ sentence }) => sentence)).not.toContainEqual(warning);
     const outcome = await runner.probe(`environment: () => ({ PRINT: 'INVARIANT holds' })`);
     expect(kinds(outcome)).toEqual([]);
-    expect(outcome.json.warnings).toContainEqual(warning);
+    expect(outcome.json.warnings?.map(({ sentence }) => sentence)).toContainEqual(warning);
   },
   kind: async ({ probe }) => {
     const failing = (kind: string) => probe(`environment: () => ({ FAIL: '503' }), kind: '${kind}'`);
@@ -204,7 +204,9 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     }`;
     const outcome = await probe(actions, '--nemesis action:fault=none:every=0.2:times=2 --time-limit 20');
     const reason = backend === 'sim' ? 'node.exec cannot run sh in a simulation' : 'sh exited with status 3: no';
-    expect(outcome.json.warnings).toContain(`the action fail never succeeded: ${reason}`);
+    expect(outcome.json.warnings?.map(({ sentence }) => sentence)).toContain(
+      `the action fail never succeeded: ${reason}`,
+    );
     expect(output(outcome, 'n1')?.includes('note echoed')).toBe(backend === 'docker');
     await expectUsageError(probe('actions: { transferLeadershp: () => {} }'), 'transferLeadership');
   },

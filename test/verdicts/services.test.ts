@@ -33,7 +33,9 @@ it.each([
   const { kinds, summary, warnings } = await resultsOf('deployed', style, 'deployment');
   expect(kinds).toEqual(expected);
   expect(summary).toMatch(text);
-  expect(warnings?.includes(abruptExitWarning)).toBe(style === 'ok-abrupt' || style === 'bad-ignores');
+  expect(warnings?.map(({ sentence }) => sentence)?.includes(abruptExitWarning)).toBe(
+    style === 'ok-abrupt' || style === 'bad-ignores',
+  );
 });
 
 it.each([
@@ -91,7 +93,9 @@ it('warns of an overloaded service whose pool times out with a plain 500', () =>
       '--runs-dir',
       folder,
     ]);
-    const warnings = expect.arrayContaining([expect.stringContaining('the load may be too high')]);
+    const warnings = expect.arrayContaining([
+      { kind: 'behaviour', sentence: expect.stringContaining('the load may be too high') },
+    ]);
     expect(JSON.parse(stdout)).toMatchObject({ anomalies: [], valid: true, warnings });
   });
 });

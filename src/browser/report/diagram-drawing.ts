@@ -108,10 +108,9 @@ const markKinds: Partial<Record<DiagramRow['kind'], DiagramStep['kind']>> = { cr
 
 /** Converts the row at `index` to an arrow, or else to a mark on its nodes' lifelines. */
 function diagramStep(rows: readonly DiagramRow[], index: number, lifelineOf: (node: string) => number): DiagramStep {
-  const { kind, nodes, text, from, client, sentNs, timeNs } = rows[index]!;
-  // Some faults, such as a leadership transfer, list no nodes, so fall back to the names in their
-  // description.
-  const names = nodes.length > 0 ? nodes : text.split(/[\s,;]+/);
+  const { kind, nodes, touched = [], text, from, client, sentNs, timeNs } = rows[index]!;
+  // Some faults, such as a leadership transfer, stop or cut off no node.
+  const names = nodes.length > 0 ? nodes : touched;
   const lifelines = names.map(lifelineOf).filter((lifeline) => lifeline !== noLifeline);
   const [node] = lifelines;
 

@@ -4,7 +4,7 @@
 
 import { formatCount, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
-import { type FaultDeclaration } from '../../history/fault-events.ts';
+import type { FaultDeclaration } from '../../history/fault-events.ts';
 import { type FaultRecord, formatList, type HardCaseRecord } from '../verdict.ts';
 
 /**

@@ -7,9 +7,10 @@ import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type FaultRecord, formatList } from '../verdict.ts';
+import { type FaultRecord, formatList, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
+import { affectedNodes } from './timeline.ts';
 
 /** The phrase that describes each fault kind's effect on a node. Other kinds use `hit by NAME`. */
 const faultVerbs: Readonly<Record<string, string>> = {
@@ -37,13 +38,6 @@ export function recordedConnections(history: readonly Operation[]): readonly Nod
 }
 
 /**
- * Returns warnings about what the run skipped because the cluster lacked a feature or was stuck.
- */
-export function skippedFeatures(history: readonly Operation[]): readonly string[] {
-  return eventsOf(history, 'not-tried').flatMap(({ value }) => value);
-}
-
-/**
  * Describes the gaps in a run's fault coverage: fault kinds that never took effect, leaders and
  * nodes that were never hit by an effective fault of a given kind, and links that no fault could
  * cut. `nemeses` lists the requested fault kinds.
@@ -53,63 +47,50 @@ export function coverageWarnings(
   nodes: readonly string[],
   faults: readonly FaultRecord[],
   history: readonly Operation[],
-): readonly string[] {
+): Warning[] {
+  const leaderships = findLeaderships(history);
   // A fault's `leader` is undefined if the nemesis did not look for one, and null if it found none.
   const wasLeaderQueried = faults.some(({ leader }) => leader !== undefined);
-  const sentences = [...new Set(nemeses)].flatMap((nemesis) => {
-    const isEffective = faults.some((fault) => fault.nemesis === nemesis && fault.effective);
-    const gap = faults.some((fault) => fault.nemesis === nemesis) ? 'took effect' : 'was injected';
-    return isEffective ? missedTargets(nodes, faults, history, [nemesis]) : [`no ${nemesis} fault ${gap}`];
+  const isLeaderKnown = leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
+  const byKind = [...new Set(nemeses)].flatMap((nemesis) => {
+    const injected = faults.filter((fault) => fault.nemesis === nemesis);
+    const effective = injected.filter((fault) => fault.effective);
+    return effective.length > 0
+      ? toWarnings('missed-target', missedTargets(nodes, effective, isLeaderKnown ? leaderships : null))
+      : toWarnings('coverage', [`no ${nemesis} fault ${injected.length > 0 ? 'took effect' : 'was injected'}`]);
   });
 
-  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown(faults, findLeaderships(history))) {
-    sentences.push('no node reported being leader, so it is unknown whether a fault hit the leader');
+  const others = nemeses.length > 0 ? uncuttableLinks(history) : [];
+  if (nodes.length > 1 && wasLeaderQueried && !isLeaderKnown) {
+    others.unshift('no node reported being leader, so it is unknown whether a fault hit the leader');
   }
-  if (nemeses.length > 0) {
-    sentences.push(...uncuttableLinks(history));
-  }
-  return [...actionWarnings(faults), ...sentences];
+  return [...toWarnings('coverage', actionWarnings(faults)), ...byKind, ...toWarnings('coverage', others)];
 }
 
 /**
- * Returns a sentence for each kind of fault that never hit some nodes, or never hit the leader.
- * Only faults that took effect count.
+ * Returns a sentence if these faults, all of one kind, never hit some nodes or the leader.
+ * `leaderships` is null if no leader is known.
  */
-export function missedTargets(
+function missedTargets(
   nodes: readonly string[],
-  faults: readonly FaultRecord[],
-  history: readonly Operation[],
-  kinds: readonly string[] = [...new Set(faults.map(({ nemesis }) => nemesis))],
+  ofKind: readonly FaultRecord[],
+  leaderships: readonly Leadership[] | null,
 ): string[] {
-  const leaderships = findLeaderships(history);
-  return kinds.flatMap((nemesis) => {
-    const effective = faults
-      .filter((fault) => fault.nemesis === nemesis && fault.effective)
-      // `hub` is set for a partial partition, such as a bridge or a ring. It cuts off no group
-      // completely, so every node that lost a link counts as hit.
-      .map((fault) => ({ ...fault, hit: fault.hub === undefined ? (fault.hit ?? []) : nodesWith(fault, 'cut') }));
-    const hit = new Set(effective.flatMap((fault) => fault.hit));
-    // Some faults, such as a leadership transfer, do not target particular nodes, so there are no
-    // missed nodes to report.
-    if (hit.size === 0) {
-      return [];
-    }
-
-    const neverTargeted = nodes.filter((node) => !hit.has(node));
-    if (isLeaderKnown(faults, leaderships) && !effective.some((fault) => hitsLeader(fault, leaderships))) {
-      neverTargeted.unshift('the leader');
-    }
-    if (neverTargeted.length === 0) {
-      return [];
-    }
-    const verb = neverTargeted.length === 1 ? 'was' : 'were';
-    const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
-    return [`${formatList(neverTargeted)} ${verb} never ${effect}`];
-  });
-}
-
-function isLeaderKnown(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {
-  return leaderships.length > 0 || faults.some(({ leader }) => typeof leader === 'string');
+  // `hub` is set for a partial partition, such as a bridge or a ring. It cuts off no group
+  // completely, so every node that lost a link counts as hit.
+  const faults = ofKind.map((fault) => (fault.hub === undefined ? fault : { ...fault, hit: nodesWith(fault, 'cut') }));
+  const hit = affectedNodes(faults);
+  const missed = nodes.filter((node) => !hit.has(node));
+  if (leaderships !== null && !faults.some((fault) => hitsLeader(fault, leaderships))) {
+    missed.unshift('the leader');
+  }
+  // Some faults, such as a leadership transfer, do not target particular nodes, and so miss none.
+  if (hit.size === 0 || missed.length === 0) {
+    return [];
+  }
+  const { nemesis } = faults[0]!;
+  const effect = ownValue(faultVerbs, nemesis) ?? `hit by ${nemesis}`;
+  return [`${formatList(missed)} ${missed.length === 1 ? 'was' : 'were'} never ${effect}`];
 }
 
 /**
@@ -125,7 +106,7 @@ function hitsLeader(fault: FaultRecord, leaderships: readonly Leadership[]): boo
   return leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
 }
 
-function uncuttableLinks(history: readonly Operation[]): readonly string[] {
+function uncuttableLinks(history: readonly Operation[]): string[] {
   const outside = recordedConnections(history).filter(({ isOutside }) => isOutside);
   return [...groupBy(outside, ({ to, port }) => `${to}:${port}`)].map(([to, links]) => {
     const nodes = formatList([...new Set(links.map(({ from }) => from))].sort());

@@ -161,9 +161,8 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
   return { valid: true, reason, anomalies: [], stats };
 }
 
-export function logWarnings(suspicious: readonly LogMatch[] = []): string[] {
-  const remedy = 'if that is a failure, add it to failurePatterns; if not, to ignorePatterns';
-  return suspicious.map((match) => `${toAnomaly(match).sentence} (${remedy})`);
+export function describeSuspicious(match: LogMatch): string {
+  return `${toAnomaly(match).sentence} (if that is a failure, add it to failurePatterns; if not, to ignorePatterns)`;
 }
 
 /** Rust prints the message of a panic on the next line. This appends such a line to its match. */

@@ -7,6 +7,7 @@
 //
 // A system that does not recover is invalid, no matter how consistent it is.
 
+import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { SettleCheck } from '../../history/settlement.ts';
@@ -163,6 +164,6 @@ export function recoveredAfterMs({ recovery }: Results['checkers']): number | nu
   return times.length === 0 ? null : Math.max(...times);
 }
 
-export function settleWarnings(history: readonly Operation[]): string[] {
+export function settleWarnings(history: readonly Operation[]): Caveat[] {
   return withoutRepetitions(eventsOf(history, 'settle')).flatMap(({ value }) => value.warnings ?? []);
 }

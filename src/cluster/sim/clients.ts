@@ -146,10 +146,10 @@ export class SimClients {
  * Describes why the simulated process of the clients has ended: a call of `process.exit`, or an
  * error that nothing caught.
  */
-function toClientError(cause: Error, log: string): ChaosError {
+function toClientError(cause: Error & { readonly calledExit?: boolean }, log: string): ChaosError {
   const location = parseStack(cause.stack ?? '').find(isUserCode);
   const locationSuffix = location === undefined ? '' : ` at ${location}`;
-  if (cause.message.endsWith('process.exit was called')) {
+  if (cause.calledExit) {
     return new AbortedError('exited', `a client called process.exit${locationSuffix}`, {
       remedy: 'Throw an error instead of calling process.exit.',
     });

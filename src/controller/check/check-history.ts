@@ -73,9 +73,9 @@ function withNestedKeyWarning(results: Results, history: readonly Operation[]): 
     return results;
   }
 
-  const warning =
+  const sentence =
     'no operation has a key, and objects were compared as whole values; if they contain the key or the result, name its field, as in `--rename value.k=key,value.v=value`';
-  return { ...results, warnings: [...(results.warnings ?? []), warning] };
+  return { ...results, warnings: [{ kind: 'behaviour', sentence }] };
 }
 
 /**

@@ -6,7 +6,9 @@
 // those rounds, because later writes or a restart may hide damage. Its second argument is true if a
 // valid history has only valid prefixes, which then need no check.
 
+import { distinctBy } from '../../base/multimap.ts';
 import { redact } from '../../base/secrets/secrets.ts';
+import { stringify } from '../../base/stringify.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
 import type { Checker } from '../../checker/compose.ts';
 import { checkCorruptResults } from '../../checker/corrupt-results.ts';
@@ -18,9 +20,8 @@ import {
 } from '../../checker/health/crashes.ts';
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { failedRequests, groupErrors, requestsOf, type ServerErrors } from '../../checker/health/failed-requests.ts';
-import { skippedFeatures } from '../../checker/health/fault-coverage.ts';
 import { atEachFinalState, finalRestartIndex } from '../../checker/health/final-restart.ts';
-import { checkLogMatches, logWarnings } from '../../checker/health/log-patterns.ts';
+import { checkLogMatches, describeSuspicious } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
@@ -29,13 +30,16 @@ import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import type { CheckerResult, Results } from '../../checker/verdict.ts';
-import { lastEvent } from '../../history/events.ts';
+import { toWarnings } from '../../checker/verdict.ts';
+import type { Caveat } from '../../history/event-values.ts';
+import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isPrefixClosed } from '../../workload/prefix-closed.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { commonRules, rulesOf } from '../kinds.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
+import { mask } from '../signature.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
@@ -106,7 +110,17 @@ export function checkRun(
     notTried: shortfalls.notTried?.(),
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
     errors: groupErrors(failures, finalRestartIndex(history)),
-    warnings: [...(ofKind?.warnings ?? []), ...hangs.warnings, ...collectWarnings(spec, history, results)],
+    warnings: [
+      ...toWarnings('behaviour', [
+        ...(ofKind?.warnings ?? []),
+        ...hangs.warnings,
+        ...observedCaveats(history, results),
+      ]),
+      ...toWarnings('unavailable-fault', (spec.unavailableFaults ?? []).map(describeUnavailable)),
+      ...toWarnings('coverage', uncheckedRules(history)),
+      ...toWarnings('restarts', restartWarnings(history)),
+      ...shortfalls.warnings(results.faults),
+    ],
   };
 }
 
@@ -147,29 +161,20 @@ function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine:
   return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, startMs), history);
 }
 
-function collectWarnings(spec: RunSpec, history: readonly Operation[], { anomalies, faults }: Results): string[] {
+function observedCaveats(history: readonly Operation[], { anomalies, faults }: Results): Caveat[] {
   const areTwoLeadersProven = anomalies.some(({ kind }) => kind === 'election-safety');
   const twoLeaders = areTwoLeadersProven ? [] : twoLeaderWarnings(history);
+  const suspicious = lastEvent(history, 'node-logs')?.value.suspicious ?? [];
+  const ofFaults = faults.flatMap(({ warnings = [] }) => warnings);
 
   return [
-    ...twoLeaders,
-    ...(spec.unavailableFaults ?? []).map(describeUnavailable),
-    ...logWarnings(lastEvent(history, 'node-logs')?.value.suspicious),
+    ...twoLeaders.map((sentence) => ({ sentence, topic: 'two-leaders' })),
+    ...suspicious.map((line) => ({ sentence: describeSuspicious(line), topic: mask(line.text) })),
     ...settleWarnings(history),
     ...slowRecoveryWarnings(history),
-    ...new Set(faults.flatMap(({ warnings = [] }) => warnings)),
-    ...singleRunWarnings(spec, history, faults),
-    ...skippedFeatures(history),
+    ...distinctBy(ofFaults, stringify),
+    ...eventsOf(history, 'not-tried').flatMap(({ value }) => value),
   ];
-}
-
-/**
- * Returns the warnings that a swarm omits for its individual runs. In a swarm, other runs cover
- * what one run has missed, and node restarts are reported once for all runs.
- */
-export function singleRunWarnings(spec: RunSpec, history: readonly Operation[], faults: Results['faults']): string[] {
-  const shortfalls = shortfallsOf(spec, history, new MachineLoad(history, delayToleranceOf(spec)));
-  return [...uncheckedRules(history), ...restartWarnings(history), ...shortfalls.warnings(faults)];
 }
 
 /** A failover may need several elections, because votes can split. */

@@ -9,6 +9,7 @@ import type { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import type { CheckerResult, FaultRecord, Results } from '../../checker/verdict.ts';
+import { toWarnings, type Warning } from '../../checker/verdict.ts';
 import { findMalformedEvent, isEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -24,7 +25,7 @@ interface Shortfalls {
   requireLoad(progress: CheckerResult): CheckerResult;
   /** Says why these faults are not the requested ones, or returns null if they are. */
   missingFaults(faults: readonly FaultRecord[]): string | null;
-  warnings(faults: readonly FaultRecord[]): string[];
+  warnings(faults: readonly FaultRecord[]): Warning[];
   notTried?(): string[];
 }
 
@@ -37,7 +38,7 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
     requireLoad: (progress) => requireMinSuccesses(progress, requestedLoad(spec, history, machine)),
     missingFaults: (faults) => describeMissingFaults(spec, history, faults),
     warnings: (faults) => [
-      ...missedRateWarnings(history, spec.rate, machine),
+      ...toWarnings('coverage', missedRateWarnings(history, spec.rate, machine)),
       ...coverageWarnings([...requested, ...faults.map(({ nemesis }) => nemesis)], machinesOf(spec), faults, history),
     ],
     notTried: () => notTried(history, spec.finalRestart).map(({ line }) => line),

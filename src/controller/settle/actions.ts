@@ -88,7 +88,12 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
     if (isExcused && !isCutShort) {
       return {
         gaps: [],
-        warnings: [`the action ${name} did not work in the closing phase, which may be normal: ${error}`],
+        warnings: [
+          {
+            topic: `action ${name}`,
+            sentence: `the action ${name} did not work in the closing phase, which may be normal: ${error}`,
+          },
+        ],
       };
     }
 

@@ -34,7 +34,7 @@ export function finalChecksHold(run: Run): Condition {
       } else if (result.value.count > 0) {
         const { count, quotes } = result.value;
         const sentence = `The final check "${name}" found ${plural(count, 'violation')}: ${quotes}.`;
-        gaps.push({ kind: 'final-check', sentence, details: { check: name, violations: count } });
+        gaps.push({ kind: 'final-check', sentence, details: { check: name, violations: count, quotes } });
       } else {
         open.delete(name);
       }

@@ -295,7 +295,10 @@ class StreakSearch implements ClosingLoad {
     const when = hasCaveat ? `after ${plural(this.#failures.length, 'more failure')}` : 'then';
     const warnings = [
       ...(this.pace === 'serial' || this.pace === 'light' ? [reducedLoadWarning] : []),
-      ...[...nodes].map((node) => `${node} served only probes and final reads after the faults`),
+      ...[...nodes].map((node) => ({
+        topic: 'untested-node',
+        sentence: `${node} served only probes and final reads after the faults`,
+      })),
       ...[...kinds].map((f) => `no ${f} succeeded in the closing phase, so its recovery was not tested`),
     ];
     return { gaps: [], summary: `${when} ${plural(served, 'operation')} in a row were served`, hasCaveat, warnings };

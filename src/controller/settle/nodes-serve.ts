@@ -105,7 +105,9 @@ class Recovery {
 
     const allSilent = nodes.flatMap((node) => this.#silent.filter((each) => each.node === node));
     const silent = allSilent.filter(({ node }) => run.requiredNodes.includes(node) || node === this.#unreplaced);
-    const warnings = allSilent.filter((each) => !silent.includes(each)).map(describeDamage);
+    const warnings = allSilent
+      .filter((each) => !silent.includes(each))
+      .map((each) => ({ topic: 'damage', sentence: describeDamage(each) }));
     const common = { isLast: true, warnings, stats: { answeredAfterMs: this.#answeredAfterMs, membersAfterMs } };
 
     // The others may need a half-replaced node for a majority, so its exit excuses their silence.

@@ -15,6 +15,7 @@ import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { Maintenance } from '../../cluster/maintenance.ts';
 import { plannedNodes, runAdmin } from '../../cluster/membership.ts';
+import type { Caveat } from '../../history/event-values.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
 import { hasExitedByItself } from './outage.ts';
@@ -105,7 +106,7 @@ class Replacement {
   #isBusy = false;
   #requestCount = 0;
   /** Describes the last time that the new node exited while joining. This becomes a warning. */
-  #joinExit: string | undefined;
+  #joinExit: Caveat | undefined;
   /** The commit index that the new node must reach. */
   #goalIndex: number | undefined;
 
@@ -138,7 +139,7 @@ class Replacement {
    * Warns if the new node exited or was slow to join. Neither fails the run, because the cause may
    * be another fault and not a bug.
    */
-  warnings(): string[] {
+  warnings(): Caveat[] {
     const late = `a replacement was still at its step "${this.step}" when its fault ended, and had to go on afterwards`;
     return [this.#joinExit ?? [], this.step === 'done' ? [] : late].flat();
   }
@@ -221,7 +222,10 @@ class Replacement {
     if (hasExitedByItself({ exitCode })) {
       const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
       this.obstacle = `it ${detail}, last output: ${output}`;
-      this.#joinExit = `${node} ${detail} while it joined, and was started again: ${output}`;
+      this.#joinExit = {
+        topic: 'join-exit',
+        sentence: `${node} ${detail} while it joined, and was started again: ${output}`,
+      };
       this.#evidence.add(`started again, as it ${detail}`);
       await cluster.restart(node);
       return false;

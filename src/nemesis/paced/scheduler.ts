@@ -14,7 +14,6 @@ import { present } from '../../base/assert.ts';
 import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
-import { outOfTime } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { split } from '../faults/partition-shapes.ts';
@@ -37,7 +36,7 @@ const overtimeFaultMs = 1000;
 const maxFailedRecoveries = 2;
 
 /** The result of a hard case that the run had no time to finish. */
-const outOfTimeResult = missed(outOfTime);
+const outOfTimeResult = missed('the run ended first');
 
 export class PacedScheduler {
   readonly #ports: FaultDeps;
@@ -277,13 +276,21 @@ export class PacedScheduler {
     await this.#healAll();
 
     const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
-    endEvent(record, 'hard-case', { name, title, reached, outcome: result.outcome, faults });
+    endEvent(record, 'hard-case', {
+      name,
+      title,
+      reached,
+      outcome: result.outcome,
+      isOutOfTime: result === outOfTimeResult || undefined,
+      faults,
+    });
     // If the leader has to be guessed, any node may be the right guess, so allow retries for each.
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
     // A case may stall just because the host is busy. If the cluster recovers with more time,
     // report that the case was not completed.
     if (result.kind === 'stalled' && !(await this.#staysStuck())) {
-      recordEvent(record, 'not-tried', [`the hard case "${title}" stalled before its end: ${result.outcome}`]);
+      const sentence = `the hard case "${title}" stalled before its end: ${result.outcome}`;
+      recordEvent(record, 'not-tried', [{ sentence, topic: `stalled ${name}` }]);
     }
   }
 

@@ -26,7 +26,7 @@ function fileKind(magic: string, code: string, explanation: string): FileKind {
     magic,
     version: 3,
     corruptionError: (path, offset, problem) =>
-      new ChaosError(code, `${path} ${problem} (offset ${offset})`, { remedy }),
+      Object.assign(new ChaosError(code, `${path} ${problem} (offset ${offset})`, { remedy }), { path, offset }),
   };
 }
 

@@ -10,7 +10,7 @@ import { externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
 import type { NodeCrashValue, NodeRole } from '../../history/event-values.ts';
-import { nodesWith } from '../../history/fault-events.ts';
+import { nodesOf, nodesWith } from '../../history/fault-events.ts';
 import { indicesOf, type Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
@@ -90,7 +90,7 @@ export class ExplanationBuilder {
     }
     const kind = nodesWith(fault, 'down').length > 0 ? 'crash' : 'event';
     const text = `Fault ${faultId(index)} begins: ${nemesis} ${description}`;
-    this.#addRow({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index });
+    this.#addRow({ timeNs: startTime, kind, nodes: hit, text, priority: 2, fault: index, touched: touchedBy(fault) });
   }
 
   addFaultEnd(fault: FaultRecord, index: number, timeNs: number): void {
@@ -103,7 +103,7 @@ export class ExplanationBuilder {
     }
     const kind = nodesWith(fault, 'down').length > 0 ? 'start' : 'event';
     const text = `Healing of fault ${faultId(index)} begins: ${nemesis} ${description}`;
-    this.#addRow({ timeNs, kind, nodes: hit, text, priority: 2, fault: index });
+    this.#addRow({ timeNs, kind, nodes: hit, text, priority: 2, fault: index, touched: touchedBy(fault) });
   }
 
   addFinalPowerCut(nodes: readonly string[], timeNs: number): void {
@@ -332,4 +332,8 @@ export class ExplanationBuilder {
       remaining--;
     }
   }
+}
+
+function touchedBy({ effects = [] }: FaultRecord): string[] {
+  return [...new Set(effects.flatMap(nodesOf))];
 }

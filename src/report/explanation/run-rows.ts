@@ -129,6 +129,6 @@ class NearestRows {
  * as many.
  */
 export function packRows(rows: readonly DiagramRow[]): string {
-  const shown = rows.map(({ isCited, ...row }) => row);
+  const shown = rows.map(({ isCited, write, ...row }) => row);
   return gzipSync(JSON.stringify(shown), { level: 4 }).toString('base64');
 }

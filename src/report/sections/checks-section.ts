@@ -5,8 +5,8 @@ import {
   checkOutcome,
   formatList,
   type Results,
+  warningsOf,
 } from '../../checker/verdict.ts';
-import { describeUnavailable } from '../../controller/scenarios/unavailable-faults.ts';
 import { type RunDigest, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
@@ -33,24 +33,18 @@ export function checkLine(outcome: CheckOutcome, name: string, text: string): Ht
 
 /** Lists the run's warnings, and all that it did not test. */
 export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
-  const { warnings = [], notTried = [] } = results;
-  const unavailable = (results.unavailableFaults ?? []).map(describeUnavailable);
+  const { notTried = [] } = results;
   const kinds = untestedFaults(test.options, results);
   return [
     // The kind of server that simulated each dependency, such as `db: installed`.
     noteList('Servers', results.servers ?? []),
-    noteList(
-      'Warnings',
-      digest.warnings.filter((warning) => !unavailable.includes(warning)),
-    ),
+    noteList('Warnings', warningsOf(results, 'behaviour', 'restarts', 'coverage')),
     noteList('Not tested', [
-      ...unavailable,
+      ...warningsOf(results, 'unavailable-fault'),
       ...digest.missedCases,
       ...notTried,
       ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
-      // The digest, the run's short summary, omits the warnings about nodes that a kind of fault
-      // never hit. Those describe gaps in the test, so they are listed here.
-      ...warnings.filter((warning) => !digest.warnings.includes(warning)),
+      ...warningsOf(results, 'missed-target'),
     ]),
   ];
 }

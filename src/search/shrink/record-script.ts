@@ -2,8 +2,7 @@
 // none can be removed without changing the rest. A script lists them, and can be edited.
 
 import { stringify } from '../../base/stringify.ts';
-import type { Results } from '../../checker/verdict.ts';
-import { type Anomaly } from '../../checker/verdict.ts';
+import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';

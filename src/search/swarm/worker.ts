@@ -5,8 +5,13 @@ import { AbortedError, asChaosError, UsageError } from '../../base/errors.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
-import { type ErrorGroup, firstOfEachKind, type OutcomeCounts, type Validity } from '../../checker/verdict.ts';
-import { singleRunWarnings } from '../../controller/check/check-run.ts';
+import {
+  type ErrorGroup,
+  firstOfEachKind,
+  type OutcomeCounts,
+  type Validity,
+  type Warning,
+} from '../../checker/verdict.ts';
 import { type Signature, signaturesOf } from '../../controller/signature.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { type Definitions, systemOf } from '../../controller/spec/definitions.ts';
@@ -40,7 +45,7 @@ export interface SwarmRun {
   readonly isUsageError?: true;
   readonly summary: string;
   /** The run's warnings, except for gaps in fault coverage, which the swarm's other runs fill. */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly Omit<Warning, 'kind'>[];
   /** For each kind of fault that was injected, whether it took effect at least once. */
   readonly faultKinds?: Readonly<Record<string, boolean>>;
   /**
@@ -96,7 +101,6 @@ async function simulateAndSummarize(
   const { operations, results, ...run } = await simulateRun(options, definitions);
   const { valid, summary, faults } = results;
   const { ok, fail, info } = results.stats;
-  const omitted = singleRunWarnings(options, operations, faults);
   const tookEffect = (kind: string) => faults.some(({ nemesis, effective }) => nemesis === kind && effective);
   const rareStates = (observerHooksOf(systemOf(options, definitions)).rareStates ?? []).filter((name) =>
     run.reachedStates.includes(name),
@@ -108,8 +112,8 @@ async function simulateAndSummarize(
     ...run,
     operations: withHistory ? operations : undefined,
     warnings: [
-      ...(hasRestarts(results) ? [restartsWarning] : []),
-      ...(results.warnings ?? []).filter((warning) => !omitted.includes(warning)),
+      ...(hasRestarts(results) ? [{ sentence: restartsWarning }] : []),
+      ...(results.warnings ?? []).filter(({ kind }) => kind === 'behaviour'),
     ],
     faultKinds: Object.fromEntries(faults.map(({ nemesis }) => [nemesis, tookEffect(nemesis)])),
     outcomes: { ok, fail, info },

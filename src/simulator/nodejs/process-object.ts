@@ -66,7 +66,7 @@ export function createProcessObject(simProcess: SimProcess, startup: ProgramStar
       if (code !== undefined) {
         simProcess.exitCode = code;
       }
-      simProcess.exit('process.exit was called');
+      simProcess.exit('process.exit was called', { calledExit: true });
       throw new ProcessExitError('process.exit was called');
     },
     reallyExit: (code = 0) => terminate(`the program exited with status ${code}: process.reallyExit was called`),

@@ -430,7 +430,7 @@ export class SimProcess {
   }
 
   /** Exits the program like `process.exit`, calling its `exit` listeners first. */
-  exit(reason: string): void {
+  exit(reason: string, { calledExit = false } = {}): void {
     // Note which line of code is exiting. `#traceShutdown` retrieves it with `recall`.
     this.callSites?.remember(this);
     try {
@@ -444,7 +444,9 @@ export class SimProcess {
       return;
     }
     const { exitCode = 0 } = this;
-    this.terminate(Object.assign(new Error(`the program exited with status ${exitCode}: ${reason}`), { exitCode }));
+    this.terminate(
+      Object.assign(new Error(`the program exited with status ${exitCode}: ${reason}`), { exitCode, calledExit }),
+    );
   }
 
   /** Terminates the process immediately, without notifying the program. */

@@ -23,17 +23,17 @@ it('names the leader and the nodes that no fault of a kind affected', () => {
     fault('partition', ['n2'], 'n2'),
     fault('partition', ['n1', 'n3'], 'n1'),
   ];
-  expect(coverageWarnings(['partition', 'kill'], nodes, faults, [])).toMatchSnapshot();
+  expect(sentencesOf(['partition', 'kill'], nodes, faults, [])).toMatchSnapshot();
 });
 
 it('is empty if faults affected all of them', () => {
   const faults = nodes.map((node) => fault('pause', [node], 'n1'));
-  expect(coverageWarnings(['pause'], nodes, faults, [])).toEqual([]);
+  expect(sentencesOf(['pause'], nodes, faults, [])).toEqual([]);
 });
 
 it('ignores faults without effect, and names kinds that never had any', () => {
   const faults = [fault('kill', ['n1'], 'n1', false), fault('disk', nodes, 'n2')];
-  expect(coverageWarnings(['kill', 'disk', 'power'], nodes, faults, [])).toEqual([
+  expect(sentencesOf(['kill', 'disk', 'power'], nodes, faults, [])).toEqual([
     'no kill fault took effect',
     'no power fault was injected',
   ]);
@@ -41,8 +41,8 @@ it('ignores faults without effect, and names kinds that never had any', () => {
 
 it('warns that no node reported being leader, but only if roles were recorded', () => {
   const warning = 'no node reported being leader, so it is unknown whether a fault hit the leader';
-  expect(coverageWarnings(['kill'], nodes, [fault('kill', nodes, null)], [])).toEqual([warning]);
-  expect(coverageWarnings(['kill'], nodes, [fault('kill', nodes, undefined)], [])).toEqual([]);
+  expect(sentencesOf(['kill'], nodes, [fault('kill', nodes, null)], [])).toEqual([warning]);
+  expect(sentencesOf(['kill'], nodes, [fault('kill', nodes, undefined)], [])).toEqual([]);
 });
 
 it('uses the observed leader instead of the one that the nemesis recorded', () => {
@@ -57,7 +57,7 @@ it('uses the observed leader instead of the one that the nemesis recorded', () =
     ];
   };
   const others = (node: string) => nodes.filter((each) => each !== node).join(' and ');
-  const warningsFor = (faults: readonly FaultRecord[]) => coverageWarnings(['partition'], nodes, faults, history);
+  const warningsFor = (faults: readonly FaultRecord[]) => sentencesOf(['partition'], nodes, faults, history);
   expect(warningsFor(cut(20, 'n1', null))).toEqual([`${others('n1')} were never cut off`]);
   expect(warningsFor(cut(70, 'n1', 'n1'))).toMatchSnapshot();
   expect(warningsFor(cut(52, 'n1', 'n1'))).toMatchSnapshot();
@@ -72,15 +72,19 @@ it('names the links that no fault can cut, once for all nodes', () => {
   ];
   const history: Operation[] = [{ index: 0, type: 'info', process: 'nemesis', f: 'connections', value }];
   const faults = [fault('kill', nodes, undefined)];
-  expect(coverageWarnings(['kill'], nodes, faults, history)).toMatchSnapshot();
-  expect(coverageWarnings([], nodes, [], history)).toEqual([]);
+  expect(sentencesOf(['kill'], nodes, faults, history)).toMatchSnapshot();
+  expect(sentencesOf([], nodes, [], history)).toEqual([]);
 });
 
 it('counts every node that lost a link in a ring or a bridge as cut off', () => {
   const five = ['n1', 'n2', 'n3', 'n4', 'n5'];
   const base = { nemesis: 'partition', hub: 'n1', startTime: 0, effective: true, evidence: [], operations: [] };
   const warnings = (links: readonly Link[]) =>
-    coverageWarnings(['partition'], five, [{ ...base, description: '', effects: [{ kind: 'cut', links }] }], []);
+    sentencesOf(['partition'], five, [{ ...base, description: '', effects: [{ kind: 'cut', links }] }], []);
   expect(warnings(cutLinks('ring', [five]))).toEqual([]);
   expect(warnings(cutLinks('bridge', [['n2'], ['n1', 'n3'], ['n4', 'n5']]))).toEqual(['n1 and n3 were never cut off']);
 });
+
+function sentencesOf(...args: Parameters<typeof coverageWarnings>): string[] {
+  return coverageWarnings(...args).map(({ sentence }) => sentence);
+}

@@ -35,7 +35,7 @@ it.each([
 ])('a supervisor restarts a simulated program that fails %s, and the verdict warns', async (_when, code, warning) => {
   const { results } = await supervised(code);
   expect(results.anomalies).toEqual([]);
-  expect(results.warnings).toEqual([expect.stringMatching(warning)]);
+  expect(results.warnings?.map(({ sentence }) => sentence)).toEqual([expect.stringMatching(warning)]);
 });
 
 it.each([

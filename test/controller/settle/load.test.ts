@@ -97,7 +97,9 @@ describe('a correct store', () => {
   it('gets a warning if it stays slow', async () => {
     const { valid, warnings } = await runStore('ok-slow', { workload: 'unique-ids' });
     expect(valid).toBe(true);
-    expect(warnings).toContainEqual(expect.stringMatching(/^generate stayed 10 times slower/));
+    expect(warnings?.map(({ sentence }) => sentence)).toContainEqual(
+      expect.stringMatching(/^generate stayed 10 times slower/),
+    );
   });
 
   it.each([
@@ -106,6 +108,6 @@ describe('a correct store', () => {
   ])('may have many %s conflicts', async (_, expectedErrors, isReduced) => {
     const { valid, warnings, stats } = await runStore('ok-conflicts', { workload: 'unique-ids' }, { expectedErrors });
     expect(stats.info).toBeGreaterThan(20);
-    expect([valid, warnings?.some((warning) => warning.includes('reduced load'))]).toEqual([true, isReduced]);
+    expect([valid, warnings?.some(({ sentence }) => sentence.includes('reduced load'))]).toEqual([true, isReduced]);
   });
 });

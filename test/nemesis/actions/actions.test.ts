@@ -35,7 +35,9 @@ it('is unknown if no requested fault was injected during an action', () =>
   withDirectory(async (directory) => {
     const { valid, warnings } = await resultsOf(argsOf('sim', 'ok-plain', 'action:before=rename *:nth=2', directory));
     expect(valid).toBe('unknown');
-    expect(warnings).toContainEqual(expect.stringContaining('never reached a breakpoint'));
+    expect(warnings?.map(({ sentence }) => sentence)).toContainEqual(
+      expect.stringContaining('never reached a breakpoint'),
+    );
   }));
 
 it('keeps checking availability during actions without faults', () =>

@@ -24,7 +24,9 @@ it('does each kind of damage, and all nemeses hit the same minority', { tags: 'i
 it('lets a damaged node refuse to start, and reports it', { tags: 'integration' }, async () => {
   const { valid, warnings, evidence } = await runMirrors('damaged', 'ok-fail-stop', `${flips}:nodes=n2`);
   expect([valid, evidence]).toEqual([true, expect.stringContaining('n2: repaired')]);
-  expect(warnings).toContainEqual(expect.stringMatching(/n2 refuses to start.*checksum mismatch/));
+  expect(warnings?.map(({ sentence }) => sentence)).toContainEqual(
+    expect.stringMatching(/n2 refuses to start.*checksum mismatch/),
+  );
 });
 
 it('finds data that the damage has invented', { tags: 'integration' }, async () => {

@@ -16,7 +16,7 @@ it.each([
   ['partition:nodes=n3:at=1.8:for=2', /started again.*has joined/s],
 ])('repeats the step that fails under %s', async (fault, pattern) => {
   const { valid, evidence, warnings } = await runMirrors('replaced', 'ok-plain', `${replaceN3},${fault}`);
-  expect(/while it joined/.test(String(warnings))).toBe(fault.startsWith('partition'));
+  expect(/while it joined/.test(String(warnings?.map(({ sentence }) => sentence)))).toBe(fault.startsWith('partition'));
   expect([valid, evidence]).toEqual([true, expect.stringMatching(pattern)]);
 });
 

@@ -20,7 +20,7 @@ async function simulate(style: string, nemesis: string, expectedErrors: RegExp[]
   const { results } = await simulateRun(options, { system: system.definition });
   return {
     hangs: results.anomalies.filter(({ kind }) => kind === 'hang').length,
-    isWarned: results.warnings?.some((warning) => warning.includes('backend:3000 was half-open')),
+    isWarned: results.warnings?.some(({ sentence }) => sentence.includes('backend:3000 was half-open')),
   };
 }
 
@@ -43,7 +43,9 @@ it('reports that it cannot distinguish a hang from a wait in a workload that may
   const system = await loadSystem(module);
   const spec = specOf({ backend: 'sim', system, workload: 'queue', timeLimitMs: 3000, rate: 20, nemeses: [] }, 1);
   const { results } = await simulateRun(spec, { system: system.definition });
-  expect(results.warnings).toContainEqual(expect.stringContaining('not checked for hangs'));
+  expect(results.warnings?.map(({ sentence }) => sentence)).toContainEqual(
+    expect.stringContaining('not checked for hangs'),
+  );
 });
 
 it.each([
