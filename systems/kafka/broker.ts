@@ -5,7 +5,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import * as kafka from '@platformatic/kafka';
 import { Refused, type TestedNode } from 'raft-chaos';
 import { visibleRecords } from './records.ts';
-import type { Transaction } from './transactions.ts';
 
 const timeoutMs = 9000;
 const maxFetchBytes = 64 * 1024;
@@ -18,6 +17,17 @@ const notReadyYet = ['CONCURRENT_TRANSACTIONS', 'COORDINATOR_LOAD_IN_PROGRESS'];
 
 /** This version selects the transaction protocol that transactions.ts describes. */
 const produceV12 = withVersion(kafka.produceV9, 12);
+
+export interface Producer {
+  readonly producerId: bigint;
+  readonly producerEpoch: number;
+}
+
+export interface Transaction extends Producer {
+  readonly transactionalId: string;
+  /** The next sequence number of each `TOPIC:PARTITION`. */
+  readonly sequences: kafka.NumericMap;
+}
 
 export type Isolation = 'READ_COMMITTED' | 'READ_UNCOMMITTED';
 

@@ -1,8 +1,7 @@
 import type { PolledRecords } from 'raft-chaos';
-import type { Isolation } from './broker.ts';
+import type { Isolation, Transaction } from './broker.ts';
 import type { Connections } from './connections.ts';
 import { GroupMember } from './group-member.ts';
-import type { Transaction } from './transactions.ts';
 
 /** A consumer that fetches from its home broker's replicas, and any other topic from its leader. */
 export class Consumer {

@@ -1,9 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import * as kafka from '@platformatic/kafka';
 import { Refused } from 'raft-chaos';
-import { hasCode, withVersion } from './broker.ts';
+import { hasCode, type Transaction, withVersion } from './broker.ts';
 import type { Connections } from './connections.ts';
-import type { Transaction } from './transactions.ts';
 
 const groupId = 'raft-chaos';
 const rebalanceTimeoutMs = 3000;

@@ -4,21 +4,11 @@
 
 import { randomUUID } from 'node:crypto';
 import * as kafka from '@platformatic/kafka';
+import type { Producer, Transaction } from './broker.ts';
 import type { Connections } from './connections.ts';
 
 /** The transaction of a closed client holds up `read_committed` consumers for this long. */
 const transactionTimeoutMs = 3000;
-
-interface Producer {
-  readonly producerId: bigint;
-  readonly producerEpoch: number;
-}
-
-export interface Transaction extends Producer {
-  readonly transactionalId: string;
-  /** The next sequence number of each `TOPIC:PARTITION`. */
-  readonly sequences: kafka.NumericMap;
-}
 
 /** The transactions of one client, which has its own transactional id. */
 export class Transactions {
