@@ -4,7 +4,7 @@ import type { Application } from './driver/application-queue.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
 import { databaseMismatchError, RaftError } from './errors.ts';
 import type { Effect, Event } from './protocol/events.ts';
-import { leaderOf, type State } from './protocol/state.ts';
+import type { State } from './protocol/state.ts';
 import { Waiters } from './requests/waiters.ts';
 
 /**
@@ -84,9 +84,7 @@ export class StoredPositionCheck {
     }
 
     this.#committedPosition = state.applied.position;
-    // A log written before log IDs existed has none. Skip the ID check in that case, or the node
-    // would wait forever.
-    this.#isLogChecked ||= logId !== null || (leaderOf(state) !== null && state.commitIndex > 0);
+    this.#isLogChecked ||= logId !== null;
     this.#waiters.check();
   }
 
