@@ -53,6 +53,11 @@ const files = readdirSync(source, { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))
   .map((name) => name.split(sep).join('/'));
 
+/** Like `files`, these are relative to `src`. */
+const systemFiles = readdirSync(resolve(source, '../systems'), { recursive: true, encoding: 'utf8' })
+  .filter((name) => /\.(ts|mjs)$/.test(name))
+  .map((name) => `../systems/${name.split(sep).join('/')}`);
+
 const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' }).filter((name) =>
   name.endsWith('.test.ts'),
 );
@@ -173,7 +178,7 @@ describe('layers', () => {
       }
       done.add(file);
     };
-    for (const file of files) {
+    for (const file of [...files, ...systemFiles]) {
       visit(file, []);
     }
   });
@@ -199,6 +204,29 @@ describe('services', () => {
     const generic = outside.filter((file) => /^(planning|controller|search|report|api|nightly|cli)\//.test(file));
     const subject = /cron|stub|5xx|http-?errors|late-?writes|onShutdown|handlesSigterm/i;
     expect(generic.filter((file) => subject.test(sourceOf(file)))).toEqual([]);
+  });
+});
+
+describe('dependencies', () => {
+  it('are used only through their entry points', () => {
+    const packages = Object.keys(JSON.parse(pageAt('package.json')).dependencies);
+    // If a package lists its `exports`, Node.js itself refuses all other paths.
+    const unguarded = packages.filter((name) => !JSON.parse(pageAt(`node_modules/${name}/package.json`)).exports);
+    expect(unguarded).toEqual(expect.arrayContaining(['testcontainers', 'undici']));
+
+    const innerPath = new RegExp(`['"\`](${unguarded.join('|')})/(?!package\\.json)`);
+    expect([...files, ...systemFiles].filter((file) => innerPath.test(sourceOf(file)))).toEqual([]);
+  });
+
+  it('have the protected members of a Testcontainers container read in one file', () => {
+    const declarations = pageAt('node_modules/testcontainers/build/generic-container/generic-container.d.ts');
+    const members = declarations.match(/(?<=(private|protected) (readonly )?)\w+/g) ?? [];
+    // The compiler allows such access only in brackets.
+    const readers = files.filter((file) => {
+      const text = sourceOf(file);
+      return members.some((member) => text.includes(`['${member}']`)) && /container/i.test(text);
+    });
+    expect(readers).toEqual(['cluster/docker/testcontainer.ts']);
   });
 });
 

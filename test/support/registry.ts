@@ -1,3 +1,4 @@
+import { text } from 'node:stream/consumers';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { podImages } from '../../src/cluster/docker/images/images.ts';
 import { raft } from '../../src/node/raft.ts';
@@ -8,6 +9,8 @@ const passwordFile = 'tester:$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4U
 
 export interface Registry {
   readonly address: string;
+  /** Damages the stored layers, so that a pull fails only after its download has begun. */
+  corruptLayers(): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -36,5 +39,10 @@ export async function startRegistry({ isPrivate = false } = {}): Promise<Registr
     const output = await container.logs({ stdout: true, stderr: true });
     return /listening on ([\d.:]+)/.exec(`${output}`)?.[1] ?? null;
   });
-  return { address, stop: () => container.remove({ force: true }) };
+  const corruptLayers = async (): Promise<void> => {
+    const script = 'for blob in $(find /data -name data); do gzip -t $blob && echo damage 1<>$blob; done';
+    const command = await container.exec({ Cmd: ['sh', '-c', script], AttachStdout: true });
+    await text(await command.start({}));
+  };
+  return { address, corruptLayers, stop: () => container.remove({ force: true }) };
 }

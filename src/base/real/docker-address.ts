@@ -26,10 +26,9 @@ export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): 
     return { DOCKER_HOST };
   }
 
-  const configFolder = configFolderOf(environment);
-  const context = DOCKER_CONTEXT || readJson(join(configFolder, 'config.json'))['currentContext'] || 'default';
+  const context = DOCKER_CONTEXT || readDockerConfig(environment)['currentContext'] || 'default';
   if (context !== 'default') {
-    return readContext(join(configFolder, 'contexts'), String(context));
+    return readContext(join(configFolderOf(environment), 'contexts'), String(context));
   }
 
   const inRuntimeFolder = (path: string) => (XDG_RUNTIME_DIR ? [join(XDG_RUNTIME_DIR, path)] : []);
@@ -48,13 +47,18 @@ export function findDockerEngine(environment: NodeJS.ProcessEnv = process.env): 
 
 /** Returns the build arguments that `docker build` adds for the `proxies` of its configuration. */
 export function dockerProxies(environment: NodeJS.ProcessEnv = process.env): Readonly<Record<string, string>> {
-  const byEngine = recordOf(readJson(join(configFolderOf(environment), 'config.json'))['proxies']);
+  const byEngine = recordOf(readDockerConfig(environment)['proxies']);
   const proxies = recordOf(byEngine[environment['DOCKER_HOST'] ?? ''] ?? byEngine['default']);
   const entries = ['http', 'https', 'ftp', 'no', 'all'].flatMap((kind) => {
     const value = proxies[`${kind}Proxy`];
     return value ? [`${kind}_proxy`, `${kind.toUpperCase()}_PROXY`].map((name) => [name, value]) : [];
   });
   return Object.fromEntries(entries);
+}
+
+/** The fields of Docker's `config.json`. There are none if the file is missing or invalid. */
+export function readDockerConfig(environment: NodeJS.ProcessEnv = process.env): Readonly<Record<string, unknown>> {
+  return readJson(join(configFolderOf(environment), 'config.json'));
 }
 
 function configFolderOf({ DOCKER_CONFIG }: NodeJS.ProcessEnv): string {

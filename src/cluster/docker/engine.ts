@@ -148,13 +148,6 @@ export function followProgress(docker: Docker, progress: NodeJS.ReadableStream):
   });
 }
 
-/**
- * Configures testcontainers so that it does not run an extra image to discover the host's address.
- */
-export function prepareTestcontainers(): void {
-  process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
-}
-
 const engineTimeoutMs = 5_000;
 
 function connectionError(address: string, cause: unknown): ChaosError {

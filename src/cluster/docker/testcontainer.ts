@@ -1,8 +1,8 @@
 import type Docker from 'dockerode';
 import type { GenericContainer } from 'testcontainers';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { loadTestcontainers } from '../../base/real/testcontainers.ts';
 import { noteContainer } from '../../base/secrets/secrets.ts';
-import { prepareTestcontainers } from './engine.ts';
 
 /** The container settings that the system's author controls. */
 export interface ContainerSettings {
@@ -29,7 +29,7 @@ export async function settingsOf(container: GenericContainer): Promise<Container
     });
   }
 
-  prepareTestcontainers();
+  await loadTestcontainers();
   const abort = new Error('container start aborted on purpose, after its settings were captured');
   const moduleCallback: (() => Promise<void>) | undefined = Object.getPrototypeOf(container).beforeContainerCreated;
   container['beforeContainerCreated'] = async () => {

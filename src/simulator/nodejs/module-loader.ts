@@ -102,12 +102,6 @@ function getModuleInfo(file: string): ModuleInfo {
   });
 }
 
-/**
- * undici's table of header names. It never changes and takes a millisecond to build, so all
- * processes share one copy.
- */
-const headerTableFile = createRequire(import.meta.url).resolve('undici/lib/core/tree.js');
-
 /** The condition that selects among a package's `exports`. */
 type Condition = 'import' | 'require';
 
@@ -317,9 +311,6 @@ export class ModuleLoader {
     }
     if (this.#options.providedModules?.has(file) === true) {
       return this.#options.providedModules.get(file);
-    }
-    if (file === headerTableFile) {
-      return getModuleInfo(file).realRequire(file);
     }
     const substitute = this.#options.substitute(file);
     if (substitute !== undefined) {

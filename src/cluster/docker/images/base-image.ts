@@ -7,7 +7,7 @@ import { basename, join, resolve as resolvePath } from 'node:path';
 import type Docker from 'dockerode';
 import { asChaosError, ChaosError } from '../../../base/errors.ts';
 import { engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
-import { pullImage } from './image-client.ts';
+import { pullImage } from './pull.ts';
 
 /**
  * The image that all other images are built from. It must contain Node.js. For the agent, it must

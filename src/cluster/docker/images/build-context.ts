@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
-import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
+import dockerIgnore from '@balena/dockerignore';
 import tar from 'tar-stream';
 import { ChaosError } from '../../../base/errors.ts';
 
@@ -43,9 +45,44 @@ export async function contextDigest(context: BuildContext, settings: string): Pr
  * them.
  */
 export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
+  return pack(readEntries(context));
+}
+
+/**
+ * Streams a folder as `docker build` sends it: with its permissions and empty folders, and without
+ * what its `.dockerignore` excludes. `dockerfile`, a path in the folder, is never excluded.
+ */
+export function folderArchive(folder: string, dockerfile: string): NodeJS.ReadableStream {
+  return pack(readFolder(folder, dockerfile));
+}
+
+async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<Entry> {
+  const ignoreFile = join(folder, '.dockerignore');
+  const patterns = existsSync(ignoreFile) ? await readFile(ignoreFile, 'utf8') : '';
+  const ignored = dockerIgnore.default({ ignorecase: false }).add(patterns);
+
+  // Excluded folders are listed too, because a `!` pattern may include a file in them.
+  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+    const path = join(entry.parentPath, entry.name);
+    const name = posixPath(folder, path);
+    if (name !== dockerfile && ignored.ignores(name)) {
+      continue;
+    }
+    const mode = (await lstat(path)).mode & 0o7777;
+    if (entry.isFile()) {
+      yield { name, type: 'file', mode, bytes: await readFile(path) };
+    } else if (entry.isDirectory()) {
+      yield { name, type: 'directory', mode, bytes: Buffer.alloc(0) };
+    } else if (entry.isSymbolicLink()) {
+      yield readEntry(name, { link: await readlink(path) });
+    }
+  }
+}
+
+function pack(entries: AsyncIterable<Entry>): NodeJS.ReadableStream {
   const archive = tar.pack();
   const writeEntries = async (): Promise<void> => {
-    for await (const { bytes, ...header } of readEntries(context)) {
+    for await (const { bytes, ...header } of entries) {
       await new Promise<void>((resolve, reject) => {
         archive.entry(header, bytes, (error) => (error ? reject(error) : resolve()));
       });
@@ -60,7 +97,7 @@ export function contextArchive(context: BuildContext): NodeJS.ReadableStream {
 
 interface Entry {
   readonly name: string;
-  readonly type: 'file' | 'symlink';
+  readonly type: 'file' | 'directory' | 'symlink';
   readonly mode: number;
   readonly linkname?: string;
   readonly bytes: Buffer;

@@ -6,13 +6,15 @@
 // line names it, because those images are pulled beforehand.
 
 import { execFile } from 'node:child_process';
+import { readFile } from 'node:fs/promises';
+import { PassThrough } from 'node:stream';
 import { promisify, stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
 import { ChaosError } from '../../../base/errors.ts';
 import { dockerProxies } from '../../../base/real/docker-address.ts';
-import { engineMessage } from '../engine.ts';
-import { type BuildContext, contextArchive, posixPath } from './build-context.ts';
-import { buildArchive, buildFolder, pullBaseImages } from './image-client.ts';
+import { engineMessage, followProgress } from '../engine.ts';
+import { ensureImage } from './base-image.ts';
+import { type BuildContext, contextArchive, folderArchive, posixPath } from './build-context.ts';
 
 export interface Build {
   /** The name and tag of the image to build. */
@@ -49,7 +51,7 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   ],
   [/no space left on device/i, "Free space on the engine's disk: `docker system df` shows what uses it."],
   [
-    /no basic auth credentials|pull access denied|failed to authorize|error getting credentials|manifests.*401/,
+    /no basic auth credentials|pull access denied|failed to authorize|error getting credentials|manifests.*401|no active session/,
     'Check the name of the base image, and log in to its registry with `docker login`. Unless a plain `FROM` names the image, the `docker` command must be installed.',
   ],
   [
@@ -140,9 +142,40 @@ async function buildWithSocket(docker: Docker, build: Build): Promise<void> {
     forcerm: true,
   } as const;
   if (dockerfile !== undefined) {
-    await pullBaseImages(docker, dockerfile, buildArgs, platform);
+    await pullBaseImages(docker, await readFile(dockerfile, 'utf8'), build);
   }
-  await (typeof context === 'string'
-    ? buildFolder(docker, context, options)
-    : buildArchive(docker, contextArchive(context), options));
+  const archive = typeof context === 'string' ? folderArchive(context, pathInContext) : contextArchive(context);
+  await buildArchive(docker, archive, options);
+}
+
+/** Ignores failures, because the build reports them if it needs the image. */
+async function pullBaseImages(docker: Docker, dockerfileText: string, { buildArgs, platform }: Build): Promise<void> {
+  for (const [, name = ''] of dockerfileText.matchAll(/^\s*FROM\s+([^-\s]\S*)/gim)) {
+    const reference = name.replace(/\$\{?(\w+)\}?/g, (variable, arg: string) => buildArgs[arg] ?? variable);
+    // A name without a slash is that of an official image, or of an earlier build stage. Neither
+    // needs credentials.
+    if (reference.includes('/')) {
+      await ensureImage(docker, reference, () => {}, platform).catch(() => undefined);
+    }
+  }
+}
+
+/** Builds an image from a tar archive. Rejects with the engine's error, or with the archive's. */
+export async function buildArchive(
+  docker: Docker,
+  archive: NodeJS.ReadableStream,
+  options: Docker.ImageBuildOptions,
+): Promise<void> {
+  // If a file cannot be read, send an invalid archive, so that the engine ends the build. Aborting
+  // the request instead would make dockerode leave BuildKit's session open.
+  const body = archive.pipe(new PassThrough());
+  let readError: Error | undefined;
+  archive.on('error', (error: Error) => {
+    readError = error;
+    body.end('truncated');
+  });
+  await docker
+    .buildImage(body, options)
+    .then((progress) => followProgress(docker, progress))
+    .finally(() => readError && Promise.reject(readError));
 }

@@ -1,7 +1,7 @@
 // @module-tag integration
 
 import { execFile } from 'node:child_process';
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,8 +9,8 @@ import type Docker from 'dockerode';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectEngine, followProgress } from '../../../../src/cluster/docker/engine.ts';
 import { baseImage } from '../../../../src/cluster/docker/images/base-image.ts';
+import { buildArchive } from '../../../../src/cluster/docker/images/build.ts';
 import { contextArchive } from '../../../../src/cluster/docker/images/build-context.ts';
-import { buildArchive } from '../../../../src/cluster/docker/images/image-client.ts';
 import { podImages } from '../../../../src/cluster/docker/images/images.ts';
 import { raft } from '../../../../src/node/raft.ts';
 import type { ImageSource } from '../../../../src/system/image.ts';
@@ -112,8 +112,28 @@ describe.runIf(hasDocker)('with a private registry', () => {
     const reference = await publish();
     expect(await imageFrom(reference)).toMatchObject({ reference });
     await expect(imageFrom(`${reference}0`)).rejects.toThrow(/pull failed: .*not found/);
-    await expect(imageFrom('127.0.0.1:1/image')).rejects.toThrow(/refused.*docker-credential-uninstalled/);
+    await expect(imageFrom('127.0.0.1:1/image')).rejects.toThrow(/docker-credential-uninstalled.*refused/s);
   });
+
+  it('does not take a failed download for a success', async () => {
+    const reference = await publish();
+    await registry.corruptLayers();
+    await expect(imageFrom(reference)).rejects.toMatchObject({
+      code: 'no-image',
+      message: expect.stringContaining(`docker pull ${reference}`),
+    });
+  });
+
+  it.each(['', '{}'])('says that credentials are missing if config.json is %j', (config) =>
+    withDirectory(async (folder) => {
+      writeFiles(folder, { 'config.json': config });
+      const env = { ...process.env, DOCKER_CONFIG: folder, RAFT_CHAOS_BASE_IMAGE: await publish(), COLUMNS: '1000' };
+      const args = [join(root, 'dist/cli/main.js'), 'run', '--backend=docker', `--runs-dir=${folder}`];
+      await expect(promisify(execFile)(process.execPath, args, { env })).rejects.toThrow(
+        /pull failed: .*no basic auth/,
+      );
+    }),
+  );
 
   it('gives the proxies to generated Dockerfiles', async () => {
     await imageFrom({ files: {}, run: ['test "$FTP_PROXY" = proxy.test'] });
@@ -122,11 +142,28 @@ describe.runIf(hasDocker)('with a private registry', () => {
   describe.each(cliFolder ? ['CLI', 'socket'] : ['socket'])('a Dockerfile, built through the %s,', (client) => {
     beforeAll(() => void vi.stubEnv('PATH', client === 'CLI' ? `${home}${delimiter}${cliFolder}` : home));
 
-    it('gets private images, the proxies, and the files that are not ignored', async () => {
-      await build(`ARG BASE_IMAGE\nFROM ${await publish()} AS private\nFROM $BASE_IMAGE
-        COPY --from=private /published /
-        COPY app /files
-        RUN test "$ftp_proxy $(ls /files)" = "proxy.test kept"`);
+    it('gets the proxies, and the files that are not ignored', async () => {
+      await build(`${onBase}\nCOPY app /files\nRUN test "$ftp_proxy $(ls /files)" = "proxy.test kept"`);
+    });
+
+    it('gets permissions, links and empty folders', () =>
+      withDirectory(async (folder) => {
+        const check = 'test "$(stat -c %a /app/key) $(readlink /app/link)" = "600 ." -a -d /app/empty';
+        writeFiles(folder, { Dockerfile: `${onBase}\nCOPY . /app\nRUN ${check}`, key: '' });
+        chmodSync(join(folder, 'key'), 0o600);
+        mkdirSync(join(folder, 'empty'));
+        symlinkSync('.', join(folder, 'link'));
+        await imageFrom({ dockerfile: join(folder, 'Dockerfile') });
+      }));
+
+    it('gets a private base image', async () => {
+      await build(`FROM ${await publish()} AS private\nFROM scratch\nCOPY --from=private /published /`);
+    });
+
+    it.runIf(client === 'socket')('asks for the CLI if only an ARG names a private base image', async () => {
+      await expect(build(`ARG PRIVATE=${await publish()}\nFROM $PRIVATE\nCOPY app /`)).rejects.toMatchObject({
+        remedy: expect.stringContaining('`docker` command'),
+      });
     });
 
     it('is built again when only its base image has changed', () =>

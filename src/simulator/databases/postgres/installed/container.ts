@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { PassThrough } from 'node:stream';
 import { present } from '../../../../base/assert.ts';
 import { shellQuote } from '../../../../base/escape.ts';
-import { findDockerEngine } from '../../../../base/real/docker-address.ts';
+import { loadTestcontainers } from '../../../../base/real/testcontainers.ts';
 import { minVersion, type PostgresEndpoint, type PostgresHost, type RunningProgram } from './host.ts';
 
 /**
@@ -67,12 +67,7 @@ export class ContainerHost implements PostgresHost {
    * has no PostgreSQL that is new enough.
    */
   static async create(image: string): Promise<ContainerHost> {
-    // Pass the engine's address through the environment, because testcontainers ignores `docker
-    // context`.
-    Object.assign(process.env, findDockerEngine());
-    // Without this, testcontainers may run another image to find the host's address.
-    process.env['TESTCONTAINERS_HOST_OVERRIDE'] ??= 'localhost';
-    const { getContainerRuntimeClient, ImageName } = await import('testcontainers');
+    const { getContainerRuntimeClient, ImageName } = await loadTestcontainers();
     const client = await getContainerRuntimeClient();
     await client.image.pull(ImageName.fromString(image)).catch(({ message }: Error) => {
       throw new Error(`cannot pull the image ${image}: ${message}`);
