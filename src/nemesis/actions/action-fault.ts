@@ -2,7 +2,7 @@
 //
 // - Without a fault.
 // - As a *rehearsal*, which records the file operations and log lines that the action causes.
-// - With a *strike*: a fault that is injected when a node reaches a breakpoint at such an event.
+// - With a strike at such an event.
 //
 // `checker/health/actions.ts` reads the `observed` field of the resulting evidence.
 //
@@ -147,15 +147,28 @@ async function rehearse(target: ActionTarget, cluster: Cluster): Promise<string 
  * the breakpoint, the strike is still injected after the action, because its start has already been
  * recorded in the history.
  */
-function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster): Fault {
-  const { clock, pauseMethods } = cluster;
+function interruptedAction(target: ActionTarget, strike: Strike, cluster: Cluster): Fault {
+  const { fault, node, when, event, nth = 1 } = strike;
+  const { pauseMethods } = cluster;
   // For a pause, prefer SIGSTOP. While a thread is suspended at a breakpoint, the signal just stays
   // pending, whereas the cgroup freezer would fail.
   const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
   const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
-  const { when, event, nth = 1 } = breakpoint;
   const numbered = nth > 1 ? `${event} (#${nth})` : event;
 
+  return {
+    description: `${target.action} on ${target.node}, ${fault} ${node}: ${when} ${numbered}`,
+    title: `${inner.verb ?? fault} ${node} during the operator action "${target.action}" on ${target.node}`,
+    effects: [{ kind: 'custom', nodes: [target.node] }, ...inner.effects],
+    action: { name: target.action, node: target.node, fault, point: `${when} ${abbreviateEvent(numbered)}` },
+    leavesQuorum: inner.leavesQuorum,
+    hit: inner.hit,
+    ...atBreakpoint(inner, target, strike, cluster),
+  };
+}
+
+/** Wraps the `inject` and `heal` of `inner`, so that it begins while the action runs. */
+function atBreakpoint(inner: Fault, target: ActionTarget, { fault, node, ...breakpoint }: Strike, cluster: Cluster) {
   let pending: Promise<string | null> = Promise.resolve(null);
   let response: Evidence | undefined;
 
@@ -175,20 +188,22 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
         response = evidenceOf(target, error);
         pointsOf(cluster, target.action).recordOutcome(target.role, error === null);
       }
-      endMs = nowMs(clock) + followUpMs * cluster.timeScale;
+      endMs = nowMs(cluster.clock) + followUpMs * cluster.timeScale;
     };
 
     const reached = await waitForBreakpoint(
       cluster,
       node,
       { ...breakpoint, trigger, onReached },
-      () => nowMs(clock) > endMs,
+      () => nowMs(cluster.clock) > endMs,
     );
     pointsOf(cluster, target.action).recordReached(target.role, reached !== null);
     const { evidence, effective, observed } = await onReached();
     const outcome = response?.evidence ?? [`${target.node}: ${target.action} was still running`];
     const place =
-      reached === null ? 'missed the breakpoint, so the fault came later' : `stopped ${when} ${quote(reached)}`;
+      reached === null
+        ? 'missed the breakpoint, so the fault came later'
+        : `stopped ${breakpoint.when} ${quote(reached)}`;
     return {
       evidence: [...outcome, `${node}: ${place}`, ...evidence],
       effective,
@@ -205,16 +220,7 @@ function interruptedAction(target: ActionTarget, { fault, node, ...breakpoint }:
     return { ...healed, evidence: [...healed.evidence, ...evidenceOf(target, await pending).evidence] };
   };
 
-  return {
-    description: `${target.action} on ${target.node}, ${fault} ${node}: ${when} ${numbered}`,
-    title: `${inner.verb ?? fault} ${node} during the operator action "${target.action}" on ${target.node}`,
-    effects: [{ kind: 'custom', nodes: [target.node] }, ...inner.effects],
-    action: { name: target.action, node: target.node, fault, point: `${when} ${abbreviateEvent(numbered)}` },
-    leavesQuorum: inner.leavesQuorum,
-    hit: inner.hit,
-    inject,
-    heal,
-  };
+  return { inject, heal };
 }
 
 /** Shortens an event to its first word, such as `rename`, and the end of its path or log line. */

@@ -11,7 +11,7 @@ import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { isComposeProject } from '../../system/image.ts';
-import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
+import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
@@ -67,12 +67,7 @@ export const clock: NemesisKind = {
   // `launcher` is the entrypoint wrapper that intercepts a node's system calls.
   features: (_, { image }) => ['clocks', isComposeProject(image) ? 'freezer' : 'launcher'],
   isInjectable: ({ clocks }) => clocks !== null,
-  createFault: (target, cluster) => {
-    const nodes = targetedNodes(target, cluster);
-    const recorded = Array.isArray(target['changes']) ? target['changes'] : [];
-    const changes = nodes.map((_, index) => parseChange(recorded[index]));
-    return createFault(nodes, changes, cluster);
-  },
+  createFault,
   randomOptions: (random) => ({
     ...randomTargetOption(random),
     ...randomChoiceOption(random, 'fault', faultTypes),
@@ -83,34 +78,35 @@ export const clock: NemesisKind = {
   }),
 };
 
-/** Creates a fault that changes the clocks of `nodes`. `changes[i]` applies to `nodes[i]`. */
-function createFault(nodes: readonly string[], changes: readonly ClockChange[], cluster: Cluster): Fault {
-  const clocks = present(cluster.clocks, 'the backend has no clock faults');
-  const inverse = changes.map(inverseOf);
-
-  const parts = nodes.map((node, index) => ({ node, change: describeChange(changes[index]!) }));
+/** Creates a fault that changes clocks. The target's `changes[i]` applies to its `nodes[i]`. */
+function createFault(target: FaultTarget, cluster: Cluster): Fault {
+  const nodes = targetedNodes(target, cluster);
+  const recorded = Array.isArray(target['changes']) ? target['changes'] : [];
+  const changes = nodes.map((node, index) => ({ node, change: parseChange(recorded[index]) }));
+  const inverse = changes.map(({ node, change }) => ({ node, change: inverseOf(change) }));
 
   let injected: ClockEvidence | null = null;
   return {
-    description: parts.map(({ node, change }) => `${node} clock ${change}`).join(', '),
-    title: parts.map(({ node, change }) => `the clock of ${node} ${change}`).join('; '),
+    description: changes.map(({ node, change }) => `${node} clock ${describeChange(change)}`).join(', '),
+    title: changes.map(({ node, change }) => `the clock of ${node} ${describeChange(change)}`).join('; '),
     effects: [{ kind: 'skewed', nodes }],
     // A node with a faulty clock may start elections too early, so count it as unavailable.
     // Progress is expected only if the other nodes form a quorum.
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
     inject: async () => {
-      injected = await changeAndMeasure(cluster, clocks, nodes, changes);
+      injected = await changeAndMeasure(cluster, changes);
       return injected;
     },
     heal: async () => {
-      const healed = await changeAndMeasure(cluster, clocks, nodes, inverse);
+      const healed = await changeAndMeasure(cluster, inverse);
       // Check again whether the fault had an effect, if none was detected at injection. On a slow
       // network, a small drift can be lost in the measurement error at first, yet be clear over the
       // fault's whole duration. Use only readings from before the clocks were restored, because the
       // restore itself is no evidence of the fault.
       const baseline = injected?.effective === false ? injected.observed.start : [];
-      const drifted = describeDrift(nodes, changes, baseline, healed.observed.before);
+      const comparisons = compareAll(changes, { before: baseline, start: baseline, end: healed.observed.before });
+      const drifted = comparisons.filter(({ showsFault }) => showsFault).map(({ sentence }) => sentence);
       return { ...healed, evidence: [...drifted, ...healed.evidence], effective: drifted.length > 0 };
     },
   };
@@ -147,46 +143,31 @@ interface ClockEvidence extends Evidence {
   readonly observed: { readonly before: Readings; readonly start: Readings; readonly end: Readings };
 }
 
-/** Describes the drift of each node whose clock drifted as requested between two measurements. */
-function describeDrift(
-  nodes: readonly string[],
-  changes: readonly ClockChange[],
-  from: Readings,
-  to: Readings,
-): string[] {
-  return nodes.flatMap((node, index) => {
-    const start = from[index] ?? null;
-    const end = to[index] ?? null;
-    const { sentence, showsFault } = compareClocks(node, changes[index]!, { before: start, start, end });
-    return showsFault ? [sentence] : [];
-  });
+type NodeChanges = readonly { readonly node: string; readonly change: ClockChange }[];
+
+function compareAll(changes: NodeChanges, { before, start, end }: ClockEvidence['observed']) {
+  return changes.map(({ node, change }, index) =>
+    compareClocks(node, change, [before[index], start[index], end[index]]),
+  );
 }
 
 /**
  * Changes the clocks and compares them with true time before and after. The result is `effective`
  * if at least one clock changed as requested and now differs from a correct clock.
  */
-async function changeAndMeasure(
-  cluster: Cluster,
-  clocks: ClockFaults,
-  nodes: readonly string[],
-  changes: readonly ClockChange[],
-): Promise<ClockEvidence> {
-  const before = await readAllClocks(cluster, clocks, nodes);
-  await Promise.all(nodes.map((node, index) => clocks.set(node, changes[index]!)));
-  const start = await readAllClocks(cluster, clocks, nodes);
+async function changeAndMeasure(cluster: Cluster, changes: NodeChanges): Promise<ClockEvidence> {
+  const clocks = present(cluster.clocks, 'the backend has no clock faults');
+  const readAll = () => Promise.all(changes.map(({ node }) => fastestReading(cluster, clocks, node)));
+
+  const before = await readAll();
+  await Promise.all(changes.map(({ node, change }) => clocks.set(node, change)));
+  const start = await readAll();
   if (cluster.backend !== 'sim') {
     await sleep(cluster.clock, measureMs);
   }
-  const end = await readAllClocks(cluster, clocks, nodes);
+  const end = await readAll();
 
-  const results = nodes.map((node, index) =>
-    compareClocks(node, changes[index]!, {
-      before: before[index] ?? null,
-      start: start[index] ?? null,
-      end: end[index] ?? null,
-    }),
-  );
+  const results = compareAll(changes, { before, start, end });
   return {
     evidence: results.map(({ sentence }) => sentence),
     effective: results.some(({ showsFault }) => showsFault),
@@ -214,10 +195,6 @@ interface Reading {
  */
 const maxReadNs = 5e6;
 const maxAttempts = 5;
-
-function readAllClocks(cluster: Cluster, clocks: ClockFaults, nodes: readonly string[]): Promise<Readings> {
-  return Promise.all(nodes.map((node) => fastestReading(cluster, clocks, node)));
-}
 
 async function fastestReading(cluster: Cluster, clocks: ClockFaults, node: string): Promise<Reading | null> {
   let fastest: (Reading & { readonly latencyNs: number }) | null = null;
@@ -268,9 +245,9 @@ async function readClocks(
 function compareClocks(
   node: string,
   change: ClockChange,
-  { before, start, end }: Record<'before' | 'start' | 'end', Reading | null>,
+  [before, start, end]: Partial<Readings>,
 ): { sentence: string; showsFault: boolean } {
-  if (before === null || start === null || end === null || before.boot !== start.boot || start.boot !== end.boot) {
+  if (!before || !start || !end || before.boot !== start.boot || start.boot !== end.boot) {
     return {
       sentence: `${node}: could not be measured (no response, or restarted)`,
       showsFault: false,

@@ -14,6 +14,7 @@ import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createFileDamage, damageChooser, damageTypes } from './file-damage.ts';
+import { exponentialDelay } from './network.ts';
 import { hasExitedByItself } from './outage.ts';
 import { createRollback, followersOf } from './rollback.ts';
 
@@ -84,13 +85,7 @@ export const disk: NemesisKind = {
     if (fault !== 'bitflip') {
       return createIoFault(fault, nodes, Number(target['delayMs']), cluster);
     }
-    const recorded = Array.isArray(target['flips']) ? (target['flips'] as Partial<BitFlip>[]) : [];
-    // If the target has no position for a node, the first bit of its log is flipped.
-    const flips = nodes.map((_, index) => ({
-      fraction: recorded[index]?.fraction ?? 0,
-      bit: recorded[index]?.bit ?? 0,
-    }));
-    return createBitFlips(nodes, flips, cluster);
+    return createBitFlips(nodes, Array.isArray(target['flips']) ? target['flips'] : [], cluster);
   },
   randomOptions: (random) => ({
     ...randomTargetOption(random),
@@ -121,11 +116,8 @@ type IoFaultType = Exclude<(typeof faultTypes)[number], 'bitflip'>;
  */
 function toDiskFault(fault: IoFaultType, delayMs: number): DiskFault {
   switch (fault) {
-    case 'slow': {
-      const meanNs = Math.round(delayMs * 1e6);
-      const extra = { kind: 'exponential', minNs: 0, meanNs, maxNs: 10 * meanNs } as const;
-      return { kind: 'slow', operations: ['fdatasync', 'sync-directory'], extra };
-    }
+    case 'slow':
+      return { kind: 'slow', operations: ['fdatasync', 'sync-directory'], extra: exponentialDelay(delayMs) };
     case 'full':
       return { kind: 'full' };
     case 'eio':
@@ -292,8 +284,9 @@ function createBitFlips(nodes: readonly string[], flips: readonly BitFlip[], clu
     inject: async (name) => {
       await Promise.all(nodes.map((node) => cluster.kill(node)));
       const flipped = await Promise.all(
-        flips.map(({ fraction, bit }, index) =>
-          disks.flipBit(impairmentName(name, index), nodes[index]!, fraction, bit),
+        // If the target has no position for a node, the first bit of its log is flipped.
+        nodes.map((node, index) =>
+          disks.flipBit(impairmentName(name, index), node, flips[index]?.fraction ?? 0, flips[index]?.bit ?? 0),
         ),
       );
       await Promise.all(nodes.map((node) => cluster.restart(node)));

@@ -15,7 +15,7 @@ import { sleep } from '../../base/ports/clock.ts';
 import { seededRandom } from '../../base/random.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import type { DataFile, Maintenance } from '../../cluster/maintenance.ts';
+import type { DataFile } from '../../cluster/maintenance.ts';
 import type { ChooseTarget, Fault, FaultTarget, NemesisContext, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, parseNodesOption, targetedNodes } from '../targets.ts';
@@ -76,19 +76,17 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
   const nodes = targetedNodes(target, cluster);
   const globs = String(target['files']);
   const maintenance = present(cluster.maintenance, 'the backend supports this fault');
-  const readFiles = (node: string) => maintenance.readFiles(node, pathPattern(globs));
   const damages = new Map<string, readonly Damage[]>();
 
   const damage = async (node: string): Promise<readonly string[]> => {
     let copies: readonly DataFile[] = [];
     if (type === 'rollback') {
       // The node is running, so the copy may fail. The fault then has no effect.
-      copies = await readFiles(node).catch(() => []);
+      copies = await maintenance.readFiles(node, pathPattern(globs)).catch(() => []);
       await sleep(cluster.clock, copyAgeMs * cluster.timeScale);
     }
 
-    return whileDown(cluster, maintenance, node, async () => {
-      const files = await readFiles(node);
+    return whileDown(cluster, node, globs, async (files) => {
       const changes = type === 'rollback' ? rollBack(files, copies) : damageOne(files, type, target);
       if (changes.length === 0) {
         const condition = type === 'rollback' ? 'has changed since the fault began' : 'contains any data';
@@ -101,19 +99,6 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
       }
       return changes.map(({ sentence }) => `${node}: ${sentence}`);
     });
-  };
-
-  const repairIfExited = async ([node, changes]: [string, readonly Damage[]]): Promise<readonly string[]> => {
-    const { detail, exitCode } = await cluster.observe(node);
-    const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
-    const reaction = `${node}: process ${detail}, last output: ${output}`;
-    if (!hasExitedByItself({ exitCode })) {
-      return [reaction];
-    }
-    const repairs = await whileDown(cluster, maintenance, node, async () =>
-      repair(node, await readFiles(node), changes),
-    );
-    return [reaction, ...repairs];
   };
 
   return {
@@ -132,28 +117,33 @@ export function createFileDamage(target: FaultTarget, cluster: Cluster): Fault {
       return { evidence, effective: damaged.length > 0, effects, observed: { damaged } };
     },
     heal: async () => {
-      const evidence = (await Promise.all([...damages].map(repairIfExited))).flat();
+      const repairs = [...damages].map(([node, changes]) => repairIfExited(cluster, node, globs, changes));
+      const evidence = (await Promise.all(repairs)).flat();
       return { evidence, effective: false, stillActive: damages.size > 0 || undefined, observed: {} };
     },
   };
 }
 
 /**
- * Kills a node, runs `work`, and restarts the node. Resolves to the lines in which `work` describes
- * what it did. While the node is in `heldDown`, other faults cannot restart it.
+ * Kills a node, runs `work` on its matching files, and restarts the node. Resolves to the lines in
+ * which `work` describes what it did. While the node is in `heldDown`, other faults cannot restart
+ * it.
  */
 async function whileDown(
   cluster: Cluster,
-  { heldDown }: Maintenance,
   node: string,
-  work: () => Promise<readonly string[]>,
+  globs: string,
+  work: (files: readonly DataFile[]) => Promise<readonly string[]>,
 ): Promise<readonly string[]> {
+  const maintenance = present(cluster.maintenance, 'the backend supports this fault');
+  const { heldDown } = maintenance;
   if (heldDown.has(node)) {
     return [`${node}: spared, as another fault is changing its files`];
   }
   heldDown.add(node);
   await cluster.kill(node);
-  const evidence = await work().finally(() => heldDown.delete(node));
+  const files = maintenance.readFiles(node, pathPattern(globs));
+  const evidence = await files.then(work).finally(() => heldDown.delete(node));
   await cluster.restart(node);
   return evidence;
 }
@@ -201,19 +191,25 @@ function rollBack(files: readonly DataFile[], copies: readonly DataFile[]): read
   });
 }
 
-/** Restores the damaged files, except those that the node has changed in the meantime. */
-async function repair(
-  node: string,
-  files: readonly DataFile[],
-  damages: readonly Damage[],
-): Promise<readonly string[]> {
-  const evidence: string[] = [];
-  for (const { file: original, content } of damages) {
-    const file = files.find(({ path }) => path === original.path);
-    if (file !== undefined && Buffer.compare(file.content, content) === 0) {
-      await file.write(original.content);
-      evidence.push(`${node}: repaired ${file.path}`);
-    }
+/** If the node has exited, restores the damaged files that it has not changed in the meantime. */
+async function repairIfExited(cluster: Cluster, node: string, globs: string, damages: readonly Damage[]) {
+  const { detail, exitCode } = await cluster.observe(node);
+  const output = lastOutputLine(await cluster.lastOutput(node)) ?? 'none';
+  const reaction = `${node}: process ${detail}, last output: ${output}`;
+  if (!hasExitedByItself({ exitCode })) {
+    return [reaction];
   }
-  return evidence;
+
+  const repairs = await whileDown(cluster, node, globs, async (files) => {
+    const evidence: string[] = [];
+    for (const { file: original, content } of damages) {
+      const file = files.find(({ path }) => path === original.path);
+      if (file !== undefined && Buffer.compare(file.content, content) === 0) {
+        await file.write(original.content);
+        evidence.push(`${node}: repaired ${file.path}`);
+      }
+    }
+    return evidence;
+  });
+  return [reaction, ...repairs];
 }

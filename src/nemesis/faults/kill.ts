@@ -3,7 +3,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { NemesisKind } from '../nemesis.ts';
 import { caseOption, parseChoice } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
-import { createNodeStopper, createOutage, signals } from './outage.ts';
+import { createOutage, type Signal, signals, stopNode } from './outage.ts';
 
 const dataChoices = ['keep', 'erase'] as const;
 
@@ -34,11 +34,13 @@ export const kill: NemesisKind = {
   isInjectable: ({ maintenance }, options) => maintenance !== null || options.get('data') !== 'erase',
   createFault: (target, cluster) => {
     const signal = parseChoice(target['signal'], signals, 'signal');
-    const stopProcess = createNodeStopper(signal, cluster);
-    const stop = target['data'] === 'erase' ? erasing(stopProcess, cluster) : stopProcess;
+    const stop = target['data'] === 'erase' ? stopAndErase : stopNode;
     const stopVerb = signal === 'term' ? 'send SIGTERM to' : 'kill';
     const verb = target['data'] === 'erase' ? 'stop and erase the data of' : stopVerb;
-    return { ...createOutage(targetedNodes(target, cluster), cluster, signal, stop), verb };
+    return {
+      ...createOutage(targetedNodes(target, cluster), cluster, signal, (node) => stop(cluster, node, signal)),
+      verb,
+    };
   },
   randomOptions: (random) => {
     const target = randomTargetOption(random);
@@ -48,18 +50,16 @@ export const kill: NemesisKind = {
 };
 
 /**
- * Wraps `stop` so that it also wipes the node's disk. Meanwhile the node is in `heldDown`, which
+ * Stops a node and wipes its disk. Meanwhile the node is in `heldDown`, which
  * keeps the healing of another fault from restarting it.
  */
-function erasing(stop: (node: string) => Promise<void>, cluster: Cluster): typeof stop {
+async function stopAndErase(cluster: Cluster, node: string, signal: Signal): Promise<void> {
   const maintenance = present(cluster.maintenance, 'the cluster cannot erase data');
-  return async (node) => {
-    maintenance.heldDown.add(node);
-    try {
-      await stop(node);
-      await maintenance.wipe(node);
-    } finally {
-      maintenance.heldDown.delete(node);
-    }
-  };
+  maintenance.heldDown.add(node);
+  try {
+    await stopNode(cluster, node, signal);
+    await maintenance.wipe(node);
+  } finally {
+    maintenance.heldDown.delete(node);
+  }
 }

@@ -183,11 +183,11 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
       }
 
       const confirmations = await (operators[shape] ?? changeInTurn)(cluster, stages, name);
-      for (const each of confirmations) {
-        const hasSucceeded = each.error === undefined && provesEffect(each);
-        if (hasSucceeded || each.error !== undefined) {
-          actionLogOf(cluster).changes.push({ hasLearners: each.stage.learners.length > 0, hasSucceeded });
-        }
+      for (const { stage, error } of confirmations.filter((each) => each.error !== undefined || provesEffect(each))) {
+        actionLogOf(cluster).changes.push({
+          hasLearners: stage.learners.length > 0,
+          hasSucceeded: error === undefined,
+        });
       }
       await Promise.all(offline.map((node) => cluster.kill(node)));
       return {
@@ -199,13 +199,7 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
 
     heal: async () => {
       const before: Confirmation = { stage: lastStage, confirmedBy: await membersReporting(cluster, lastStage) };
-      if (offline.length > 0) {
-        await restoreMembership(cluster, offlineAddTimeoutMs * cluster.timeScale);
-      }
-      await Promise.all(offline.map((node) => cluster.restart(node)));
-      const result = await restoreMembership(cluster, healTimeoutMs * cluster.timeScale);
-
-      const error = result.ok ? null : result.error.message;
+      const error = await restoreVoters(cluster, offline);
       return {
         evidence: [`before healing, ${describeConfirmation(nodes, before)}`, describeRestoration(error)],
         // A membership change may take effect even after its request has timed out.
@@ -215,6 +209,16 @@ function createFault(shape: MembershipShape, stages: readonly MemberNames[], clu
       };
     },
   };
+}
+
+/** Makes all nodes voters, and restarts the `offline` ones. Resolves to the error, or to null. */
+async function restoreVoters(cluster: Cluster, offline: readonly string[]): Promise<string | null> {
+  if (offline.length > 0) {
+    await restoreMembership(cluster, offlineAddTimeoutMs * cluster.timeScale);
+  }
+  await Promise.all(offline.map((node) => cluster.restart(node)));
+  const result = await restoreMembership(cluster, healTimeoutMs * cluster.timeScale);
+  return result.ok ? null : result.error.message;
 }
 
 /**

@@ -6,8 +6,7 @@ import { formatList } from '../../checker/verdict.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
-import type { Fault, NemesisKind } from '../nemesis.ts';
-import { counted } from '../nemesis.ts';
+import { counted, type Fault, type NemesisKind } from '../nemesis.ts';
 import {
   allowedChoices,
   lentCaseOption,
@@ -27,17 +26,24 @@ const faultTypes = [...packetFaults, ...resetFaults] as const;
 const defaultFaults = [...packetFaults, 'drop-responses'] as const;
 type FaultType = (typeof faultTypes)[number];
 
-const verbs: Readonly<Record<FaultType, string>> = {
-  delay: 'delay the packets to and from',
-  loss: 'drop some packets to and from',
-  duplicate: 'duplicate some packets to and from',
-  reorder: 'reorder the packets to and from',
-  bandwidth: 'limit the bandwidth of',
-  'drop-responses': 'drop responses by resetting connections of',
-  'drop-commits': 'drop the responses to commits by resetting connections of',
-  'cut-responses': 'cut responses short by resetting connections of',
-  'reset-handshakes': 'reset connections during their handshakes with',
-  'reset-idle': 'reset idle connections of',
+/** For each fault, the verb of its title, and what its evidence says has happened to messages. */
+const wording: Readonly<Record<FaultType, readonly [verb: string, effect: string]>> = {
+  delay: ['delay the packets to and from', 'delayed'],
+  loss: ['drop some packets to and from', 'lost'],
+  duplicate: ['duplicate some packets to and from', 'duplicated'],
+  reorder: ['reorder the packets to and from', 'reordered'],
+  bandwidth: ['limit the bandwidth of', 'delayed or lost'],
+  'drop-responses': ['drop responses by resetting connections of', 'replaced by a connection reset'],
+  'drop-commits': [
+    'drop the responses to commits by resetting connections of',
+    'acknowledged a commit and were replaced by a reset',
+  ],
+  'cut-responses': ['cut responses short by resetting connections of', 'cut short by a connection reset'],
+  'reset-handshakes': [
+    'reset connections during their handshakes with',
+    'replaced by a reset, in a handshake or to force one',
+  ],
+  'reset-idle': ['reset idle connections of', 'followed by silence and a connection reset'],
 };
 
 const isReset = (fault: FaultType): fault is ResetFault => resetFaults.some((reset) => reset === fault);
@@ -138,11 +144,12 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   const injector = present(cluster.network, 'the backend supports this fault');
   const { fault, nodes } = target;
   const links = linksOf(nodes, cluster);
-  const degradation = { injector, links, condition: toLinkCondition(target, cluster) };
+  const [verb] = wording[fault];
+  const degradation = { ...target, injector, links, condition: toLinkCondition(target, cluster) };
 
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
-    title: `${verbs[fault]} ${formatList(nodes.toSorted())}`,
+    title: `${verb} ${formatList(nodes.toSorted())}`,
     effects: [{ kind: 'degraded', nodes }],
     // The links between the other nodes stay healthy, so those nodes can make progress if they form
     // a majority.
@@ -152,30 +159,26 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
     hit: nodes.every((node) => servingNodes(cluster).includes(node)) ? nodes : cluster.nodes,
     // `echo` sends pings, and is undefined in a simulation. Pings use no connection, so they cannot
     // show a reset, and would only delay the fault.
-    ...(injector.echo === undefined || isReset(fault)
-      ? withCounters(fault, degradation)
-      : withPings(target, degradation, cluster)),
+    ...(injector.echo === undefined || isReset(fault) ? withCounters(degradation) : withPings(degradation, cluster)),
   };
 }
 
-interface Degradation {
+interface Degradation extends LinkFaultSettings {
   readonly injector: NetworkFaults;
   readonly links: readonly Link[];
   readonly condition: LinkCondition;
 }
 
-function withCounters(fault: FaultType, { injector, links, condition }: Degradation): Pick<Fault, 'inject' | 'heal'> {
-  const baseline = new Map<Link, LinkTraffic>();
+function withCounters({ fault, injector, links, condition }: Degradation): Pick<Fault, 'inject' | 'heal'> {
+  const counter = trafficCounter(injector, fault, links);
   return {
     inject: async (name) => {
-      for (const link of links) {
-        baseline.set(link, await injector.traffic(link));
-      }
+      await counter.start();
       await injector.degrade(name, links, condition);
       return { evidence: [], effective: false, observed: {} };
     },
     heal: async (name) => {
-      const { all, affected, share } = await countAffected(injector, fault, baseline);
+      const { all, affected, share } = await counter.read();
       await injector.restore(name);
       // A simulation's counters are exact, so a count of 0 proves that no message met the fault.
       // `counted` then marks the fault as `unnoticed`.
@@ -185,32 +188,26 @@ function withCounters(fault: FaultType, { injector, links, condition }: Degradat
   };
 }
 
-function withPings(
-  target: LinkFaultSettings,
-  { injector, links, condition }: Degradation,
-  cluster: Cluster,
-): Pick<Fault, 'inject' | 'heal'> {
-  const { fault } = target;
-  const baseline = new Map<Link, LinkTraffic>();
-  const bytes = pingBytes(target);
+function withPings(degradation: Degradation, cluster: Cluster): Pick<Fault, 'inject' | 'heal'> {
+  const { fault, injector, links, condition } = degradation;
+  const counter = trafficCounter(injector, fault, links);
   // The link that is pinged. Undefined if other faults have cut all of them.
   let pingedLink: Link | undefined;
   let didPingsDetect = false;
+  const ping = async () => (pingedLink && injector.echo?.(pingedLink, pingCount, pingBytes(degradation))) ?? null;
 
   return {
     inject: async (name) => {
       const open = (await cluster.partitions.probe?.()) ?? links;
       pingedLink = links.find(({ from, to }) => open.some((link) => link.from === from && link.to === to));
-      const before = await ping(injector, pingedLink, bytes);
+      const before = await ping();
       await injector.degrade(name, links, condition);
-      const during = await ping(injector, pingedLink, bytes);
+      const during = await ping();
       didPingsDetect = showsEffect(fault, before, during);
 
       // Read the network counters after sending the pings, so that only the nodes' own
       // messages are counted.
-      for (const link of links) {
-        baseline.set(link, await injector.traffic(link));
-      }
+      await counter.start();
       const evidence = [
         describePings('before the fault', pingedLink, before),
         describePings('during the fault', pingedLink, during),
@@ -219,9 +216,9 @@ function withPings(
     },
 
     heal: async (name) => {
-      const { all, affected, share } = await countAffected(injector, fault, baseline);
+      const { all, affected, share } = await counter.read();
       await injector.restore(name);
-      const after = await ping(injector, pingedLink, bytes);
+      const after = await ping();
 
       const sentence = `link counters (excluding pings): ${share}`;
       const caveats = didPingsDetect ? [] : ['pings did not detect the fault; relying on link counters'];
@@ -269,13 +266,17 @@ function showsEffect(fault: FaultType, before: EchoStats | null, during: EchoSta
   }
 }
 
+/** An exponentially distributed delay, cut off at ten times its mean. */
+export function exponentialDelay(meanMs: number) {
+  const meanNs = Math.round(meanMs * 1e6);
+  return { kind: 'exponential', minNs: 0, meanNs, maxNs: 10 * meanNs } as const;
+}
+
 function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettings, cluster: Cluster): LinkCondition {
   const ratio = percent / 100;
   switch (fault) {
-    case 'delay': {
-      const meanNs = Math.round(delayMs * 1e6);
-      return { delay: { kind: 'exponential', minNs: 0, meanNs, maxNs: 10 * meanNs } };
-    }
+    case 'delay':
+      return { delay: exponentialDelay(delayMs) };
     case 'loss':
       return { lossRatio: ratio };
     case 'duplicate':
@@ -306,52 +307,38 @@ function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition
   });
 }
 
-/** Sends pings over a link. Resolves to null if there is no link to test. */
-async function ping(injector: NetworkFaults, link: Link | undefined, messageBytes: number): Promise<EchoStats | null> {
-  return link === undefined || injector.echo === undefined ? null : injector.echo(link, pingCount, messageBytes);
+/** Counts the messages on `links` since `start`, and how many of them the fault has affected. */
+function trafficCounter(injector: NetworkFaults, fault: FaultType, links: readonly Link[]) {
+  // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every
+  // transmission, including retransmissions. Loss, duplication and reordering act on messages,
+  // each of which is counted once.
+  const unit = fault === 'delay' || fault === 'bandwidth' ? 'sent' : 'messages';
+  const [, effect] = wording[fault];
+  const baselines = new Map<Link, LinkTraffic>();
+  return {
+    start: async () => {
+      for (const link of links) {
+        baselines.set(link, await injector.traffic(link));
+      }
+    },
+    read: async () => {
+      let all = 0;
+      let affected = 0;
+      for (const [link, baseline] of baselines) {
+        const now = await injector.traffic(link);
+        all += now[unit] - baseline[unit];
+        affected += affectedBy(fault, now) - affectedBy(fault, baseline);
+      }
+      return { all, affected, share: `${affected} of ${all} transmissions ${effect} on ${links.length} links` };
+    },
+  };
 }
 
-/** Counts the messages affected by the fault since the `before` counters were read. */
-async function countAffected(injector: NetworkFaults, fault: FaultType, before: ReadonlyMap<Link, LinkTraffic>) {
-  const { count, label } = effects[fault];
-  let all = 0;
-  let affected = 0;
-  for (const [link, baseline] of before) {
-    const now = await injector.traffic(link);
-    // Count the total in the unit that the fault acts on. Delays and bandwidth limits act on every
-    // transmission, including retransmissions. Loss, duplication and reordering act on messages,
-    // each of which is counted once.
-    const unit = fault === 'delay' || fault === 'bandwidth' ? 'sent' : 'messages';
-    all += now[unit] - baseline[unit];
-    affected += count(now) - count(baseline);
-  }
-  return { all, affected, share: `${affected} of ${all} transmissions ${label} on ${before.size} links` };
+function affectedBy(fault: FaultType, traffic: LinkTraffic): number {
+  const { delayed, lost, duplicated, reordered } = traffic;
+  const packets = { delay: delayed, loss: lost, duplicate: duplicated, reorder: reordered, bandwidth: delayed + lost };
+  return isReset(fault) ? traffic[fault] : packets[fault];
 }
-
-/** What a fault does to a message, and the counter that records it. */
-interface LinkEffect {
-  readonly label: string;
-  readonly count: (traffic: LinkTraffic) => number;
-}
-
-const effects: Readonly<Record<FaultType, LinkEffect>> = {
-  delay: { label: 'delayed', count: ({ delayed }) => delayed },
-  loss: { label: 'lost', count: ({ lost }) => lost },
-  duplicate: { label: 'duplicated', count: ({ duplicated }) => duplicated },
-  reorder: { label: 'reordered', count: ({ reordered }) => reordered },
-  bandwidth: { label: 'delayed or lost', count: ({ delayed, lost }) => delayed + lost },
-  'drop-responses': { label: 'replaced by a connection reset', count: (traffic) => traffic['drop-responses'] },
-  'cut-responses': { label: 'cut short by a connection reset', count: (traffic) => traffic['cut-responses'] },
-  'reset-handshakes': {
-    label: 'replaced by a reset, in a handshake or to force one',
-    count: (traffic) => traffic['reset-handshakes'],
-  },
-  'reset-idle': { label: 'followed by silence and a connection reset', count: (traffic) => traffic['reset-idle'] },
-  'drop-commits': {
-    label: 'acknowledged a commit and were replaced by a reset',
-    count: (traffic) => traffic['drop-commits'],
-  },
-};
 
 function describePings(phase: string, link: Link | undefined, stats: EchoStats | null): string {
   if (link === undefined || stats === null) {

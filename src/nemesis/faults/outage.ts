@@ -14,8 +14,8 @@ export function hasExitedByItself({ exitCode }: Pick<NodeObservation, 'exitCode'
 
 export type Signal = (typeof signals)[number];
 
-export function createNodeStopper(signal: Signal, cluster: Cluster): (node: string) => Promise<void> {
-  return (node) => (signal === 'kill' ? cluster.kill(node) : cluster.terminate(node));
+export function stopNode(cluster: Cluster, node: string, signal: Signal): Promise<void> {
+  return signal === 'kill' ? cluster.kill(node) : cluster.terminate(node);
 }
 
 /**
@@ -29,11 +29,8 @@ export function createOutage(
   stop: (node: string) => Promise<void>,
 ): Fault {
   const before = new Map<string, NodeObservation>();
-  /**
-   * The nodes that this fault actually killed. The rest may already have been killed by another
-   * fault.
-   */
-  const killed: string[] = [];
+  /** The nodes that this fault has killed. Another fault may already have killed the rest. */
+  let killed: readonly string[] = [];
 
   const stopAndObserve = async (node: string): Promise<void> => {
     // Start reading the node's state before killing it, but do not delay the kill by waiting for
@@ -47,23 +44,10 @@ export function createOutage(
     await Promise.all(nodes.map(stopAndObserve));
     const after = await observeAll(cluster, nodes);
 
-    const evidence: string[] = [];
-    for (const [node, { state, detail, connection, startCount }] of after) {
-      const previous = before.get(node)!;
-      const isRestarted = cluster.restartsNodes && startCount > previous.startCount;
-      // A node that is reported dead must not accept connections either. That is not required where
-      // the platform restarts nodes by itself (`restartsNodes`), as Kubernetes does: the new
-      // process may already listen while the node is still reported dead.
-      const isDead = state === 'dead' && (connection !== 'accepted' || cluster.restartsNodes);
-      if ((isDead || isRestarted) && previous.state !== 'dead') {
-        killed.push(node);
-      }
-      const outcome = isRestarted ? 'restarted' : detail;
-      evidence.push(`${node}: process ${previous.detail}, then ${outcome}, ${describeConnection(connection)}`);
-    }
-
+    const stops = after.map(([node, current]) => checkStop(cluster, node, before.get(node)!, current));
+    killed = stops.filter(({ isKilled }) => isKilled).map(({ node }) => node);
     const observed = { before: Object.fromEntries(before), after: Object.fromEntries(after) };
-    return { evidence, effective: killed.length > 0, observed };
+    return { evidence: stops.map(({ sentence }) => sentence), effective: killed.length > 0, observed };
   };
 
   const heal = async (): Promise<Evidence> => {
@@ -91,6 +75,17 @@ export function createOutage(
     inject,
     heal,
   };
+}
+
+function checkStop({ restartsNodes }: Cluster, node: string, before: NodeObservation, after: NodeObservation) {
+  const isRestarted = restartsNodes && after.startCount > before.startCount;
+  // A node that is reported dead must not accept connections either. That is not required where the
+  // platform restarts nodes by itself, as Kubernetes does: the new process may already listen while
+  // the node is still reported dead.
+  const isDead = after.state === 'dead' && (after.connection !== 'accepted' || restartsNodes);
+  const outcome = isRestarted ? 'restarted' : after.detail;
+  const sentence = `${node}: process ${before.detail}, then ${outcome}, ${describeConnection(after.connection)}`;
+  return { node, isKilled: (isDead || isRestarted) && before.state !== 'dead', sentence };
 }
 
 /**

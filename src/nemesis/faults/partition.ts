@@ -6,8 +6,14 @@ import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
 import type { Cluster, Link } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { counted } from '../nemesis.ts';
+import {
+  counted,
+  type Fault,
+  type FaultTarget,
+  type NemesisContext,
+  type NemesisKind,
+  type NemesisOptions,
+} from '../nemesis.ts';
 import { allowedChoices, caseOption, parseChoice, randomChoiceOption } from '../options.ts';
 import {
   isNodeList,
@@ -62,13 +68,7 @@ export const partition: NemesisKind = {
   },
   features: () => ['packet-filter'],
   needsMultipleNodes: true,
-  createFault: ({ shape: name, groups }, cluster) => {
-    const shape = parseChoice(name, shapes, 'shape');
-    if (!isGroups(groups, cluster)) {
-      throw unknownNodesError(groups, cluster);
-    }
-    return createFault(shape, groups, cluster);
-  },
+  createFault,
   randomOptions: (random, nodeCount) => randomChoiceOption(random, 'shape', feasibleShapes(nodeCount, 1)),
 };
 
@@ -150,7 +150,12 @@ async function chooseGroups(
   }
 }
 
-function createFault(shape: PartitionShape, groups: readonly (readonly string[])[], cluster: Cluster): Fault {
+function createFault({ shape: name, groups }: FaultTarget, cluster: Cluster): Fault {
+  const shape = parseChoice(name, shapes, 'shape');
+  if (!Array.isArray(groups) || !groups.every((group) => isNodeList(group, cluster))) {
+    throw unknownNodesError(groups, cluster);
+  }
+
   const links = cutLinks(shape, groups).filter((link) => cluster.partitions.hasLink(link));
   const { isolated: hit, hub } = connectivity(cluster.nodes, links);
   const probe = cluster.partitions.probe?.bind(cluster.partitions);
@@ -203,60 +208,36 @@ async function countDropped(cluster: Cluster, links: readonly Link[]) {
 
 /** A cut by firewall rules. It took effect if it blocked the probes on all of its links. */
 function probedCut(cluster: Cluster, links: readonly Link[], probe: Probe): Cut {
-  let leaked = false;
+  let isBlocked = false;
   return {
     inject: async (name) => {
-      const evidence = await cutAndProbe(cluster, name, links, probe);
-      leaked = !evidence.effective;
-      return evidence;
+      await cluster.partitions.cut(name, links);
+      const open = await probe();
+      const leaking = links.filter((link) => includesLink(open, link));
+      isBlocked = links.length > 0 && leaking.length === 0;
+      const sentence =
+        leaking.length === 0
+          ? `probes: all ${links.length} cut links are blocked`
+          : `probes: ${leaking.length} of ${links.length} cut links are still open: ${formatLinks(leaking)}`;
+      return { evidence: [sentence], effective: isBlocked, observed: { leaking } };
     },
+
     heal: async (name) => {
-      const evidence = await healAndProbe(cluster, name, links, probe);
+      const { dropped, packets } = await countDropped(cluster, links);
+      await cluster.partitions.heal(name);
+      const open = await probe();
+      const stillClosed = links.filter((link) => !includesLink(open, link));
+      const evidence = [
+        `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
+        stillClosed.length === 0
+          ? 'probes: all links are open again'
+          : `probes: still blocked after healing (possibly by another fault): ${formatLinks(stillClosed)}`,
+      ];
       // If a link that should have been cut still let connections through, the fault does not count
       // as effective. The partition that occurred was not the one that the report describes.
-      return { ...evidence, effective: evidence.effective && !leaked };
+      return { evidence, effective: isBlocked && dropped.length === links.length, observed: { dropped, stillClosed } };
     },
   };
-}
-
-function isGroups(groups: unknown, cluster: Cluster): groups is readonly (readonly string[])[] {
-  return Array.isArray(groups) && groups.every((group) => isNodeList(group, cluster));
-}
-
-async function cutAndProbe(
-  cluster: Cluster,
-  faultName: string,
-  links: readonly Link[],
-  probe: Probe,
-): Promise<Evidence> {
-  await cluster.partitions.cut(faultName, links);
-  const open = await probe();
-  const leaking = links.filter((link) => includesLink(open, link));
-  const sentence =
-    leaking.length === 0
-      ? `probes: all ${links.length} cut links are blocked`
-      : `probes: ${leaking.length} of ${links.length} cut links are still open: ${formatLinks(leaking)}`;
-  return { evidence: [sentence], effective: links.length > 0 && leaking.length === 0, observed: { leaking } };
-}
-
-async function healAndProbe(
-  cluster: Cluster,
-  faultName: string,
-  links: readonly Link[],
-  probe: Probe,
-): Promise<Evidence> {
-  const { dropped, packets } = await countDropped(cluster, links);
-  await cluster.partitions.heal(faultName);
-  const open = await probe();
-  const stillClosed = links.filter((link) => !includesLink(open, link));
-
-  const evidence = [
-    `packet counters: ${packets} packets dropped on ${dropped.length} of ${links.length} links`,
-    stillClosed.length === 0
-      ? 'probes: all links are open again'
-      : `probes: still blocked after healing (possibly by another fault): ${formatLinks(stillClosed)}`,
-  ];
-  return { evidence, effective: dropped.length === links.length, observed: { dropped, stillClosed } };
 }
 
 function includesLink(links: readonly Link[], link: Link): boolean {

@@ -1,6 +1,6 @@
 import { UsageError } from '../../base/errors.ts';
 import type { Cluster, NodeObservation, PauseMethod } from '../../cluster/cluster.ts';
-import type { Evidence, Fault, NemesisKind } from '../nemesis.ts';
+import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, caseOption, parseChoice, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { isProbed } from './outage.ts';
@@ -61,17 +61,14 @@ export const pause: NemesisKind = {
       ? Boolean(breakpoints?.holdThread)
       : method !== 'signal' || pauseMethods.includes(method);
   },
-  createFault: (target, cluster) => {
-    if (target['method'] === 'thread') {
-      return createThreadPause(target, cluster);
-    }
-    const method = parseChoice(target['method'], methods, 'method');
-    return createFault(targetedNodes(target, cluster), method, cluster);
-  },
+  createFault: (target, cluster) =>
+    target['method'] === 'thread' ? createThreadPause(target, cluster) : createFault(target, cluster),
   randomOptions: randomTargetOption,
 };
 
-function createFault(nodes: readonly string[], method: PauseMethod, cluster: Cluster): Fault {
+function createFault(target: FaultTarget, cluster: Cluster): Fault {
+  const method = parseChoice(target['method'], methods, 'method');
+  const nodes = targetedNodes(target, cluster);
   return {
     description: `${nodes.join(' ')} (${method === 'freezer' ? 'like docker pause' : 'with SIGSTOP'})`,
     verb: 'pause',

@@ -2,7 +2,7 @@ import { present } from '../../base/assert.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { abbreviate } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { Fault, NemesisKind } from '../nemesis.ts';
+import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { parseChoice, parseNumberOption } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createOutage } from './outage.ts';
@@ -36,13 +36,7 @@ export const power: NemesisKind = {
   needsDiskFaults: true,
   features: () => ['packet-filter'],
   isInjectable: ({ power: faults }) => faults !== null,
-  createFault: ({ call, files = 'data', ...target }, cluster) =>
-    createFault(
-      targetedNodes(target, cluster),
-      typeof call === 'number' || call === 'tear' ? call : null,
-      parseFiles(files),
-      cluster,
-    ),
+  createFault,
   randomOptions: randomTargetOption,
 };
 
@@ -67,9 +61,13 @@ function callTimeoutMs(call: CrashPoint, { timeScale }: Cluster): number {
  * Creates a fault that cuts power to all of `nodes` simultaneously. If `call` is set, the cut
  * happens just before the first listed node makes its `call`-th disk call.
  */
-function createFault(nodes: readonly string[], call: CrashPoint | null, files: PowerCutFiles, cluster: Cluster): Fault {
+function createFault(target: FaultTarget, cluster: Cluster): Fault {
+  const nodes = targetedNodes(target, cluster);
+  const call = typeof target['call'] === 'number' || target['call'] === 'tear' ? target['call'] : null;
+  const files = parseFiles(target['files'] ?? 'data');
   const faults = present(cluster.power, 'the backend supports this fault');
-  const [first, ...others] = nodes;
+  const [first = '', ...others] = nodes;
+  const timeoutMs = call === null ? 0 : callTimeoutMs(call, cluster);
   /**
    * With `call`, one request cuts the power of all nodes. This is that request, once it was made.
    * It resolves to a description of the disk call that the cut preceded, or to null if the first
@@ -79,67 +77,53 @@ function createFault(nodes: readonly string[], call: CrashPoint | null, files: P
   /** For each node, the files that kept their unsynced writes. */
   const spared = new Map<string, readonly string[]>();
 
-  const cutBefore = (point: CrashPoint, node: string): Promise<string | null> =>
-    point === 'tear'
-      ? present(faults.cutBeforeTearableSync, 'call=tear requires a simulation')(
-          node,
-          callTimeoutMs(point, cluster),
-          others,
-        )
-      : faults.cutBeforeCall(node, point, callTimeoutMs(point, cluster), others, files);
-
-  const cutPower = async (node: string): Promise<void> => {
-    if (call !== null && first !== undefined) {
-      stoppedAt ??= cutBefore(call, first);
+  const outage = createOutage(nodes, cluster, 'power', async (node) => {
+    if (call !== null) {
+      stoppedAt ??=
+        call === 'tear'
+          ? present(faults.cutBeforeTearableSync, 'call=tear requires a simulation')(first, timeoutMs, others)
+          : faults.cutBeforeCall(first, call, timeoutMs, others, files);
       await stoppedAt;
     }
     // If the power is already off, this does not cut it again.
     spared.set(node, await faults.cut(node, files));
+  });
+
+  // For `call=N`, record whether the node reached that call. The run's checks count the cuts that
+  // missed their call, because those did not test what the user asked for.
+  const injectAtCall = async (name: string) => {
+    const evidence = await outage.inject(name);
+    return { ...evidence, observed: { ...evidence.observed, stoppedAt: await stoppedAt } };
   };
 
-  const measureLoss = async (node: string) => {
-    const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
-    const paths = abbreviate(spared.get(node) ?? [], 3, String).join(', ');
-    const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
-    const sentence = `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
-    return { node, writes: lostWrites + tornWrites, sentence };
-  };
-
-  const describeCrashPoint = async (): Promise<readonly string[]> => {
-    if (stoppedAt === null || call === null) {
-      return [];
-    }
-    const diskCall = await stoppedAt;
-    const point = call === 'tear' ? 'the sync of a write of several sectors' : `disk call ${call}`;
-    const missed = call === 'tear' ? 'no write to tear' : `fewer than ${call} disk calls`;
-    const notReached = `${first}: ${missed}, power cut after ${callTimeoutMs(call, cluster)} ms`;
-    return [diskCall === null ? notReached : `${first}: power cut before ${point} (${diskCall})`];
-  };
-
-  const outage = createOutage(nodes, cluster, 'power', cutPower);
-  const fault: Fault = {
+  return {
     ...outage,
     verb: 'cut the power of',
+    inject: typeof call === 'number' ? injectAtCall : outage.inject,
     heal: async (name) => {
       const healed = await outage.heal(name);
-      const losses = await Promise.all(nodes.map(measureLoss));
+      const losses = await Promise.all(nodes.map((node) => measureLoss(cluster, node, spared.get(node))));
+      const diskCall = await stoppedAt;
+      const crashPoint = call === null ? [] : [`${first}: ${describeCrashPoint(call, diskCall, timeoutMs)}`];
       return {
         ...healed,
-        evidence: [...healed.evidence, ...(await describeCrashPoint()), ...losses.map(({ sentence }) => sentence)],
+        evidence: [...healed.evidence, ...crashPoint, ...losses.map(({ sentence }) => sentence)],
         lostWrites: Object.fromEntries(losses.map(({ node, writes }) => [node, writes])),
       };
     },
   };
-  // For `call=N`, record whether the node reached that call. The run's checks count the cuts that
-  // missed their call, because those did not test what the user asked for.
-  if (typeof call !== 'number') {
-    return fault;
-  }
-  return {
-    ...fault,
-    inject: async (name) => {
-      const evidence = await fault.inject(name);
-      return { ...evidence, observed: { ...evidence.observed, stoppedAt: await stoppedAt } };
-    },
-  };
+}
+
+async function measureLoss(cluster: Cluster, node: string, sparedFiles: readonly string[] = []) {
+  const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
+  const paths = abbreviate(sparedFiles, 3, String).join(', ');
+  const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
+  const sentence = `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
+  return { node, writes: lostWrites + tornWrites, sentence };
+}
+
+function describeCrashPoint(call: CrashPoint, diskCall: string | null, timeoutMs: number): string {
+  const point = call === 'tear' ? 'the sync of a write of several sectors' : `disk call ${call}`;
+  const missed = call === 'tear' ? 'no write to tear' : `fewer than ${call} disk calls`;
+  return diskCall === null ? `${missed}, power cut after ${timeoutMs} ms` : `power cut before ${point} (${diskCall})`;
 }

@@ -2,10 +2,10 @@ import { UsageError } from '../../base/errors.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
-import type { Fault, NemesisKind } from '../nemesis.ts';
+import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
-import { createNodeStopper, type Signal, signals } from './outage.ts';
+import { signals, stopNode } from './outage.ts';
 import { orderLeaderLast, rollingRestart } from './rolling.ts';
 
 const addressChoices = ['new', 'same'] as const;
@@ -34,48 +34,34 @@ export const restart: NemesisKind = {
     };
   },
   isInjectable: ({ addresses }, options) => addresses !== null || options.get('addresses') !== 'new',
-  createFault: (target, cluster) =>
-    createFault(
-      targetedNodes(target, cluster),
-      target['addresses'] === 'new',
-      parseChoice(target['signal'], signals, 'signal'),
-      cluster,
-    ),
+  createFault,
   randomOptions: (random) => randomChoiceOption(random, 'addresses', addressChoices),
 };
 
-/**
- * With `movesNodes`, each node comes back at a new address. The callback of `rollingRestart`
- * restarts one node, and returns a phrase that says where the node came back.
- */
-function createFault(nodes: readonly string[], movesNodes: boolean, signal: Signal, cluster: Cluster): Fault {
-  const stop = createNodeStopper(signal, cluster);
-  const restarted = { kind: 'restarted', nodes, by: signal } as const;
-  const order = nodes.join(', then ');
-  const title = `restart ${formatList(nodes)}${nodes.length > 1 ? ', one at a time' : ''}`;
-  if (!movesNodes) {
-    return rollingRestart(cluster, nodes, { description: order, title, effects: [restarted] }, async (node) => {
-      await stop(node);
-      await cluster.restart(node);
-      return 'at the same address';
-    });
-  }
-
-  const { addresses } = cluster;
+function createFault(target: FaultTarget, cluster: Cluster): Fault {
+  const nodes = targetedNodes(target, cluster);
+  const signal = parseChoice(target['signal'], signals, 'signal');
+  const addresses = target['addresses'] === 'new' && cluster.addresses;
   if (addresses === null) {
     throw new UsageError('bad-plan', `the backend ${cluster.backend} cannot change node addresses`, {
       remedy: 'Replay the run in a simulation: --backend sim.',
     });
   }
-  const effects = [restarted, { kind: 'reconfigured', nodes }] as const;
-  const move = { description: `${order}, each at a new address`, title: `${title}, at new addresses`, effects };
-  return rollingRestart(cluster, nodes, move, async (node) => {
-    const before = addressOf(cluster, node);
-    await stop(node);
-    await addresses.move(node);
-    const after = addressOf(cluster, node);
-    return after === before ? 'at the same address' : `at ${after} instead of ${before}`;
-  });
+
+  const restarted = { kind: 'restarted', nodes, by: signal } as const;
+  const order = nodes.length > 1 ? ', one at a time' : '';
+  return {
+    description: `${nodes.join(', then ')}${addresses ? ', each at a new address' : ''}`,
+    title: `restart ${formatList(nodes)}${order}${addresses ? ', at new addresses' : ''}`,
+    effects: addresses ? [restarted, { kind: 'reconfigured', nodes }] : [restarted],
+    ...rollingRestart(cluster, nodes, async (node) => {
+      const before = addressOf(cluster, node);
+      await stopNode(cluster, node, signal);
+      await (addresses ? addresses.move(node) : cluster.restart(node));
+      const after = addresses ? addressOf(cluster, node) : before;
+      return after === before ? 'at the same address' : `at ${after} instead of ${before}`;
+    }),
+  };
 }
 
 function addressOf(cluster: Cluster, node: string): string {

@@ -31,13 +31,9 @@ export async function orderLeaderLast(cluster: Cluster, random: Random): Promise
 export function rollingRestart(
   cluster: Cluster,
   nodes: readonly string[],
-  { description, title, effects }: Pick<Fault, 'description' | 'title' | 'effects'>,
   restart: (node: string) => Promise<string>,
-): Fault {
+): Omit<Fault, 'description' | 'effects'> {
   return {
-    description,
-    title,
-    effects,
     // The fault preserves a majority, because only one node is down at a time.
     leavesQuorum: true,
     // No node is down for the whole duration of the fault.

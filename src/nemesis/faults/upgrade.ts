@@ -17,16 +17,14 @@ export const upgrade: NemesisKind = {
     async (cluster) => ({ nodes: await orderLeaderLast(cluster, random) }),
   createFault: (target, cluster) => {
     const nodes = targetedNodes(target, cluster);
-    const effects = [
-      // `term` stands for SIGTERM.
-      { kind: 'restarted', nodes, by: 'term' },
-      { kind: 'reconfigured', nodes },
-    ] as const;
-    return rollingRestart(
-      cluster,
-      nodes,
-      { description: nodes.join(', then '), effects },
-      async (node) => `running ${await cluster.upgrade(node)}`,
-    );
+    return {
+      description: nodes.join(', then '),
+      effects: [
+        // `term` stands for SIGTERM.
+        { kind: 'restarted', nodes, by: 'term' },
+        { kind: 'reconfigured', nodes },
+      ],
+      ...rollingRestart(cluster, nodes, async (node) => `running ${await cluster.upgrade(node)}`),
+    };
   },
 };
