@@ -7,8 +7,6 @@ import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { DelayDistribution } from '../base/ports/conditions.ts';
 import { seekableRandom } from '../base/random.ts';
-import type { CrashOrigins } from '../checker/health/crashes.ts';
-import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { SimOptions } from '../cluster/sim/options.ts';
 import { SimCluster } from '../cluster/sim/sim-cluster.ts';
@@ -122,19 +120,15 @@ export async function simulateUnchecked(
 async function simulate(
   options: RunSpec,
   { scriptedFaults, prepare, onNextOperation, ...definitions }: SimulationOptions,
-): Promise<{
-  readonly output: SimulationOutput;
-  readonly unredacted: readonly Operation[];
-  readonly serverErrors: ServerErrors;
-  readonly crashOrigins: CrashOrigins;
-}> {
+) {
   const cluster = createSimulation(options, { ...definitions, traced: false });
   const { clock } = cluster;
   prepare?.(cluster);
 
   const hash = createHash('sha256');
   const sink = { append: (line: string) => void hash.update(line), close: () => {} };
-  let writer: HistoryWriter | null = null;
+  // Without the cast, TypeScript would not see that `onStart` assigns the writer.
+  let writer = null as HistoryWriter | null;
   let originNs = 0;
   const onStart = (start: RunStart): void => {
     originNs = start.originNs;
@@ -159,10 +153,8 @@ async function simulate(
       executeRun(context).then(resolve, reject);
     });
     await driveRun(cluster, run);
-    // TypeScript does not see that `onStart` has assigned the writer.
-    const history = writer as HistoryWriter | null;
     const output = {
-      operations: history?.written ?? [],
+      operations: writer?.written ?? [],
       historySha256: hash.digest('hex'),
       virtualNs: clock.nowNs(),
       eventCount: clock.eventCount(),
@@ -170,7 +162,7 @@ async function simulate(
     };
     return {
       output,
-      unredacted: history?.operations ?? [],
+      unredacted: writer?.operations ?? [],
       serverErrors: cluster.inspector.serverErrors(originNs),
       crashOrigins: cluster.inspector.crashOrigins(),
     };

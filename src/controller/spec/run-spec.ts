@@ -7,8 +7,7 @@ import { features } from '../../cluster/features.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import type { Latencies } from '../../planning/scenario.ts';
-import { type SystemKind, systemKinds } from '../../system/kind.ts';
-import type { ElectionTiming, SystemOptions } from '../../system/tuning.ts';
+import { systemKinds } from '../../system/kind.ts';
 import type { WorkloadOptions } from '../../workload/workload.ts';
 import type { UnavailableFaults } from '../scenarios/unavailable-faults.ts';
 import { type Script, scriptSchema } from '../script.ts';
@@ -67,64 +66,7 @@ export interface RunSpec extends WithDefaults<typeof plainOptions> {
  * The facts about the system under test that are needed to check a stored run without loading the
  * system's module.
  */
-export interface SystemSpec {
-  readonly name: string;
-  /** The path of the module, as the user gave it. Null if the system is known by its name. */
-  readonly module: string | null;
-  /** The system's options, with their defaults. */
-  readonly options: SystemOptions;
-  /** The names of the options that differ from their defaults, or that the planted bug presets. */
-  readonly overridden: readonly string[];
-  /**
-   * The consistency model that the system guarantees for the workload. Null if the workload has no
-   * models.
-   */
-  readonly guarantee: string | null;
-  /**
-   * Further properties that the workload checks only if a system claims them, such as
-   * `global-versions`. Absent if the system claims none.
-   */
-  readonly optionalGuarantees?: readonly string[];
-  /**
-   * The maximum time for a healthy majority to resume serving clients after a fault. Null if the
-   * system states none.
-   */
-  readonly failoverMs: number | null;
-  /**
-   * How long the replicas may make no progress towards convergence. Absent if the system states no
-   * limit.
-   */
-  readonly convergenceMs?: number;
-  /**
-   * Set if the system defines invariants of its final state (`finalChecks`). A run that ends before
-   * they are checked cannot be valid.
-   */
-  readonly hasFinalChecks?: true;
-  /**
-   * The nemeses that a user-defined system does not claim to survive, because they are missing from
-   * its `survives` list. Absent if there are none.
-   */
-  readonly unlistedNemeses?: readonly string[];
-  readonly kind: SystemKind;
-  /** Patterns for the errors that the system may return even without a fault. */
-  readonly expectedErrors: readonly Pick<RegExp, 'source' | 'flags'>[];
-  readonly optionalDependencies: readonly string[];
-  /** How long requests may fail after an optional dependency goes down or comes back. */
-  readonly fallbackMs: number;
-  /**
-   * Set if the system is built on this project's Raft library, and its replicas are compared by the
-   * raw bytes of their snapshots because it defines no digest function.
-   */
-  readonly comparesBytes?: true;
-  readonly timing: ElectionTiming | null;
-  /** The names of the programs that the nodes depend on. */
-  readonly dependencies: readonly string[];
-  /**
-   * For each dependency that can be simulated in several ways, the way that this run uses. For
-   * example, `{ db: 'installed' }` means a locally installed PostgreSQL server.
-   */
-  readonly servers?: Readonly<Record<string, string>>;
-}
+export type SystemSpec = Readonly<v.InferOutput<typeof systemSpecSchema>>;
 
 export interface WorkloadSpec {
   readonly name: string;
@@ -186,6 +128,67 @@ const pattern = v.pipe(
   }),
 );
 
+const listOf = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
+
+const systemSpecSchema = v.object({
+  name: v.string(),
+  /** The path of the module, as the user gave it. Null if the system is known by its name. */
+  module: v.nullable(v.string()),
+  /** The system's options, with their defaults. */
+  options: strings,
+  /** The names of the options that differ from their defaults, or that the planted bug presets. */
+  overridden: listOf(v.string()),
+  /**
+   * The consistency model that the system guarantees for the workload. Null if the workload has no
+   * models.
+   */
+  guarantee: v.nullable(v.string()),
+  /**
+   * Further properties that the workload checks only if a system claims them, such as
+   * `global-versions`. Absent if the system claims none.
+   */
+  optionalGuarantees: v.exactOptional(listOf(v.string())),
+  /**
+   * The maximum time for a healthy majority to resume serving clients after a fault. Null if the
+   * system states none.
+   */
+  failoverMs: v.nullable(positive),
+  /**
+   * How long the replicas may make no progress towards convergence. Absent if the system states no
+   * limit.
+   */
+  convergenceMs: v.exactOptional(positive),
+  /**
+   * Set if the system defines invariants of its final state (`finalChecks`). A run that ends before
+   * they are checked cannot be valid.
+   */
+  hasFinalChecks: v.exactOptional(v.literal(true)),
+  /**
+   * The nemeses that a user-defined system does not claim to survive, because they are missing from
+   * its `survives` list. Absent if there are none.
+   */
+  unlistedNemeses: v.exactOptional(listOf(v.string())),
+  kind: v.picklist(systemKinds),
+  /** Patterns for the errors that the system may return even without a fault. */
+  expectedErrors: listOf(pattern),
+  optionalDependencies: listOf(safeName),
+  /** How long requests may fail after an optional dependency goes down or comes back. */
+  fallbackMs: positive,
+  /**
+   * Set if the system is built on this project's Raft library, and its replicas are compared by the
+   * raw bytes of their snapshots because it defines no digest function.
+   */
+  comparesBytes: v.exactOptional(v.literal(true)),
+  timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
+  /** The names of the programs that the nodes depend on. */
+  dependencies: listOf(safeName),
+  /**
+   * For each dependency that can be simulated in several ways, the way that this run uses. For
+   * example, `{ db: 'installed' }` means a locally installed PostgreSQL server.
+   */
+  servers: v.exactOptional(v.record(safeName, safeName)),
+});
+
 /**
  * The schemas of the options that are copied into the spec unchanged. Those that have a default are
  * always stored.
@@ -200,26 +203,7 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
   v.object({
     ...(Object.fromEntries(plainEntries) as { [Key in 'timeLimitMs' | 'rate']: v.GenericSchema<number> }),
     backend: v.picklist(['docker', 'sim']),
-    system: v.object({
-      name: v.string(),
-      module: v.nullable(v.string()),
-      options: strings,
-      overridden: v.array(v.string()),
-      guarantee: v.nullable(v.string()),
-      optionalGuarantees: v.exactOptional(v.array(v.string())),
-      failoverMs: v.nullable(positive),
-      convergenceMs: v.exactOptional(positive),
-      hasFinalChecks: v.exactOptional(v.literal(true)),
-      unlistedNemeses: v.exactOptional(v.array(v.string())),
-      kind: v.picklist(systemKinds),
-      expectedErrors: v.array(pattern),
-      optionalDependencies: v.array(safeName),
-      fallbackMs: positive,
-      comparesBytes: v.exactOptional(v.literal(true)),
-      timing: v.nullable(v.object({ electionTimeoutMs: rangeSchema(1), heartbeatIntervalMs: positive })),
-      dependencies: v.array(safeName),
-      servers: v.exactOptional(v.record(safeName, safeName)),
-    }),
+    system: systemSpecSchema,
     nodes: v.pipe(v.array(safeName), v.minLength(1), v.maxLength(maxNodes)),
     workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), count) }),
     nemeses: v.array(v.object({ name: v.string(), options: strings })),

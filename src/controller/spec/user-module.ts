@@ -207,14 +207,7 @@ export async function loadWorkload(choice: WorkloadChoice, system?: SystemDefini
 function resolveImagePaths<Image extends NonNullable<SystemDefinition['image']>>(image: Image, folder: string): Image;
 function resolveImagePaths(image: NonNullable<SystemDefinition['image']>, folder: string): typeof image {
   if (typeof image === 'function') {
-    // The function may compile or download the server, which is slow. So call it only once for all
-    // nodes, and suspend the watchdog meanwhile.
-    const images = new Map<string, ReturnType<typeof image>>();
-    return (options) =>
-      getOrCreate(images, JSON.stringify(options), () => {
-        const returned = withoutWatchdog(() => image(options));
-        return resolveImagePaths(requireImage(returned), folder);
-      });
+    return cachedImage(image, (returned) => resolveImagePaths(requireImage(returned), folder));
   }
   if (typeof image === 'string') {
     return image;
@@ -242,10 +235,17 @@ function resolveUpgradePaths(upgradeTo: NonNullable<SystemDefinition['upgradeTo'
   if (typeof upgradeTo !== 'function') {
     return resolveImagePaths(upgradeTo, folder);
   }
-  const images = new Map<string, ReturnType<typeof upgradeTo>>();
-  return (options) =>
-    getOrCreate(images, JSON.stringify(options), () => {
-      const returned = withoutWatchdog(() => upgradeTo(options));
-      return returned === undefined ? undefined : resolveImagePaths(requireImage(returned), folder);
-    });
+  return cachedImage(upgradeTo, (image) =>
+    image === undefined ? image : resolveImagePaths(requireImage(image), folder),
+  );
+}
+
+/**
+ * A function that returns an image may compile or download the server, which is slow. So call it
+ * only once for all nodes, and suspend the watchdog meanwhile.
+ */
+function cachedImage<Options, Image>(create: (options: Options) => Image, finish: (image: Image) => Image) {
+  const images = new Map<string, Image>();
+  return (options: Options) =>
+    getOrCreate(images, JSON.stringify(options), () => finish(withoutWatchdog(() => create(options))));
 }

@@ -18,20 +18,6 @@ import { readLists } from './stored-logs.ts';
 
 const fileName = 'lost-writes.json';
 
-/** A lost write, with its timestamps converted to nanoseconds since the history began. */
-export interface StoredLostWrite extends Omit<LostWrite, 'data'> {
-  readonly node: string;
-  /** The words of the data that also occur in the keys and values of clients' writes. */
-  readonly words: readonly string[];
-  /** How many different numbers the data has, including those that are not in `words`. */
-  readonly numberCount: number;
-  /**
-   * Whether the whole write is known to be ASCII text. False for a long write, of which only the
-   * last bytes are recorded.
-   */
-  readonly isText: boolean;
-}
-
 const schema = v.array(
   v.object({
     path: v.string(),
@@ -44,11 +30,20 @@ const schema = v.array(
     nextSyncNs: v.optional(v.number()),
     failedSyncNs: v.optional(v.number()),
     isReadBack: v.nullable(v.boolean()),
+    /** The words of the data that also occur in the keys and values of clients' writes. */
     words: v.array(v.string()),
+    /** How many different numbers the data has, including those that are not in `words`. */
     numberCount: v.number(),
+    /**
+     * Whether the whole write is known to be ASCII text. False for a long write, of which only the
+     * last bytes are recorded.
+     */
     isText: v.boolean(),
   }),
 );
+
+/** A `LostWrite`, with its timestamps converted to nanoseconds since the history began. */
+export type StoredLostWrite = Readonly<v.InferOutput<typeof schema>[number] & { node: string }>;
 
 type LostWritesByNode = readonly (readonly [node: string, writes: readonly LostWrite[]])[];
 

@@ -24,7 +24,7 @@ export type TracedRun = { readonly options: RunSpec; readonly traceOffsetsNs: Re
  * node has no trace.
  */
 export type TraceSource = (node: string) => string | LineBatches | null;
-type LineBatches = AsyncIterator<readonly string[] | null> | Iterator<readonly string[]>;
+type LineBatches = AsyncIterable<readonly string[] | null> | Iterable<readonly string[]>;
 
 /**
  * A run's traces, merged in time order. Clocks differ slightly, so lines from different nodes may
@@ -41,84 +41,43 @@ export class MergedTraces {
       if (trace === null || offsetNs === undefined) {
         return [];
       }
-      const batches = typeof trace === 'string' ? asOneBatch(trace) : trace;
-      return [new TraceReader(batches, node, offsetNs, parse)];
+      const batches = typeof trace === 'string' ? [trace.match(/.+/g) ?? []] : trace;
+      return [{ node, batches: parseBatches(batches, node, offsetNs, parse), lines: [] }];
     });
     this.nodes = this.#readers.map(({ node }) => node);
   }
 
   /** Returns the earliest remaining line from any node, or null if there are no more. */
   async next(): Promise<MergedLine | null> {
-    let earliest: TraceReader | null = null;
+    let earliest: MergedLine[] | null = null;
     for (const reader of this.#readers) {
-      if (reader.isEmpty && !reader.isDone) {
-        await reader.fill();
+      while (reader.lines?.length === 0) {
+        reader.lines = (await reader.batches.next()).value?.reverse();
       }
-      if (!reader.isEmpty && (earliest === null || reader.timeNs < earliest.timeNs)) {
-        earliest = reader;
+      if (reader.lines !== undefined && (earliest === null || reader.lines.at(-1)!.timeNs < earliest.at(-1)!.timeNs)) {
+        earliest = reader.lines;
       }
     }
-    return earliest?.take() ?? null;
+    return earliest?.pop() ?? null;
   }
 }
 
-function asOneBatch(trace: string): LineBatches {
-  const lines = trace.match(/.+/g) ?? [];
-  return [lines].values();
-}
-
-/** Reads ahead in one node's trace, and converts its timestamps to the run's clock. */
-class TraceReader {
+interface TraceReader {
   readonly node: string;
-  /** The next line's timestamp, in nanoseconds since the start of the run. */
-  timeNs = 0;
-  isDone = false;
-  readonly #lines: LineBatches;
-  readonly #offsetNs: number;
-  readonly #parse: TraceObserver['parse'];
-  #events: readonly (TracedEvent | null)[] = [];
-  #isGap = false;
-  #index = 0;
+  readonly batches: AsyncIterator<MergedLine[], void>;
+  /** The rest of the current batch, with the next line last. Undefined once the trace has ended. */
+  lines: MergedLine[] | undefined;
+}
 
-  constructor(lines: LineBatches, node: string, offsetNs: number, parse: TraceObserver['parse']) {
-    this.node = node;
-    this.#parse = parse;
-    this.#lines = lines;
-    this.#offsetNs = offsetNs;
-  }
-
-  get isEmpty(): boolean {
-    return this.#index === this.#events.length;
-  }
-
-  /** Reads batches until one has a line, or the trace ends. */
-  async fill(): Promise<void> {
-    while (this.isEmpty) {
-      const { value, done } = await this.#lines.next();
-      if (done) {
-        this.isDone = true;
-        return;
-      }
-      this.#isGap = value === null;
-      this.#events = value === null ? [null] : value.map((line: string) => this.#parse(line, this.node));
-      this.#index = 0;
-    }
-    this.#updateTime();
-  }
-
-  take(): MergedLine {
-    const { node, timeNs } = this;
-    const isGap = this.#isGap;
-    const event = this.#events[this.#index++] ?? null;
-    this.#updateTime();
-    return { node, timeNs, event, isGap };
-  }
-
-  #updateTime(): void {
-    const event = this.#events[this.#index];
-    // An unparsable line has no timestamp, so it inherits the previous line's.
-    if (event) {
-      this.timeNs = event.time + this.#offsetNs;
-    }
+/** Parses one node's trace, and converts its timestamps to the run's clock. */
+async function* parseBatches(batches: LineBatches, node: string, offsetNs: number, parse: TraceObserver['parse']) {
+  let timeNs = 0;
+  for await (const batch of batches) {
+    const events = batch?.map((line) => parse(line, node)) ?? [null];
+    yield events.map((event): MergedLine => {
+      // An unparsable line has no timestamp, so it inherits the previous line's.
+      timeNs = event ? event.time + offsetNs : timeNs;
+      return { node, timeNs, event, isGap: batch === null };
+    });
   }
 }

@@ -1,11 +1,9 @@
-import { readFileSync, statSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
-import { asChaosError, UsageError } from '../../base/errors.ts';
-import { resolveFile } from '../../base/real/folder-files.ts';
+import { statSync } from 'node:fs';
+import { UsageError } from '../../base/errors.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { TargetFailure } from '../recurrence.ts';
-import { maxJsonBytes, parseDocument, type TestRecord, withSafeCommand } from './run-folder.ts';
+import { parseDocument, readRunFile, type TestRecord, withSafeCommand } from './run-folder.ts';
 import { embeddedRunSchema } from './schemas.ts';
 
 /** The data that a run's report embeds, so that the file alone reproduces the run. */
@@ -46,7 +44,7 @@ export function isReportPath(path: string): boolean {
  * Throws a UsageError if there is no such run.
  */
 export function readEmbeddedRun(path: string): EmbeddedRun {
-  const page = readPage(path);
+  const page = readRunFile(path);
   const start = page.indexOf(embeddedRunTag);
   if (/^<!doctype html>/i.test(page) && !page.includes('</html>', start)) {
     throw new UsageError('bad-run', `${path} is truncated`, { remedy: 'Copy or download the report again.' });
@@ -62,15 +60,4 @@ export function readEmbeddedRun(path: string): EmbeddedRun {
   const run = parseDocument(`the run in ${path}`, json, embeddedRunSchema, 'Ask for a new copy.') as EmbeddedRun;
   // Rebuild the command that repeats the run, because users paste it into a shell.
   return { ...run, test: withSafeCommand(run.test, path) };
-}
-
-function readPage(path: string): string {
-  try {
-    return readFileSync(resolveFile(dirname(path), basename(path), maxJsonBytes) ?? path, 'utf8');
-  } catch (thrown) {
-    if (thrown instanceof UsageError) {
-      throw thrown;
-    }
-    throw new UsageError('no-run', asChaosError(thrown, `cannot read ${path}`).message, { cause: thrown });
-  }
 }

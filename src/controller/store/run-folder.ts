@@ -3,7 +3,7 @@
 // command that reproduces the run is rebuilt from its options.
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import type { GenericSchema } from 'valibot';
 import { errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
@@ -240,19 +240,21 @@ export const maxJsonBytes = 1 << 28;
  */
 function readRunJson(folder: string, name: string, schema: GenericSchema, remedy: string): unknown {
   const path = join(folder, name);
-  let json: string;
+  const json = readRunFile(path, 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.');
+  return parseDocument(path, json, schema, remedy);
+}
+
+/** Throws a UsageError if the file is a link, is too large, or cannot be read. */
+export function readRunFile(path: string, remedy?: string): string {
   try {
     // A missing file is read all the same, to get the operating system's error message.
-    json = readFileSync(resolveFile(folder, name, maxJsonBytes) ?? path, 'utf8');
+    return readFileSync(resolveFile(dirname(path), basename(path), maxJsonBytes) ?? path, 'utf8');
   } catch (error) {
     if (error instanceof UsageError) {
       throw error;
     }
-    throw new UsageError('no-run', `${path} cannot be read: ${(error as Error).message}`, {
-      remedy: 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.',
-    });
+    throw new UsageError('no-run', `${path} cannot be read: ${(error as Error).message}`, { remedy });
   }
-  return parseDocument(path, json, schema, remedy);
 }
 
 /** Parses and validates untrusted JSON. `source` names it in errors. */

@@ -18,7 +18,7 @@ import { missingFeatureOf } from '../../cluster/features.ts';
 import type { DriverErrorValue } from '../../history/event-values.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
 import { FileSink } from '../../history/file-sink.ts';
-import type { NewOperation, Operation, RecordOperation } from '../../history/operation.ts';
+import type { Operation, RecordOperation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
 import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
@@ -139,43 +139,15 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
 
   // Record an interrupt, such as Ctrl-C, in the history, so that checking the stored run again
   // gives the same verdict.
-  const unsubscribe = interrupt.onRequest(() => {
-    recordEvent((operation) => recorder.record(operation), 'stopped', undefined);
-  });
-  const runFailure = await recordRun(request, cluster, recorder);
+  const unsubscribe = interrupt.onRequest(() => recordEvent(recorder.record, 'stopped', undefined));
+  const runFailure = await catchError(recordRun(request, cluster, recorder));
   const lostWrites = runFailure === null ? await fetchLostWrites(cluster) : [];
-
-  // The run, the log collection and the cluster shutdown can each fail. Keep going, and report only
-  // the first error, because later ones are often consequences of it.
-  //
-  // Node files that may contain secrets are collected in a temporary folder, and are redacted as
-  // they are moved to the run's folder. CI uploads the run's folder even if this process dies, so
-  // it must never hold unredacted files.
-  const collected = mayHaveSecrets(options) ? join(tmpdir(), `raft-chaos-nodes-${runId}`) : folder;
-  const collectFailure = lacksFeature(recorder, runFailure)
-    ? runFailure
-    : await collectNodeFiles(cluster, recorder, collected);
-  // If the user may want to keep the cluster, defer its removal until the verdict is known.
-  const canKeep = request.keepCluster === true && recorder.operations !== null && !interrupt.forced;
-  // Stop the cluster and search the collected files in parallel.
-  const [searchFailure, stopFailure] = await Promise.all([
-    collectFailure === null ? searchNodeFiles(cluster, recorder, collected) : null,
-    canKeep ? null : catchError(cluster.stop()),
-  ]);
-  const moveFailure = collected === folder ? null : await catchError(moveRedacted(collected, folder));
+  const { isRunning, failure: endFailure } = await collectAndStop(request, cluster, recorder, runFailure);
   unsubscribe();
   recorder.close();
 
-  // If this machine lacks a feature that a fault needs, the caller retries the run instead of
-  // reporting the error. A failure to remove the cluster therefore takes priority over that error,
-  // or it would never be reported.
-  const priorityFailure = lacksFeature(recorder, runFailure) ? stopFailure : null;
-  const firstFailure =
-    [recorder.failure, priorityFailure, runFailure, collectFailure, searchFailure, moveFailure, stopFailure].find(
-      Boolean,
-    ) ?? null;
-  const harnessFailure =
-    firstFailure === null ? null : withFolder(asChaosError(firstFailure, 'the run failed'), folder);
+  const firstFailure = recorder.failure ?? endFailure;
+  const harnessFailure = firstFailure ? withFolder(asChaosError(firstFailure, 'the run failed'), folder) : null;
   const { operations } = recorder;
   if (operations === null) {
     throw harnessFailure ?? withFolder(interruptedError('before the cluster was up'), folder);
@@ -183,25 +155,13 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
 
   // Check the history even if the harness failed. A harness error must not mask a failure in the
   // system under test.
-  recorder.setPhase('checking');
-  const { results, failure: finalFailure } = await checkRecordedRun(request, {
-    folder,
-    operations: recorder.unredacted,
-    failure: harnessFailure,
-  });
-
-  const { detached, failure: teardownFailure } = canKeep
-    ? await keepClusterUnlessValid(cluster, results)
-    : cleanTeardown;
+  const { results, failure } = await checkRecordedRun(request, recorder, harnessFailure);
+  const { detached = [], teardownFailure } = isRunning ? await keepClusterUnlessValid(cluster, results) : {};
 
   const historySha256 = recorder.historySha256();
-  const test: TestRecord = {
-    ...recorder.test,
-    ...environmentOf(options),
-    ending: { historySha256, interrupted: interrupt.requested },
-  };
-  const { observer } = system;
-  const run = { folder, detached, test, results, operations, observer, historySha256, failure: finalFailure };
+  const ending = { historySha256, interrupted: interrupt.requested };
+  const test: TestRecord = { ...recorder.test, ...environmentOf(options), ending };
+  const run = { folder, detached, test, results, operations, observer: system.observer, historySha256, failure };
   try {
     writeRunJson(folder, runFiles.results, results);
     writeRunJson(folder, runFiles.test, test);
@@ -211,52 +171,78 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   } catch (error) {
     return addLateFailure(run, asChaosError(error, 'the results'));
   }
-  return teardownFailure === null ? run : addLateFailure(run, asChaosError(teardownFailure, 'removing the cluster'));
+  return teardownFailure ? addLateFailure(run, asChaosError(teardownFailure, 'removing the cluster')) : run;
 }
 
-/** Whether the cluster failed to start because this machine lacks a feature that a fault needs. */
-function lacksFeature({ operations }: Recorder, failure: unknown): boolean {
-  return operations === null && failure instanceof ChaosError && missingFeatureOf(failure) !== null;
-}
-
-/** Executes the run itself. Resolves to the error that ended it, or to null if it completed. */
-async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: Recorder): Promise<unknown> {
-  const { options, scriptedFaults, interrupt } = request;
-  try {
-    const execution = executeRun({
-      options,
-      definitions: request,
-      scriptedFaults,
-      cluster,
-      interrupt,
-      record: (operation) => recorder.record(operation),
-      onPhase: (phase) => recorder.setPhase(phase),
-      onWait: (subject) => recorder.setWait(subject),
-      onStart: (start) => recorder.begin(start),
-    });
-    await Promise.race([driveRun(cluster, execution), rejectOnForce(interrupt)]);
-    return null;
-  } catch (error) {
-    return error;
+/**
+ * Collects and searches the nodes' files, and removes the cluster unless the user may want to keep
+ * it. Each of these can fail. `failure` is only the first error, counting `runFailure`, because
+ * later ones are often consequences of it.
+ */
+async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, runFailure: unknown) {
+  const { folder, test } = recorder;
+  // If this machine lacks a feature that a fault needs, the caller retries the run instead of
+  // reporting the error. A failure to remove the cluster therefore takes priority over that error,
+  // or it would never be reported.
+  if (recorder.operations === null && runFailure instanceof ChaosError && missingFeatureOf(runFailure) !== null) {
+    return { isRunning: false, failure: (await catchError(cluster.stop())) ?? runFailure };
   }
+
+  // Node files that may contain secrets are collected in a temporary folder, and are redacted as
+  // they are moved to the run's folder. CI uploads the run's folder even if this process dies, so
+  // it must never hold unredacted files.
+  const collected = mayHaveSecrets(request.options) ? join(tmpdir(), `raft-chaos-nodes-${test.runId}`) : folder;
+  const asFailure = (error: unknown) => writeError(error, join(collected, runFiles.nodes));
+  const collectFailure = await collectNodeFiles(cluster, recorder, collected).catch(asFailure);
+
+  // If the user may want to keep the cluster, defer its removal until the verdict is known.
+  const isRunning = request.keepCluster === true && recorder.operations !== null && !request.interrupt.forced;
+  // The output and traces of simulated nodes have already been checked during the run.
+  const isSearched = collectFailure === undefined && cluster.backend !== 'sim';
+  const [searchFailure, stopFailure] = await Promise.all([
+    isSearched ? searchNodeFiles(cluster, recorder, collected).catch(asFailure) : null,
+    isRunning ? null : catchError(cluster.stop()),
+  ]);
+  const moveFailure = collected === folder ? null : await catchError(moveRedacted(collected, folder));
+  return { isRunning, failure: runFailure ?? collectFailure ?? searchFailure ?? moveFailure ?? stopFailure };
+}
+
+/** Executes the run itself. A forced stop rejects at once. */
+async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: Recorder): Promise<void> {
+  const { options, scriptedFaults, interrupt } = request;
+  const execution = executeRun({
+    options,
+    definitions: request,
+    scriptedFaults,
+    cluster,
+    interrupt,
+    record: recorder.record,
+    onPhase: (phase) => recorder.setPhase(phase),
+    onWait: (subject) => recorder.setWait(subject),
+    onStart: (start) => recorder.begin(start),
+  });
+  const forcedStop = new Promise((_, reject) => interrupt.onForce(() => reject(interruptedError('by a forced stop'))));
+  await Promise.race([driveRun(cluster, execution), forcedStop]);
 }
 
 /** Checks the history. The results include the run's failure, or an interrupt during the check. */
 async function checkRecordedRun(
   { options, workload, interrupt }: StoredRunRequest,
-  run: Pick<StoredRun, 'folder' | 'operations' | 'failure'>,
+  recorder: Recorder,
+  runFailure: ChaosError | null,
 ): Promise<Pick<StoredRun, 'results' | 'failure'>> {
+  recorder.setPhase('checking');
   const wasStopped = interrupt.requested;
-  const results = checkRun(options, run.operations, {
+  const results = checkRun(options, recorder.unredacted, {
     workload,
-    crashOrigins: readCrashOrigins(run.folder),
-    serverErrors: readServerErrors(run.folder),
+    crashOrigins: readCrashOrigins(recorder.folder),
+    serverErrors: readServerErrors(recorder.folder),
   });
 
   // Checking blocks the thread, so yield to handle any signal that arrived in the meantime.
   await sleep(1);
   const interruption = interrupt.requested && !wasStopped ? interruptedError('during the check') : null;
-  const failure = run.failure ?? interruption;
+  const failure = runFailure ?? interruption;
   return {
     results: redactResults(options, failure === null ? results : withHarnessFailure(results, failure)),
     failure,
@@ -280,22 +266,15 @@ export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
   return { ...run, results, failure: run.failure ?? withFolder(failure, run.folder) };
 }
 
-interface Teardown {
-  readonly detached: readonly DetachedNode[];
-  readonly failure: unknown;
-}
-
-const cleanTeardown: Teardown = { detached: [], failure: null };
-
-async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results): Promise<Teardown> {
+async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results) {
   if (valid === true || cluster.detach === null) {
-    return { ...cleanTeardown, failure: await catchError(cluster.stop()) };
+    return { teardownFailure: await catchError(cluster.stop()) };
   }
   try {
-    return { detached: await cluster.detach(), failure: null };
-  } catch (failure) {
+    return { detached: await cluster.detach() };
+  } catch (teardownFailure) {
     await catchError(cluster.stop());
-    return { ...cleanTeardown, failure };
+    return { teardownFailure };
   }
 }
 
@@ -307,51 +286,17 @@ async function catchError(work: Promise<unknown>): Promise<unknown> {
   );
 }
 
-/**
- * Collects the nodes' files, even after a failure. Resolves to null on success, or to the error
- * otherwise.
- */
-async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
-  const logs = join(folder, runFiles.nodes);
-  try {
-    recorder.setPhase('collecting logs');
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
-    await cluster.collect(logs, recorder.originNs);
-    return null;
-  } catch (error) {
-    return writeError(error, logs);
-  }
+async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<void> {
+  recorder.setPhase('collecting logs');
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  await cluster.collect(join(folder, runFiles.nodes), recorder.originNs);
 }
 
-/** Checks the collected logs and traces. Resolves to null on success, or to the error otherwise. */
-async function searchNodeFiles(cluster: Cluster, recorder: Recorder, folder: string): Promise<unknown> {
-  // The output and traces of simulated nodes have already been checked during the run.
-  if (cluster.backend === 'sim') {
-    return null;
-  }
-  try {
-    // Record the findings in the history, so that the run can be checked from its history alone.
-    const record: RecordOperation = (operation) => recorder.record(operation);
-    beginEvent(record, 'node-logs');
-    const value = searchNodeLogs(readNodeLogs(folder), cluster.system, recorder.damagedNodes);
-    endEvent(record, 'node-logs', value);
-    await recordRuleViolations(
-      record,
-      traceFilesIn(folder),
-      recorder.test,
-      cluster.system.observer,
-      recorder.damagedNodes,
-    );
-    return null;
-  } catch (error) {
-    return writeError(error, join(folder, runFiles.nodes));
-  }
-}
-
-function rejectOnForce(interrupt: Interrupt): Promise<never> {
-  return new Promise((_, reject) => {
-    interrupt.onForce(() => reject(interruptedError('by a forced stop')));
-  });
+/** Records what the logs and traces show, so that the run can be checked from its history alone. */
+async function searchNodeFiles({ system }: Cluster, { record, test, damagedNodes }: Recorder, folder: string) {
+  beginEvent(record, 'node-logs');
+  endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes));
+  await recordRuleViolations(record, traceFilesIn(folder), test, system.observer, damagedNodes);
 }
 
 /** Tells the user where the partial run is, or removes its folder if nothing was recorded. */
@@ -405,8 +350,10 @@ class Recorder {
   failure: unknown = null;
   /** The current contents of `test.json`. */
   test: TestRecord;
+  /** The time on the cluster's clock at which the history begins. */
+  originNs: number;
+  readonly folder: string;
   readonly #cluster: Cluster;
-  readonly #folder: string;
   readonly #request: StoredRunRequest;
   readonly #counters = new RunCounters();
   readonly #episodes = new EpisodeFeed();
@@ -414,16 +361,15 @@ class Recorder {
   #writer: HistoryWriter | null = null;
   #driverErrorCount = 0;
   #isClosed = false;
-  #originNs: number;
   #phase: Phase = 'starting the cluster';
   #waitingFor = '';
-  #ticker: NodeJS.Timeout | null = null;
+  #ticker: NodeJS.Timeout | undefined;
 
   constructor(cluster: Cluster, folder: string, request: StoredRunRequest, runId: string) {
     this.#cluster = cluster;
-    this.#folder = folder;
+    this.folder = folder;
     this.#request = request;
-    this.#originNs = cluster.clock.nowNs();
+    this.originNs = cluster.clock.nowNs();
 
     const { options, shrunkFrom } = request;
     // `script` fixes the run's operations and faults. It cannot be passed on the command line, so
@@ -449,11 +395,6 @@ class Recorder {
       }),
     };
     writeRunJson(folder, runFiles.test, this.test);
-  }
-
-  /** The time on the cluster's clock at which the history begins. */
-  get originNs(): number {
-    return this.#originNs;
   }
 
   /** The stored operations. Null until the history begins. */
@@ -489,13 +430,13 @@ class Recorder {
       cluster: redactData(metadata),
       traceOffsetsNs,
     };
-    writeRunJson(this.#folder, runFiles.test, this.test);
+    writeRunJson(this.folder, runFiles.test, this.test);
     if (this.#request.isReplay !== true) {
-      updateLatest(this.#folder);
+      updateLatest(this.folder);
     }
 
-    this.#originNs = originNs;
-    const file = new FileSink(join(this.#folder, runFiles.history));
+    this.originNs = originNs;
+    const file = new FileSink(join(this.folder, runFiles.history));
     const sink = {
       append: (line: string) => {
         this.#hash.update(line);
@@ -510,7 +451,7 @@ class Recorder {
    * Appends an operation to the history. Never throws: if the write fails, the run stops early and
    * reports the error.
    */
-  record(operation: NewOperation): void {
+  readonly record: RecordOperation = (operation) => {
     if (this.#isClosed || this.failure !== null || this.#writer === null) {
       return;
     }
@@ -521,7 +462,7 @@ class Recorder {
       this.failure = error;
       this.#request.interrupt.request();
     }
-  }
+  };
 
   /** The nodes whose stored data a fault may have damaged. */
   get damagedNodes(): ReadonlySet<string> {
@@ -533,11 +474,9 @@ class Recorder {
    * a driver may emit them indefinitely.
    */
   recordDriverError(value: DriverErrorValue): void {
-    if (this.#isClosed || this.#driverErrorCount >= maxDriverErrors) {
-      return;
+    if (this.#driverErrorCount++ < maxDriverErrors) {
+      recordEvent(this.record, 'driver-error', value, { node: value.node });
     }
-    this.#driverErrorCount++;
-    recordEvent((operation) => this.record(operation), 'driver-error', value, { node: value.node });
   }
 
   /** Returns the history's hash. Must be called at most once, after the last operation. */
@@ -547,9 +486,7 @@ class Recorder {
 
   close(): void {
     this.#isClosed = true;
-    if (this.#ticker !== null) {
-      clearInterval(this.#ticker);
-    }
+    clearInterval(this.#ticker);
     this.#requireHistory();
     try {
       this.#writer?.close();
@@ -563,7 +500,7 @@ class Recorder {
    * to find out.
    */
   #requireHistory(): void {
-    const path = join(this.#folder, runFiles.history);
+    const path = join(this.folder, runFiles.history);
     if (this.#writer === null || this.failure !== null || existsSync(path)) {
       return;
     }
@@ -591,7 +528,7 @@ class Recorder {
       phase: this.#phase,
       detail: this.#phase === 'running' ? facts.join(' · ') + kindNote : '',
       waitingFor: redact(this.#waitingFor),
-      elapsedMs: (this.#cluster.clock.nowNs() - this.#originNs) / 1e6,
+      elapsedMs: (this.#cluster.clock.nowNs() - this.originNs) / 1e6,
       counts: this.#counters.counts,
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
