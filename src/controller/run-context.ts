@@ -27,7 +27,7 @@ export interface RunContext {
    */
   readonly interrupt: Interrupt;
   readonly onPhase: (phase: Phase) => void;
-  /** Says what the final reads and checks wait for, such as `n2 to catch up`. */
+  /** Says what the run waits for, such as `n2 to catch up`. Empty when the wait is over. */
   readonly onWait?: ((subject: string) => void) | undefined;
   /** Called once the cluster is up and history recording begins. */
   readonly onStart: (start: RunStart) => void;

@@ -149,6 +149,13 @@ export class Run {
     return servingNodes(this.cluster).filter((node) => this.cluster.maintenance?.mayExit.has(node) !== true);
   }
 
+  /** Rejects with the error that the workload's own code has thrown, if there is one. */
+  async rethrowWorkloadFailure(): Promise<void> {
+    if (this.#hasWorkloadFailed) {
+      await this.workloadFailure;
+    }
+  }
+
   /** Returns the deadline of a recovery timeout that starts now. */
   recoveryDeadline(): Deadline {
     return this.crashes.shortenIfDead(this.machine.deadline(this.options.recoveryTimeoutMs));

@@ -1,4 +1,5 @@
-// The value of a `settle` event: how a wait for one condition ended (`controller/settle/settle.ts`).
+// The value of a `settle` event: how a wait for one condition ended
+// (`controller/settle/settle.ts`).
 
 import * as v from 'valibot';
 import type { ValueOf } from './event-values.ts';
@@ -83,7 +84,9 @@ export const settlement = v.object({
   condition: v.string(),
   subject: v.optional(v.string()),
   check: v.nullable(check),
-  /** `settled`: no gap is left. `unknown`: the gaps have an excuse or a doubt. Otherwise `stuck`. */
+  /**
+   * `settled`: no gap is left. `unknown`: the gaps have an excuse or a doubt. Otherwise `stuck`.
+   */
   outcome: v.picklist(['settled', 'stuck', 'unknown']),
   timeoutMs: v.number(),
   durationNs: v.number(),

@@ -1,5 +1,5 @@
-// The liveness verdicts. A run waits for conditions such as "every node serves clients", and records
-// each wait as a `settle` event, which names the check that it belongs to. That check is
+// The liveness verdicts. A run waits for conditions such as "every node serves clients", and
+// records each wait as a `settle` event, which names the check that it belongs to. That check is
 //
 // - invalid if the cluster was stuck, and no stall of the host explains that;
 // - unknown if a wait ended too early, left a doubt, or never happened;
@@ -71,7 +71,15 @@ export function checkSettled(check: SettleCheck, history: readonly Operation[], 
   const decisive = candidates.find(({ value }) => value.outcome === 'stuck') ?? candidates[0];
   const stats = waits.findLast(({ value }) => value.stats !== undefined)?.value.stats ?? {};
   if (decisive !== undefined) {
-    return { ...judgeUnmet(decisive, history, machine), stats };
+    // The same condition may have failed for several subjects, as for two final checks.
+    const { condition, outcome } = decisive.value;
+    const alike = withoutRepetitions(
+      unmet.filter(({ value }) => value.condition === condition && value.outcome === outcome),
+    );
+    const results = alike.map((wait) => judgeUnmet(wait, history, machine));
+    const anomalies = results.flatMap((result) => result.anomalies);
+    const reason = results.map((result) => result.reason).join('; ');
+    return { valid: anomalies.length > 0 ? false : 'unknown', reason, anomalies, stats };
   }
 
   const doubt = waits.find(({ value }) => value.doubt !== undefined)?.value.doubt;

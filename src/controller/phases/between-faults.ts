@@ -39,18 +39,17 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
     }
     return findExcuse();
   };
-  const members = membersAgree(run, servingNodes(cluster), isDisturbed);
-  const replication = isCaughtUp ? [members] : [commitIndexesAdvance(run), members];
-  let result = await settle(run, replication, { isInterim: true, onGaps: pauseLoad });
-  clients.restrict(null);
+  const isStuckOn = async (condition: Condition, onGaps = findExcuse) =>
+    (await settle(run, [condition], { isInterim: true, onGaps })).outcome === 'stuck';
 
-  if (result.outcome !== 'stuck') {
-    result = await settle(run, [writesSucceed(run, isCaughtUp)], { isInterim: true, onGaps: findExcuse });
-  }
-  if (result.outcome === 'stuck') {
+  let isStuck = !isCaughtUp && (await isStuckOn(commitIndexesAdvance(run), pauseLoad));
+  isStuck ||= await isStuckOn(membersAgree(run, servingNodes(cluster), isDisturbed), pauseLoad);
+  clients.restrict(null);
+  isStuck ||= await isStuckOn(writesSucceed(run, isCaughtUp));
+  if (isStuck) {
     recordEvent(run.record, 'not-tried', ['the faults ended early, because the cluster did not recover from one']);
   }
-  return result.outcome === 'stuck';
+  return isStuck;
 }
 
 /**

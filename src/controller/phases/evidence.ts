@@ -27,10 +27,7 @@ export async function collectEvidence(run: Run): Promise<void> {
   }
 
   // The workload may have thrown after the load ended, during the final reads for example.
-  // `workloadFailure` has then been rejected, so awaiting it throws that error here.
-  if (run.hasWorkloadFailed) {
-    await run.workloadFailure;
-  }
+  await run.rethrowWorkloadFailure();
 
   recordFailingLogLines(run);
   // The inspector gives direct access to simulated nodes. It is null for containers.

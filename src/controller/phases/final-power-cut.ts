@@ -29,10 +29,7 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
   // Let pending operations finish. The checkers would blame the system if the power cut made them
   // fail.
   await clients.stop();
-  if (run.hasWorkloadFailed) {
-    // This promise rejects with the error that the workload's code threw.
-    await run.workloadFailure;
-  }
+  await run.rethrowWorkloadFailure();
 
   beginEvent(record, 'final-power-cut');
   await Promise.all(nodes.map((node) => power.cut(node, files, 'all')));

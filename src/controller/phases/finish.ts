@@ -8,7 +8,7 @@ import { beginEvent, endEvent } from '../../history/events.ts';
 import { finishReplacement } from '../../nemesis/faults/replacement.ts';
 import type { Run } from '../run-state.ts';
 import { actionsWorkAgain } from '../settle/actions.ts';
-import { finalChecksHold } from '../settle/final-checks.ts';
+import { settleFinalChecks } from '../settle/final-checks.ts';
 import { loadIsServed } from '../settle/load.ts';
 import { nodesServe, replacementFailed } from '../settle/nodes-serve.ts';
 import { settleReads } from '../settle/reads.ts';
@@ -20,7 +20,9 @@ import { cutPowerAfterWrites } from './final-power-cut.ts';
 /** A phase after the faults. It resolves to whether the run goes on to the next one. */
 export type FinalPhase = (run: Run) => Promise<boolean>;
 
-/** Ends the load, and waits until every node serves a client. Those that do are read in any case. */
+/**
+ * Ends the load, and waits until every node serves a client. Those that do are read in any case.
+ */
 export async function recovery(run: Run): Promise<boolean> {
   const { cluster, record } = run;
   run.context.onPhase('recovering');
@@ -66,6 +68,7 @@ export async function readsBeforeClosing(run: Run): Promise<boolean> {
 export async function closingLoad(run: Run): Promise<boolean> {
   run.context.onPhase('closing load');
   const isServed = await settleWithin(run, 'closing', [loadIsServed(run)]);
+  await run.rethrowWorkloadFailure();
   // Read again even after a failure, or the checkers could report the new writes as lost.
   return (await finalReads(run)) && isServed;
 }
@@ -77,6 +80,7 @@ export async function closingActions(run: Run): Promise<boolean> {
     return true;
   }
   const haveWorked = await settleWithin(run, 'closing-actions', conditions);
+  await run.rethrowWorkloadFailure();
   return isComplete(run, await readFinalState(run)) && haveWorked;
 }
 
@@ -129,8 +133,7 @@ async function readFinalState(run: Run): Promise<FinalState> {
 
   // Final checks and subscriptions may depend on any node's work.
   const areAllUp = nodes.length === servingNodes(run.cluster).length && !run.crashes.isClusterDead;
-  const hasChecks = areAllUp && run.options.system.hasFinalChecks;
-  const doChecksHold = !hasChecks || (await settles(run, [finalChecksHold(run)]));
+  const doChecksHold = !areAllUp || (await settleFinalChecks(run));
   if (keepFailing || !doReplicasAgree || !doChecksHold) {
     return 'failed';
   }

@@ -73,6 +73,7 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
   const poll: Condition['poll'] = async (deadline) => {
     start ??= { timeNs: cluster.clock.nowNs(), writeCount: writes.acknowledgedWrites() };
     attempts++;
+    run.context.onWait?.(`the action ${name} to succeed again`);
     const isLast = attempts >= minAttempts && (!isRepeatable || deadline.isExpired());
     const failure = await attempt(await cluster.view.leader(), attempts - 1);
     if (failure === null) {
@@ -102,7 +103,7 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
     const sentence = `Although it had worked earlier, ${summary}. The last error: ${error}.`;
     const failed: Poll = { gaps: [{ sentence, details: { action: name, error } }], summary, evidence: 'attempts' };
     if (!isLast && !isCutShort) {
-      return { ...failed, awaited: `the action ${name} to succeed again` };
+      return failed;
     }
     await requireWorkingHarness(run);
     return { ...failed, isLast: true, doubt: isCutShort ? 'the closing phase was cut short' : undefined };

@@ -25,9 +25,7 @@ export async function findDownLinks(cluster: Cluster): Promise<readonly string[]
  * with `network-lost` if a link is down or was `downEarlier`, although all faults are healed.
  */
 export async function requireWorkingHarness(run: Run, downEarlier: readonly string[] = []): Promise<void> {
-  if (run.hasWorkloadFailed) {
-    await run.workloadFailure;
-  }
+  await run.rethrowWorkloadFailure();
   const links = [...new Set([...downEarlier, ...(await findDownLinks(run.cluster))])].join(', ');
   if (links !== '') {
     throw new ChaosError('network-lost', `links are still down after all faults were healed: ${links}`, {

@@ -19,7 +19,7 @@ import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { describeFailures } from './failures.ts';
 import { requireWorkingHarness } from './harness.ts';
-import type { Condition, Poll } from './settle.ts';
+import { type Condition, inDoubt, type Poll } from './settle.ts';
 import { Streak, type StreakGoal } from './streak.ts';
 
 /**
@@ -278,7 +278,7 @@ class StreakSearch implements ClosingLoad {
 
   async #result(): Promise<Poll> {
     if (this.#isCutShort) {
-      return { gaps: [{ sentence: 'No streak is complete.' }], doubt: 'the closing phase was cut short', isLast: true };
+      return { ...inDoubt('the closing phase was cut short'), isLast: true };
     }
     if (!this.#streak.isComplete(this.#nowNs)) {
       // Report only recent failures. Operations that failed only at first have recovered.

@@ -1,6 +1,7 @@
 // Tests that every node serves clients while no fault is active: before the first fault, after the
-// last one, and after the final restart. The workload's `probe` operation is sent to each node until
-// it succeeds. Each node has its own retries, so that one that hangs does not delay the others.
+// last one, and after the final restart. The workload's `probe` operation is sent to each node
+// until it succeeds. Each node has its own retries, so that one that hangs does not delay the
+// others.
 
 import { UsageError } from '../../base/errors.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
@@ -16,11 +17,13 @@ import { type CrashState, survivorTimeoutMs } from '../monitors/crash-monitor.ts
 import type { Run } from '../run-state.ts';
 import { findDownLinks, requireWorkingHarness } from './harness.ts';
 import { describeOutage, type SilentNode } from './outage.ts';
-import type { Condition, Poll } from './settle.ts';
+import { type Condition, inDoubt, type Poll } from './settle.ts';
 
 const probeIntervalMs = 100;
 
-/** Rejects with `no-operation-succeeds` unless every node serves a client before the first fault. */
+/**
+ * Rejects with `no-operation-succeeds` unless every node serves a client before the first fault.
+ */
 export async function requireWorkingClients(run: Run, deadline: Deadline): Promise<void> {
   const nodes = servingNodes(run.cluster);
   const probes = await Promise.all(nodes.map((node) => probe(run, node, deadline, run.crashes.track(node, deadline))));
@@ -52,8 +55,7 @@ export function nodesServe(run: Run, after: 'faults' | 'restart', unreplaced: st
  * actions, or in the command that starts a joining node.
  */
 export function replacementFailed({ node, reason }: UnfinishedReplacement): Condition {
-  const doubt = `${node} could not be replaced: ${reason}`;
-  const poll = async () => ({ gaps: [{ sentence: doubt }], doubt, isLast: true });
+  const poll = async () => ({ ...inDoubt(`${node} could not be replaced: ${reason}`), isLast: true });
   return { name: 'replacement', check: 'recovery', timeoutMs: 0, poll };
 }
 
@@ -108,7 +110,9 @@ class Recovery {
     const warnings = allSilent
       .filter((each) => !silent.includes(each))
       .map((each) => ({ topic: 'damage', sentence: describeDamage(each) }));
-    const common = { isLast: true, warnings, stats: { answeredAfterMs: this.#answeredAfterMs, membersAfterMs } };
+    const exited = allSilent.filter(({ hasExited }) => hasExited).map(({ node }) => node);
+    const stats = { answeredAfterMs: this.#answeredAfterMs, membersAfterMs, exited };
+    const common = { isLast: true, warnings, stats };
 
     // The others may need a half-replaced node for a majority, so its exit excuses their silence.
     const isExcused = silent.some(({ node, hasExited }) => node === this.#unreplaced && hasExited);

@@ -49,9 +49,7 @@ export function describeOutage(outage: Outage): Observation {
   const summary = describeFailure(outage) + (cause === null ? '' : `: ${cause}`);
   const advice = silent.some(({ code }) => code === 'refused') ? [declinedAdvice] : [];
   const sentence = [`${summary}.`, ...describeStatuses(outage), ...describeLastErrors(silent), ...advice].join(' ');
-  const details = Object.fromEntries(
-    silent.map(({ node, error, output, hasExited }) => [node, { error, output, hasExited }]),
-  );
+  const details = Object.fromEntries(silent.map(({ node, error, output }) => [node, { error, output }]));
   const gaps = [{ sentence, nodes: silent.map(({ node }) => node), details }];
 
   // If nodes have exited, neither more time nor connected clients would have helped.

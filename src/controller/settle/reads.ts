@@ -13,8 +13,10 @@ import { workloadCheckers } from '../check/workload-checkers.ts';
 import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { describeFailures } from './failures.ts';
-import { type Condition, type Poll, settle } from './settle.ts';
+import { type Condition, inDoubt, type Poll, settle } from './settle.ts';
 import { convergenceTimeoutMsOf } from './timeouts.ts';
+
+const unread = inDoubt('the final reads did not all succeed');
 
 /** Performs the final reads on the recovered nodes, and records it if some do not succeed. */
 export async function settleReads(run: Run): Promise<{ convergence: ConvergenceOutcome; keepFailing: boolean }> {
@@ -33,7 +35,7 @@ export async function settleReads(run: Run): Promise<{ convergence: ConvergenceO
 
     const failures = findLastingFailures(run, calls);
     return failures.length === 0
-      ? { gaps: [{ sentence: 'A read is missing.' }], doubt: 'the final reads did not all succeed', isLast: true }
+      ? { ...unread, isLast: true }
       : describeFailures(failures, calls, clock.nowNs() - beginNs, 'final reads');
   };
   const timeoutMs = run.options.recoveryTimeoutMs;
@@ -129,7 +131,7 @@ function readsConverge(run: Run, workload: WorkloadRun): Condition {
     const byNode = nodes.map((node) => reads.filter((finalRead) => finalRead.node === node));
     const succeeded = await Promise.all(byNode.map((ofNode) => readAll(ofNode, clock, read, deadline, onWait)));
     if (!isFinished || succeeded.includes(false)) {
-      return { gaps: [{ sentence: 'A read is missing.' }], excuse: 'unresponsive', isLast: true };
+      return { ...unread, excuse: 'unresponsive', isLast: true };
     }
 
     const { missing, progress } = workload.lag?.(nodes) ?? askCheckers();

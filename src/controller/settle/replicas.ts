@@ -119,6 +119,7 @@ export function digestsAgree({ cluster, replicas, options }: Run, allNodes: read
         doubt: describeErrors(),
         awaited: `every replica to apply index ${goal}`,
         progress: -missing,
+        stats: { indexes },
       };
     }
 

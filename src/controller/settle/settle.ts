@@ -47,10 +47,17 @@ export interface Poll extends Observation {
   readonly isLast?: boolean;
 }
 
+/** The poll of a condition that could not be tested, for this reason. */
+export function inDoubt(doubt: string): Poll {
+  return { gaps: [{ sentence: doubt }], doubt };
+}
+
 interface SettleOptions {
   /** Called after each poll with gaps. If it returns an excuse, the wait ends as `unknown`. */
   readonly onGaps?: () => Excuse | undefined;
-  /** Whether the run will settle again. A wait that proves nothing then does not affect the verdict. */
+  /**
+   * Whether the run will settle again. A wait that proves nothing then does not affect the verdict.
+   */
   readonly isInterim?: boolean;
 }
 
@@ -71,6 +78,7 @@ export async function settle(
     const startNs = clock.nowNs();
     const { awaited, progress, isLast, ...observation } = await pollUntilDecided(run, condition, onGaps);
     const outcome = outcomeOf(observation);
+    run.context.onWait?.('');
 
     const isNews =
       outcome !== 'settled' || (observation.summary ?? observation.doubt ?? observation.warnings) !== undefined;
@@ -111,7 +119,7 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
     if (poll.gaps.length === 0 || poll.isLast === true) {
       return poll;
     }
-    const excuse = onGaps?.() ?? reasonToStop(run);
+    const excuse = onGaps?.() ?? reasonToStop(run, poll);
     if (excuse !== undefined) {
       return { excuse, ...poll };
     }
@@ -130,7 +138,9 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
       return { excuse: 'progressing', ...poll };
     }
 
-    run.context.onWait?.(poll.awaited ?? `the condition ${condition.name}`);
+    if (poll.awaited !== undefined) {
+      run.context.onWait?.(poll.awaited);
+    }
     // Growing pauses keep the history small, and the measured time accurate.
     const waitedMs = (cluster.clock.nowNs() - startNs) / 1e6;
     const pauseMs = Math.min(maxPauseMsAfter(waitedMs), Math.max(1, Math.ceil(waitedMs / 4)));
@@ -138,9 +148,9 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
   }
 }
 
-function reasonToStop({ interrupt, crashes }: Run): Excuse | undefined {
+function reasonToStop({ interrupt, crashes }: Run, { evidence }: Poll): Excuse | undefined {
   if (interrupt.requested) {
     return 'interrupted';
   }
-  return crashes.isClusterDead ? 'unresponsive' : undefined;
+  return crashes.isClusterDead && evidence !== 'certain' ? 'unresponsive' : undefined;
 }

@@ -5,7 +5,6 @@
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { recordOf } from '../../base/value-checks.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { formatList } from '../../checker/verdict.ts';
@@ -49,12 +48,10 @@ function describeFailedAction(history: readonly Operation[]): StallCause | null 
  * the recovery phase.
  */
 function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operation[]): StallCause | null {
-  // The nodes that did not respond in the recovery phase.
-  const silent = waitsFor(history, 'nodes-serve').at(-1)?.value.gaps[0]?.details ?? {};
+  const exited = waitsFor(history, 'nodes-serve').at(-1)?.value.stats?.['exited'];
+  const isStillDown = (node: string) => Array.isArray(exited) && exited.includes(node);
   const crashes = eventsOf(history, 'node-crash').filter(({ time = 0, value }) =>
-    value.restart === undefined
-      ? time >= fromNs || recordOf(silent[value.node])['hasExited']
-      : time >= (fromNs + untilNs) / 2,
+    value.restart === undefined ? time >= fromNs || isStillDown(value.node) : time >= (fromNs + untilNs) / 2,
   );
   const last = crashes.at(-1)?.value;
   if (last === undefined) {

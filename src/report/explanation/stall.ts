@@ -44,10 +44,10 @@ export function stallOfUnknown({ checkers }: Results, history: readonly Operatio
   if (recovery === undefined || lastEvent(history, 'stopped') !== undefined) {
     return undefined;
   }
-  // Nodes that decline every operation have settled with a doubt. The other checks' waits can fail
+  // Nodes that decline every operation have settled with a doubt. Other conditions can fail
   // while the cluster works.
   const failedWait = eventsOf(history, 'settle')
-    .filter(({ value }) => value.check === 'recovery' || value.condition === 'convergence')
+    .filter(({ value }) => ['nodes-serve', 'commit-indexes', 'convergence', 'final-reads'].includes(value.condition))
     .find(({ value }) => value.outcome !== 'settled' || value.doubt !== undefined);
   if (failedWait !== undefined) {
     return stallAfterFaults(history, failedWait.time ?? 0, []);

@@ -63,7 +63,7 @@ describe('after the faults', () => {
   });
 
   it('does not claim that all faults were healed if one was not', async () => {
-    const { text } = await recover(failure('EIO'), { activeFaults: { track: () => () => true } });
+    const { text } = await recover(failure('EIO'), { faults: { track: () => () => true } });
     expect(text).toContain('after the last attempt to heal the faults');
   });
 

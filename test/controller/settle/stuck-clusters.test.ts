@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import { waitsFor } from '../../../src/history/events.ts';
+import { lastEvent, waitsFor } from '../../../src/history/events.ts';
 import { raft } from '../../../src/node/raft.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { Refused } from '../../../src/system/tested-node.ts';
@@ -43,7 +43,7 @@ describe('a state that the next paced fault would cure', () => {
     const { found, faults, operations } = await runStyle('bad-behind-once', { nemeses, timeLimitMs: 25_000 });
     expect(found).toMatch(/not-converged/);
     expect(faults).toHaveLength(1);
-    expect(waitsFor(operations, 'load-pause')?.value.durationNs).toBeGreaterThan(10e9);
+    expect(lastEvent(operations, 'load-pause')?.value.durationNs).toBeGreaterThan(10e9);
   });
 
   it('is not excused by a mild delay', { tags: 'slow' }, async () => {

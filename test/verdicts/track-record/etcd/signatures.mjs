@@ -116,8 +116,8 @@ function revisionSamples({ history }) {
     }
   }
   const atRest = history
-    .filter(({ f }) => f === 'replicas')
-    .map(({ index, value }) => ({ index, revisions: value?.indexes ?? {} }));
+    .filter(({ f, value }) => f === 'settle' && value.condition === 'digests')
+    .map(({ index, value }) => ({ index, revisions: value.stats?.indexes ?? {} }));
   return [...byWrite.values(), ...atRest].filter(({ revisions }) => Object.keys(revisions).length === 3);
 }
 
