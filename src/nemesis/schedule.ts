@@ -45,7 +45,7 @@ export function defaultEvery(timeLimitMs: number): string {
 
 const defaultForMs = 5000;
 /**
- * The default duration of a fault triggered by a node's step, in milliseconds. Most systems elect a
+ * The default duration of a fault that a node has triggered, in milliseconds. Most systems elect a
  * new leader within this time.
  */
 const defaultTriggeredForMs = 1000;

@@ -2,79 +2,23 @@ import * as v from 'valibot';
 import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
-import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { features } from '../../cluster/features.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
-import type { NemesisSpec } from '../../nemesis/spec.ts';
-import type { Latencies } from '../../planning/scenario.ts';
 import { systemKinds } from '../../system/kind.ts';
-import type { WorkloadOptions } from '../../workload/workload.ts';
-import type { UnavailableFaults } from '../scenarios/unavailable-faults.ts';
-import { type Script, scriptSchema } from '../script.ts';
+import { scriptSchema } from '../script.ts';
 import { derivedOptions, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
 /**
  * Everything that determines a run, as plain data: its options with all defaults resolved. It is
  * stored in `test.json`.
  */
-export interface RunSpec extends WithDefaults<typeof plainOptions> {
-  readonly backend: 'docker' | 'sim';
-  readonly system: SystemSpec;
-  /** The names of the nodes that serve clients. `machinesOf` also includes their dependencies. */
-  readonly nodes: readonly string[];
-  readonly workload: WorkloadSpec;
-  readonly nemeses: readonly NemesisSpec[];
-  /** The name of the scenario that chose the faults and load. Absent if the user chose them. */
-  readonly scenario?: string;
-  /** The scenario's faults that the host could not inject. They are not among `nemeses`. */
-  readonly unavailableFaults?: readonly UnavailableFaults[];
-  /**
-   * Set if `timeLimitMs` is only the default. Clients and nemeses then continue beyond it until the
-   * run's hard cases are done (see `maxLoadMs`).
-   */
-  readonly finishesCases?: true;
-  /**
-   * If set, the restart of all nodes at the end of the run begins with a power cut instead of a
-   * kill. The value says which files lose their unsynced writes: the nodes' data, or all files. It
-   * is stored apart from `nemeses`, so that it remains when shrinking removes their power cuts.
-   */
-  readonly finalPowerCut?: PowerCutFiles;
-  readonly concurrency: number;
-  /** The number of read-only clients, in addition to the `concurrency` ordinary clients. */
-  readonly readers: number;
-  /** The operation timeouts. Half of each node's clients use the longer one. */
-  readonly opTimeoutMs: readonly [short: number, long: number];
-  readonly recoveryTimeoutMs: number;
-  readonly seed: number;
-  /** The planted bug that is enabled, or null. */
-  readonly bug: string | null;
-  /** Null if the run is not simulated. */
-  readonly latencyUs: Latencies | null;
-  /**
-   * Whether an observer checks the nodes for protocol violations after each step. Supported only in
-   * simulations.
-   */
-  readonly watched: boolean;
-  /**
-   * A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and
-   * clients choose at random.
-   */
-  readonly script: Script | null;
-}
+export interface RunSpec extends WithDefaults<typeof plainOptions>, Readonly<v.InferOutput<typeof resolvedSchema>> {}
 
 /**
  * The facts about the system under test that are needed to check a stored run without loading the
  * system's module.
  */
 export type SystemSpec = Readonly<v.InferOutput<typeof systemSpecSchema>>;
-
-export interface WorkloadSpec {
-  readonly name: string;
-  /** The path of the module, as the user gave it. Null if the workload is known by its name. */
-  readonly module: string | null;
-  /** The workload options that the user set explicitly. */
-  readonly options: WorkloadOptions;
-}
 
 /** All nodes in a run: those that serve clients, and their dependencies. */
 export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>): readonly string[] {
@@ -189,6 +133,60 @@ const systemSpecSchema = v.object({
   servers: v.exactOptional(v.record(safeName, safeName)),
 });
 
+/** The fields of a `RunSpec` that are not mere copies of options. */
+const resolvedSchema = v.object({
+  backend: v.picklist(['docker', 'sim']),
+  system: v.pipe(systemSpecSchema, v.readonly()),
+  /** The names of the nodes that serve clients. `machinesOf` also includes their dependencies. */
+  nodes: v.pipe(v.array(safeName), v.minLength(1), v.maxLength(maxNodes), v.readonly()),
+  workload: v.object({
+    name: v.string(),
+    /** The path of the module, as the user gave it. Null if the workload is known by its name. */
+    module: v.nullable(v.string()),
+    /** The workload options that the user set explicitly. */
+    options: v.record(v.string(), count),
+  }),
+  nemeses: listOf(v.object({ name: v.string(), options: strings })),
+  /** The name of the scenario that chose the faults and load. Absent if the user chose them. */
+  scenario: v.exactOptional(v.string()),
+  /** The scenario's faults that the host could not inject. They are not among `nemeses`. */
+  unavailableFaults: v.exactOptional(
+    listOf(v.object({ feature: v.picklist(features), reason: v.string(), faults: listOf(v.string()) })),
+  ),
+  /**
+   * Set if `timeLimitMs` is only the default. Clients and nemeses then continue beyond it until the
+   * run's hard cases are done (see `maxLoadMs`).
+   */
+  finishesCases: v.exactOptional(v.literal(true)),
+  /**
+   * If set, the restart of all nodes at the end of the run begins with a power cut instead of a
+   * kill. The value says which files lose their unsynced writes: the nodes' data, or all files. It
+   * is stored apart from `nemeses`, so that it remains when shrinking removes their power cuts.
+   */
+  finalPowerCut: v.exactOptional(v.picklist(['data', 'all'])),
+  concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
+  /** The number of read-only clients, in addition to the `concurrency` ordinary clients. */
+  readers: count,
+  /** The short and the long operation timeout. Half of each node's clients use the longer one. */
+  opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
+  recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,
+  seed: derivedOptions.seed.type.value,
+  /** The planted bug that is enabled, or null. */
+  bug: v.nullable(safeName),
+  /** Null if the run is not simulated. */
+  latencyUs: v.nullable(v.object({ link: rangeSchema(1), sync: rangeSchema(1), read: rangeSchema(1) })),
+  /**
+   * Whether an observer checks the nodes for protocol violations after each step. Supported only in
+   * simulations.
+   */
+  watched: v.boolean(),
+  /**
+   * A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and
+   * clients choose at random.
+   */
+  script: v.nullable(scriptSchema),
+});
+
 /**
  * The schemas of the options that are copied into the spec unchanged. Those that have a default are
  * always stored.
@@ -202,26 +200,7 @@ const plainEntries = Object.entries<OptionDefinition>(plainOptions).map(([key, o
 export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
   v.object({
     ...(Object.fromEntries(plainEntries) as { [Key in 'timeLimitMs' | 'rate']: v.GenericSchema<number> }),
-    backend: v.picklist(['docker', 'sim']),
-    system: systemSpecSchema,
-    nodes: v.pipe(v.array(safeName), v.minLength(1), v.maxLength(maxNodes)),
-    workload: v.object({ name: v.string(), module: v.nullable(v.string()), options: v.record(v.string(), count) }),
-    nemeses: v.array(v.object({ name: v.string(), options: strings })),
-    scenario: v.exactOptional(v.string()),
-    unavailableFaults: v.exactOptional(
-      v.array(v.object({ feature: v.picklist(features), reason: v.string(), faults: v.array(v.string()) })),
-    ),
-    finishesCases: v.exactOptional(v.literal(true)),
-    finalPowerCut: v.exactOptional(v.picklist(['data', 'all'])),
-    concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
-    readers: count,
-    opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
-    recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,
-    seed: derivedOptions.seed.type.value,
-    bug: v.nullable(safeName),
-    latencyUs: v.nullable(v.object({ link: rangeSchema(1), sync: rangeSchema(1), read: rangeSchema(1) })),
-    watched: v.boolean(),
-    script: v.nullable(scriptSchema),
+    ...resolvedSchema.entries,
   }),
   // Only a simulation has latencies or a script, and its nodes have the default names.
   v.forward(
