@@ -131,6 +131,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     permissions: { contents: read }
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { suite: accuracy, shard: 1/5 }
+          - { suite: accuracy, shard: 2/5 }
+          - { suite: accuracy, shard: 3/5 }
+          - { suite: accuracy, shard: 4/5 }
+          - { suite: accuracy, shard: 5/5 }
+          - { suite: recovery, shard: 1/1 }
+          - { suite: short, shard: 1/1 }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
@@ -139,12 +150,13 @@ jobs:
       - name: Install PostgreSQL, and the compiler for the simulated Redis
         run: sudo apt-get update && sudo apt-get install -y postgresql clang lld wasi-libc libclang-rt-dev-wasm32
       - name: Check the verdicts of correct and broken systems
-        run: npm ci && npm run redis && npm run verdicts -- accuracy && npm run verdicts -- recovery
+        env: { SUITE: "${{ matrix.suite }}", SHARD: "${{ matrix.shard }}" }
+        run: npm ci && npm run redis && npm run verdicts -- "$SUITE" --shard "$SHARD"
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ failure() }}
         with:
-          name: accuracy
-          path: runs/accuracy
+          name: ${{ matrix.suite }}-${{ strategy.job-index }}
+          path: runs/${{ matrix.suite }}
 
   # Simulated programs that use popular packages print what Node.js itself prints.
   packages:

@@ -108,6 +108,16 @@ it('the nightly and release workflows run the slow tests, and publishing waits f
   });
 });
 
+it('the nightly workflow runs every shard of its suites of verdicts', () => {
+  const { jobs } = parse(readRepoFile('.github/workflows/nightly.yml'));
+  const matrix: readonly { suite: string; shard: string }[] = jobs.accuracy.strategy.matrix.include;
+  for (const name of ['accuracy', 'recovery', 'short']) {
+    const shards = matrix.filter(({ suite }) => suite === name).map(({ shard }) => shard);
+    expect(shards).not.toEqual([]);
+    expect(shards).toEqual(shards.map((_, index) => `${index + 1}/${shards.length}`));
+  }
+});
+
 it('mutation testing lists each mutant in the table, and fails if one survives', { tags: 'slow' }, async () => {
   await withDirectory(async (directory) => {
     const page = join(directory, 'mistakes.md');

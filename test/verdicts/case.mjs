@@ -11,6 +11,8 @@ import { join } from 'node:path';
  * @property {string} command Without its seed. Arguments are separated by single spaces.
  * @property {'sim' | 'docker' | 'kubernetes'} backend Where the command runs.
  * @property {number[]} seeds The command runs once for each.
+ * @property {number} [swarmSize] For the short suite: the command's `--seeds`, if it is a swarm.
+ * @property {string} [foundBy] For the short suite: a scenario of that swarm that finds the bug.
  * @property {string[]} [kinds] The kinds of anomalies that show the bug. By default, any does.
  * @property {{ miss?: string, unknown?: string, invalid?: string }} [accepts] The exceptions to
  *   `is`, each with its reason. `miss` lets a bug go unfound.

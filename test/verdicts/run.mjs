@@ -1,20 +1,22 @@
 // Runs the cases of a suite, and prints a confusion matrix. SUITE is a folder with a `suite.mjs`,
-// and each FILTER selects the cases whose name contains it. Exits with 1 if a case fails, and with
-// 254 on a usage error.
+// and each FILTER selects the cases whose name contains it. `--shard 2/4` runs every fourth of
+// those, from the second on. Exits with 1 if a case fails, and with 254 on a usage error.
 //
 // The default export of `suite.mjs` has:
 //
 //   cases                         as case.mjs describes them
 //   run(testCase, seed, runsDir)  optional, in place of `runCommand`; returns null to skip a seed
 //   finish(results)               optional; returns the problems of the suite as a whole
+//   concurrency                   optional; how many cases run at once
+//   notes                         optional; lines to print before the results
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { root, runCommand, verdictNames, wrongRuns } from './case.mjs';
 
-const usage = `usage: npm run verdicts -- accuracy|recovery|npm-bugs|packages|found|track-record
-         [--no-docker] [--kubernetes CONTEXT/NAMESPACE] [--runs-dir FOLDER] [FILTER...]`;
+const usage = `usage: npm run verdicts -- short|accuracy|recovery|npm-bugs|packages|found|track-record
+         [--no-docker] [--kubernetes CONTEXT/NAMESPACE] [--runs-dir FOLDER] [--shard NUMBER/COUNT] [FILTER...]`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -22,6 +24,7 @@ const { values, positionals } = parseArgs({
     'no-docker': { type: 'boolean', default: false },
     kubernetes: { type: 'string' },
     'runs-dir': { type: 'string', default: join(root, 'runs') },
+    shard: { type: 'string', default: '1/1' },
   },
 });
 const [suiteFolder = '', ...filters] = positionals;
@@ -31,11 +34,12 @@ if (!existsSync(suiteFile)) {
 }
 const { default: suite } = await import(pathToFileURL(suiteFile).href);
 
-// One case at a time: a swarm uses all cores, and a busy machine makes verdicts in Docker unknown.
+const waiting = shardOf(selectCases());
 const results = [];
-for (const testCase of selectCases()) {
-  results.push({ testCase, runs: await runCase(testCase) });
-}
+suite.notes?.forEach(print);
+// By default, one case at a time: a swarm uses all cores, and a busy machine makes verdicts in
+// Docker unknown.
+await Promise.all(Array.from({ length: suite.concurrency ?? 1 }, runWaitingCases));
 
 for (const backend of new Set(results.map(({ testCase }) => testCase.backend))) {
   printMatrix(backend);
@@ -60,9 +64,25 @@ function selectCases() {
     .map(withCluster);
 }
 
+/** Deals the cases out in turn, because neighbours take about equally long. */
+function shardOf(cases) {
+  const [, number, count] = /^(\d+)\/(\d+)$/.exec(values.shard)?.map(Number) ?? [];
+  if (!(number >= 1 && number <= count && count <= Math.max(1, cases.length))) {
+    refuse(`--shard ${values.shard}: expected a shard such as 2/4, and no more shards than cases (${cases.length})`);
+  }
+  return cases.filter((_, index) => index % count === number - 1);
+}
+
 function withCluster(testCase) {
   const { backend, command } = testCase;
   return backend === 'kubernetes' ? { ...testCase, command: `${command} --kubernetes ${values.kubernetes}` } : testCase;
+}
+
+async function runWaitingCases() {
+  while (waiting.length > 0) {
+    const testCase = waiting.shift();
+    results.push({ testCase, runs: await runCase(testCase) });
+  }
 }
 
 async function runCase(testCase) {
@@ -76,9 +96,10 @@ async function runCase(testCase) {
     runs.push(run);
 
     const verdict = verdictNames.get(run.valid);
+    const outcome = run.kinds ? `${verdict} [${run.kinds}]` : verdict;
     const swarmSize = run.simulations === undefined ? '' : `${run.simulations} runs, `;
     const seconds = Math.round((Date.now() - startMs) / 1000);
-    print(`${testCase.name}, seed ${run.seed}: ${verdict} (${swarmSize}${seconds} s). ${run.summary.slice(0, 100)}`);
+    print(`${testCase.name}, seed ${run.seed}: ${outcome} (${swarmSize}${seconds} s). ${run.summary.slice(0, 100)}`);
     if (testCase.accepts?.[verdict] !== undefined) {
       print(`  Accepted: ${testCase.accepts[verdict]}`);
     }

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { runSuite, writeSuite } from './fixtures.ts';
 
 const { root, wrongRuns } = (await import(join(import.meta.dirname, 'case.mjs'))) as {
@@ -31,6 +31,23 @@ it('refuses a filter that matches nothing', () => {
   expect(runSuite(writeSuite(suite), ['typo']).status).toBe(254);
 });
 
+describe('--shard', () => {
+  const letters = `export default {
+    cases: [...'abcde'].map((name) => ({ name, is: 'correct', backend: 'sim', seeds: [1] })),
+    run: (_, seed) => ({ seed, valid: true, kinds: '', summary: '' }),
+  };`;
+  const runShard = (shard: string) => runSuite(writeSuite(letters), ['--shard', shard]);
+
+  it('gives each case to exactly one shard', () => {
+    const names = ['1/3', '2/3', '3/3'].map((shard) => runShard(shard).stdout.match(/^\w(?=, seed)/gm));
+    expect(names).toEqual([['a', 'd'], ['b', 'e'], ['c']]);
+  });
+
+  it.each(['0/2', '3/2', '2', '6/6'])('refuses %s, which would pass without running a case', (shard) => {
+    expect(runShard(shard).status).toBe(254);
+  });
+});
+
 it.each([
   [{ is: 'correct' }, [true, true], 0],
   [{ is: 'correct' }, [true, false, 'unknown', null], 3],
@@ -48,7 +65,7 @@ it.each([
   expect(wrongRuns(testCase, runs)).toHaveLength(count);
 });
 
-it.each(['accuracy', 'npm-bugs', 'packages', 'found'])(
+it.each(['short', 'accuracy', 'npm-bugs', 'packages', 'found'])(
   'the cases of %s have unique names, and their files exist',
   async (folder) => {
     const module = await import(join(import.meta.dirname, folder, 'suite.mjs'));

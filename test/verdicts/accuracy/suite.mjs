@@ -7,6 +7,13 @@ import { handlers } from './systems/races-workload.mjs';
 
 const libraryApp = 'scripts/mutants/subjects/library-app/system.mjs';
 
+const brokenTextbook = {
+  is: 'broken',
+  system: 'runs/planted/textbook/system.ts',
+  swarmSize: 30,
+  prepare: () => plantTextbook(join(root, 'runs/planted/textbook')),
+};
+
 const shop = {
   system: 'examples/services/shop/system.ts',
   packages: { folder: 'examples/services/shop/app', runsScripts: true },
@@ -19,6 +26,8 @@ const shop = {
  * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
  * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
+ * - `foundBy`: the scenario in the `test.json` of an invalid run. It adds a broken system to the
+ *   short suite, so most seeds of that scenario should find the bug. This suite ignores it.
  * - `docker`: also run it in Docker. That is a single run, so a bug must not depend on luck.
  *   `'only'` is for a system that cannot be simulated.
  * - `kubernetes`: also run it on Kubernetes, if the suite is given a cluster. The value is its
@@ -26,20 +35,32 @@ const shop = {
  */
 const systems = [
   { is: 'correct', system: 'raft', docker: true, kubernetes: 'partition,delete-pod' },
-  { is: 'broken', system: 'raft', bug: 'stale-read', docker: true, kubernetes: 'partition,delete-pod' },
-  { is: 'broken', system: 'raft', bug: 'stale-read', workload: 'broadcast:reads=3' },
-  { is: 'broken', system: 'raft', bug: 'lost-ack' },
-  { is: 'broken', system: 'raft', bug: 'early-ack' },
-  { is: 'broken', system: 'raft', bug: 'half-applied' },
+  {
+    is: 'broken',
+    system: 'raft',
+    bug: 'stale-read',
+    docker: true,
+    kubernetes: 'partition,delete-pod',
+    foundBy: 'planted-bug',
+  },
+  { is: 'broken', system: 'raft', bug: 'stale-read', workload: 'broadcast:reads=3', foundBy: 'planted-bug' },
+  { is: 'broken', system: 'raft', bug: 'lost-ack', foundBy: 'planted-bug' },
+  { is: 'broken', system: 'raft', bug: 'early-ack', foundBy: 'planted-bug' },
+  { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'planted-bug' },
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
   { is: 'correct', system: libraryApp, option: 'mistake=none' },
-  ...libraryMistakes.map(({ name }) => ({ is: 'broken', system: libraryApp, option: `mistake=${name}` })),
+  ...libraryMistakes.map(({ name }) => ({
+    is: 'broken',
+    system: libraryApp,
+    option: `mistake=${name}`,
+    foundBy: name === 'leader-local-read' ? 'hard-cases' : 'dense',
+  })),
   { is: 'correct', system: 'examples/services/counts/system.ts', option: 'read=for-update' },
-  { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain' },
+  { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain', foundBy: 'races' },
   { is: 'correct', system: 'examples/services/seats/system.ts', option: 'booking=atomic', docker: true },
-  { is: 'broken', system: 'examples/services/seats/system.ts', option: 'booking=steps' },
+  { is: 'broken', system: 'examples/services/seats/system.ts', option: 'booking=steps', foundBy: 'races' },
   { is: 'correct', ...shop, option: 'mistake=none' },
   { is: 'broken', ...shop, option: 'mistake=charge' },
   { is: 'broken', ...shop, option: 'mistake=outbox' },
@@ -53,23 +74,23 @@ const systems = [
   styled('shop', 'ok-breaker', 'requests'),
   styled('shop', 'ok-slow-start', 'requests'),
   styled('supervised-shop', 'ok-crash-only', 'requests'),
-  styled('shop', 'bad-429', 'requests'),
-  styled('shop', 'bad-write-behind', 'requests', { docker: true }),
-  styled('shop', 'bad-resend', 'requests'),
-  styled('shop', 'bad-key-first', 'requests'),
-  styled('shop', 'bad-one-stale', 'requests'),
+  styled('shop', 'bad-429', 'requests', { foundBy: 'drop-responses' }),
+  styled('shop', 'bad-write-behind', 'requests', { docker: true, foundBy: 'races' }),
+  styled('shop', 'bad-resend', 'requests', { foundBy: 'drop-responses' }),
+  styled('shop', 'bad-key-first', 'requests', { foundBy: 'drop-responses' }),
+  styled('shop', 'bad-one-stale', 'requests', { foundBy: 'races' }),
   styled('shop', 'ok-double-submit', 'requests'),
-  styled('shop', 'bad-double-submit', 'requests'),
+  styled('shop', 'bad-double-submit', 'requests', { foundBy: 'races' }),
 
   styled('payments', 'ok-plain', 'requests', { docker: true }),
-  styled('payments', 'bad-new-key', 'requests'),
-  styled('payments', 'bad-unchecked', 'requests'),
+  styled('payments', 'bad-new-key', 'requests', { foundBy: 'http-errors' }),
+  styled('payments', 'bad-unchecked', 'requests', { foundBy: 'http-errors' }),
 
   styled('shop', 'ok-202-bank', 'bank'),
-  styled('shop', 'bad-bank-swallow', 'bank'),
-  styled('shop', 'bad-bank-stale', 'bank'),
+  styled('shop', 'bad-bank-swallow', 'bank', { foundBy: 'drop-responses' }),
+  styled('shop', 'bad-bank-stale', 'bank', { foundBy: 'races' }),
   styled('shop', 'ok-overdraft', 'bank'),
-  styled('shop', 'bad-overdraft', 'bank'),
+  styled('shop', 'bad-overdraft', 'bank', { foundBy: 'races' }),
 
   styled('shop', 'ok-delayed-queue', 'queue'),
   styled('shop', 'ok-visibility', 'queue', {
@@ -81,120 +102,137 @@ const systems = [
 
   styled('shop', 'ok-plain', 'lock'),
   styled('shop', 'ok-lua-lock', 'lock'),
-  styled('shop', 'bad-lock', 'lock'),
+  styled('shop', 'bad-lock', 'lock', { foundBy: 'races' }),
   styled('shop', 'ok-fencing', 'lock'),
-  styled('shop', 'bad-fencing', 'lock'),
+  styled('shop', 'bad-fencing', 'lock', { foundBy: 'races' }),
 
   styled('counts', 'ok-function', 'counter', { docker: true }),
   styled('counts', 'ok-savepoint', 'counter'),
   styled('counts', 'ok-nested', 'counter'),
-  styled('counts', 'bad-plain', 'counter', { docker: true }),
-  styled('counts', 'bad-audit', 'counter'),
-  styled('counts', 'bad-tenant', 'counter'),
+  styled('counts', 'bad-plain', 'counter', { docker: true, foundBy: 'races' }),
+  styled('counts', 'bad-audit', 'counter', { foundBy: 'races' }),
+  styled('counts', 'bad-tenant', 'counter', { foundBy: 'races' }),
 
   ...handlers.flatMap((handler, index) =>
     ['ok', 'bad'].map((kind) =>
-      styled('races', `${kind}-${handler}`, `${pathOf('races-workload')}:handler=${index + 1}`),
+      styled(
+        'races',
+        `${kind}-${handler}`,
+        `${pathOf('races-workload')}:handler=${index + 1}`,
+        kind === 'bad' ? { foundBy: 'races' } : {},
+      ),
     ),
   ),
 
   styled('driver', 'ok-plain', 'unique-ids', { docker: true }),
-  styled('driver', 'bad-partial', 'unique-ids'),
-  styled('driver', 'bad-handshake', 'unique-ids'),
-  styled('driver', 'bad-idle', 'unique-ids'),
-  styled('driver', 'bad-fin', 'unique-ids'),
+  styled('driver', 'bad-partial', 'unique-ids', { foundBy: 'cut-responses' }),
+  styled('driver', 'bad-handshake', 'unique-ids', { foundBy: 'drop-responses' }),
+  styled('driver', 'bad-idle', 'unique-ids', { foundBy: 'drop-responses' }),
+  styled('driver', 'bad-fin', 'unique-ids', { foundBy: 'drop-responses' }),
   styled('driver', 'ok-graceful', 'unique-ids'),
-  styled('driver', 'bad-leak', 'unique-ids'),
+  styled('driver', 'bad-leak', 'unique-ids', { foundBy: 'drop-responses' }),
   styled('dropped-commits', 'ok-savepoint', 'counter'),
-  styled('dropped-commits', 'bad-retry-transaction', 'counter'),
+  styled('dropped-commits', 'bad-retry-transaction', 'counter', { foundBy: 'mixed' }),
 
   { is: 'correct', system: 'examples/rafts/textbook/system.ts', swarmSize: 30, docker: true },
-  ...['vote-ignores-index', 'votes-twice', 'commits-beyond-match', 'no-fsync'].map(brokenTextbook),
+  { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'dense' },
+  { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'dense' },
+  { ...brokenTextbook, option: 'mistake=commits-beyond-match', foundBy: 'hard-cases' },
+  { ...brokenTextbook, option: 'mistake=no-fsync', foundBy: 'dense' },
   styled('raft-status', 'ok-stale-role', 'broadcast'),
-  styled('raft-status', 'bad-two-leaders', 'broadcast'),
+  styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'dense' }),
 
   styled('feed', 'ok-plain', 'log', { docker: true }),
-  styled('feed', 'bad-write-behind', 'log'),
-  styled('feed', 'bad-no-reconnect', 'log'),
-  styled('feed', 'bad-dense-offsets', 'log'),
+  styled('feed', 'bad-write-behind', 'log', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-no-reconnect', 'log', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-dense-offsets', 'log', { foundBy: 'hard-cases' }),
   styled('feed', 'ok-plain', 'watch', { docker: true }),
-  styled('feed', 'bad-tombstone', 'watch'),
-  styled('feed', 'bad-early-progress', 'watch'),
-  styled('feed', 'bad-split-revision', 'watch'),
+  styled('feed', 'bad-tombstone', 'watch', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-early-progress', 'watch', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-split-revision', 'watch', { foundBy: 'hard-cases' }),
 
   styled('topics', 'ok-plain', 'log'),
-  styled('topics', 'bad-read-uncommitted', 'log'),
-  styled('topics', 'bad-forgotten-sends', 'log'),
+  styled('topics', 'bad-read-uncommitted', 'log', { foundBy: 'mixed' }),
+  styled('topics', 'bad-forgotten-sends', 'log', { foundBy: 'mixed' }),
 
   styled('transfers', 'ok-ordered', 'bank'),
-  styled('transfers', 'bad-deadlock', 'bank'),
-  styled('transfers', 'bad-hidden-deadlock', 'bank'),
+  styled('transfers', 'bad-deadlock', 'bank', { foundBy: 'races' }),
+  styled('transfers', 'bad-hidden-deadlock', 'bank', { foundBy: 'races' }),
   styled('deployed', 'ok-draining', 'unique-ids'),
-  ...['ok-graceful', 'ok-abrupt', 'bad-errors', 'bad-early-exit', 'bad-pool-first', 'bad-no-exit'].map((style) =>
-    styled('deployed', style, 'unique-ids'),
-  ),
-  ...['ok-fallback', 'bad-no-fallback', 'bad-no-timeout', 'bad-warm-once', 'bad-script-once'].map((style) =>
-    styled('cached', style, 'unique-ids', { swarmSize: 17 }),
-  ),
+  styled('deployed', 'ok-graceful', 'unique-ids'),
+  styled('deployed', 'ok-abrupt', 'unique-ids'),
+  styled('deployed', 'bad-errors', 'unique-ids', { foundBy: 'mixed-resets' }),
+  styled('deployed', 'bad-early-exit', 'unique-ids', { foundBy: 'deployment' }),
+  styled('deployed', 'bad-pool-first', 'unique-ids', { foundBy: 'deployment' }),
+  styled('deployed', 'bad-no-exit', 'unique-ids', { foundBy: 'mixed-resets' }),
+  styled('cached', 'ok-fallback', 'unique-ids', { swarmSize: 17 }),
+  styled('cached', 'bad-no-fallback', 'unique-ids', { swarmSize: 17, foundBy: 'optional-outage' }),
+  styled('cached', 'bad-no-timeout', 'unique-ids', { swarmSize: 17, foundBy: 'optional-outage' }),
+  styled('cached', 'bad-warm-once', 'unique-ids', { swarmSize: 17, foundBy: 'optional-outage' }),
+  styled('cached', 'bad-script-once', 'unique-ids', { swarmSize: 17, foundBy: 'optional-outage' }),
 
   styled('degraded', 'ok-plain', 'register', { docker: true }),
   styled('degraded', 'ok-backoff', 'register'),
-  styled('degraded', 'bad-reads', 'register'),
-  styled('degraded', 'bad-cas', 'register', { docker: true }),
-  styled('degraded', 'bad-one-in-ten', 'unique-ids'),
-  styled('degraded', 'bad-partition', 'log'),
+  styled('degraded', 'bad-reads', 'register', { foundBy: 'mixed' }),
+  styled('degraded', 'bad-cas', 'register', { docker: true, foundBy: 'mixed' }),
+  styled('degraded', 'bad-one-in-ten', 'unique-ids', { foundBy: 'mixed' }),
+  styled('degraded', 'bad-partition', 'log', { foundBy: 'mixed' }),
 
   styled('worker', 'ok-backoff', 'requests'),
-  styled('worker', 'bad-gives-up', 'requests'),
+  styled('worker', 'bad-gives-up', 'requests', { foundBy: 'refusing-outage' }),
 
   styled('ids', 'ok-plain', 'unique-ids'),
-  styled('ids', 'bad-second-start', 'unique-ids'),
-  styled('ids', 'bad-third-start', 'unique-ids'),
-  styled('ids', 'bad-log-line', 'unique-ids'),
+  styled('ids', 'bad-second-start', 'unique-ids', { foundBy: 'mixed-resets' }),
+  styled('ids', 'bad-third-start', 'unique-ids', { foundBy: 'mixed-resets' }),
+  styled('ids', 'bad-log-line', 'unique-ids', { foundBy: 'mixed-resets' }),
   styled('logged-ids', 'ok-plain', 'unique-ids', { docker: 'only' }),
   styled('logged-ids', 'bad-stale-counter', 'unique-ids', { docker: 'only' }),
   styled('replicas', 'ok-plain', 'set'),
-  styled('replicas', 'bad-vote', 'set'),
+  styled('replicas', 'bad-vote', 'set', { foundBy: 'hard-cases' }),
   styled('replaced-mirrors', 'ok-plain', 'set', { docker: true }),
-  styled('replaced-mirrors', 'bad-no-backfill', 'set'),
+  styled('replaced-mirrors', 'bad-no-backfill', 'set', { foundBy: 'planned-changes' }),
   styled('damaged-mirrors', 'ok-plain', 'set', { docker: true }),
   styled('damaged-mirrors', 'ok-fail-stop', 'set'),
-  styled('damaged-mirrors', 'bad-no-checksum', 'set'),
+  styled('damaged-mirrors', 'bad-no-checksum', 'set', { foundBy: 'file-damage' }),
   styled('followers', 'ok-slow', 'broadcast'),
-  styled('followers', 'bad-stuck', 'broadcast'),
+  styled('followers', 'bad-stuck', 'broadcast', { foundBy: 'dense' }),
   styled('followers', 'ok-slow', 'unique-ids'),
-  styled('followers', 'bad-stuck', 'unique-ids'),
-  styled('followers', 'bad-digest', 'unique-ids'),
-  styled('followers', 'bad-unapplied', 'unique-ids'),
+  styled('followers', 'bad-stuck', 'unique-ids', { foundBy: 'dense' }),
+  styled('followers', 'bad-digest', 'unique-ids', { foundBy: 'dense' }),
+  styled('followers', 'bad-unapplied', 'unique-ids', { foundBy: 'dense' }),
   styled('stuck', 'ok-plain', 'unique-ids'),
   styled('stuck', 'ok-late', 'unique-ids', { swarmSize: 40 }),
   styled('stuck', 'ok-declining', 'unique-ids'),
   styled('stuck', 'ok-no-snapshots', 'unique-ids'),
-  styled('stuck', 'bad-snapshot', 'unique-ids', { swarmSize: 40 }),
-  styled('stuck', 'bad-behind-once', 'unique-ids'),
-  styled('stuck', 'bad-members-once', 'unique-ids'),
-  styled('stuck', 'bad-refusing-once', 'unique-ids'),
+  styled('stuck', 'bad-snapshot', 'unique-ids', { swarmSize: 40, foundBy: 'calm' }),
+  styled('stuck', 'bad-behind-once', 'unique-ids', { foundBy: 'long-outage' }),
+  styled('stuck', 'bad-members-once', 'unique-ids', { foundBy: 'long-outage' }),
+  styled('stuck', 'bad-refusing-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('compactor', 'ok-plain', 'set', { docker: true }),
-  styled('compactor', 'bad-remove-first', 'set'),
+  styled('compactor', 'bad-remove-first', 'set', { foundBy: 'interrupted-actions' }),
   styled('files', 'ok-plain', 'set'),
-  styled('files', 'bad-no-sync', 'set'),
+  styled('files', 'bad-no-sync', 'set', { foundBy: 'mixed' }),
   styled('journal', 'ok-plain', 'set'),
-  styled('journal', 'bad-unreadable', 'set'),
-  styled('journal', 'bad-skipped', 'set'),
-  styled('journal', 'bad-flush-at-exit', 'set'),
+  styled('journal', 'bad-unreadable', 'set', { foundBy: 'mixed' }),
+  styled('journal', 'bad-skipped', 'set', { foundBy: 'mixed' }),
+  styled('journal', 'bad-flush-at-exit', 'set', { foundBy: 'mixed' }),
   styled('durable-journal', 'ok-synced', 'set', { docker: true }),
-  styled('durable-journal', 'bad-idle-sync', 'set', { docker: true }),
+  styled('durable-journal', 'bad-idle-sync', 'set', { docker: true, foundBy: 'mixed' }),
   styled('leader-only', 'ok-hint', 'register'),
   styled('leader-only', 'ok-no-hint', 'set'),
-  styled('leader-only', 'bad-deposed', 'register'),
-  styled('leader-only', 'bad-zombie', 'register'),
+  styled('leader-only', 'bad-deposed', 'register', { foundBy: 'hard-cases' }),
+  styled('leader-only', 'bad-zombie', 'register', { foundBy: 'dense' }),
   // Only about one seed in 70 plays repairs, and each such run has time for only some of them.
-  ...['ok-plain', 'bad-transfer', 'bad-members'].map((style) => styled('operated', style, 'set', { swarmSize: 150 })),
-  ...['ok-plain', 'bad-stale-tail', 'bad-resume'].map((style) => styled('snapshots', style, 'set', { swarmSize: 60 })),
+  styled('operated', 'ok-plain', 'set', { swarmSize: 150 }),
+  styled('operated', 'bad-transfer', 'set', { swarmSize: 150 }),
+  styled('operated', 'bad-members', 'set', { swarmSize: 150, foundBy: 'repairs' }),
+  styled('snapshots', 'ok-plain', 'set', { swarmSize: 60 }),
+  styled('snapshots', 'bad-stale-tail', 'set', { swarmSize: 60, foundBy: 'hard-cases' }),
+  styled('snapshots', 'bad-resume', 'set', { swarmSize: 60 }),
   { is: 'correct', system: pathOf('import-method') },
   { is: 'correct', system: pathOf('shared-prototype') },
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },
-  { is: 'broken', system: pathOf('forgetful'), workload: 'register' },
+  { is: 'broken', system: pathOf('forgetful'), workload: 'register', foundBy: 'mixed' },
 
   ...npmBugs.bugs.flatMap(({ name, workload, control, correct = control }) => {
     const shared = {
@@ -222,7 +260,7 @@ const systems = [
 export default { cases: systems.flatMap(casesOf) };
 
 function casesOf(entry) {
-  const { is, accepts, packages, prepare, docker, kubernetes, swarmSize = 10 } = entry;
+  const { is, accepts, packages, prepare, foundBy, docker, kubernetes, swarmSize = 10 } = entry;
   const options = ['system', 'option', 'workload', 'bug'].filter((key) => entry[key] !== undefined);
   const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
 
@@ -239,7 +277,8 @@ function casesOf(entry) {
 
   return Object.entries(backendArgs).map(([backend, args]) => {
     const name = `${nameOf(entry)}/${backend}`;
-    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages, prepare };
+    const swarm = backend === 'sim' ? { swarmSize, foundBy } : {};
+    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages, prepare, ...swarm };
   });
 }
 
@@ -255,12 +294,6 @@ function nameOf({ system, option, workload, bug }) {
 function styled(name, style, workload, more = {}) {
   const is = style.startsWith('ok-') ? 'correct' : 'broken';
   return { is, system: pathOf(name), option: `style=${style}`, workload, ...more };
-}
-
-function brokenTextbook(mistake) {
-  const folder = 'runs/planted/textbook';
-  const prepare = () => plantTextbook(join(root, folder));
-  return { is: 'broken', system: `${folder}/system.ts`, option: `mistake=${mistake}`, swarmSize: 30, prepare };
 }
 
 function maelstrom(is, program) {
