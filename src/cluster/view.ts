@@ -28,7 +28,10 @@ export interface ReportedStatus extends NodeStatus {
 export const statusTimeoutsMs = {
   /** For the timing of a fault, which must not be late by more than about one election. */
   brief: 300,
-  /** While faults are active, and nodes may well be silent. The checkers allow for this delay. */
+  /**
+   * While faults are active, and nodes may well be silent. It shrinks with the time scale, or a
+   * quick cluster would get fewer faults. Only `watch` waits it out, as the checkers assume.
+   */
   normal: roleTimeoutMs,
   /** Where silence counts against a node, so that a slow one must not be taken for a dead one. */
   patient: 2000,
@@ -104,7 +107,7 @@ export class ClusterView {
 
   /** Asks a node for its status. Null if it does not respond in time. */
   status(node: string, patience: Patience = 'patient'): Promise<ReportedStatus | null> {
-    return this.#status(node, statusTimeoutsMs[patience]);
+    return this.#status(node, this.#timeoutMs(patience));
   }
 
   /** Asks the nodes at once, by default all that serve clients. Omits those that do not respond. */
@@ -133,7 +136,7 @@ export class ClusterView {
 
   /** Returns the current leader, or null. Sends no request if the simulation is monitored. */
   leader(patience: Patience = 'patient'): Promise<string | null> {
-    return this.#leader(statusTimeoutsMs[patience]);
+    return this.#leader(this.#timeoutMs(patience));
   }
 
   /**
@@ -141,7 +144,7 @@ export class ClusterView {
    * lead, so the highest term wins or, in a system without terms, the most recent claim.
    */
   leaderStatus(patience: Patience = 'patient'): Promise<ReportedStatus | null> {
-    return this.#leaderStatus(statusTimeoutsMs[patience]);
+    return this.#leaderStatus(this.#timeoutMs(patience));
   }
 
   /** Waits for a leader. Resolves to null on timeout, or at once without `status`. */
@@ -197,7 +200,7 @@ export class ClusterView {
     while (!sleeper.isCancelled) {
       const starts = cluster.startCount(node);
       const sentNs = cluster.clock.nowNs();
-      const status = await this.status(node, 'normal');
+      const status = await this.#status(node, statusTimeoutsMs.normal);
       if (sleeper.isCancelled) {
         return;
       }
@@ -214,6 +217,10 @@ export class ClusterView {
       this.triggers.observe(node, status);
       await sleeper.sleep(pauseMs);
     }
+  }
+
+  #timeoutMs(patience: Patience): number {
+    return statusTimeoutsMs[patience] * (patience === 'normal' ? this.#cluster.timeScale : 1);
   }
 
   async #leader(timeoutMs: number): Promise<string | null> {

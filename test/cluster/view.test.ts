@@ -47,6 +47,17 @@ it("a node's incarnation changes after a silence or a start, and is unknown duri
   expect(incarnations).toEqual(['1 0', '1 0', '1 1', null, '2 1']);
 });
 
+it.each([
+  ['normal', 200],
+  ['patient', 2000],
+] as const)('in a quick cluster, a %s caller waits %i ms for a silent node', async (patience, waitMs) => {
+  const clock = virtualClock();
+  const system = { status: () => sleep(clock, never) };
+  const cluster = { clock, backend: 'docker', inspector: null, system, timeScale: 0.2 } as unknown as Cluster;
+  expect(await clock.drive(new ClusterView(cluster, ['n1']).status('n1', patience))).toBeNull();
+  expect(clock.nowNs()).toBe(waitMs * 1e6);
+});
+
 const never = 1e6;
 
 it('finds a leader whose responses are slow, until they stop', async () => {
