@@ -127,6 +127,7 @@ async function readFinalState(run: Run): Promise<FinalState> {
   if (convergence === 'overloaded' || convergence === 'progressing') {
     await settle(run, [commitIndexesCatchUp(run, nodes)], { onGaps: () => convergence });
   }
+  // The report of a divergence says at which indexes the replicas ended.
   if (!doReplicasAgree && run.replicas.hasDiverged) {
     await settle(run, [digestsAgree(run, nodes)]);
   }
