@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { createReadStream, existsSync } from 'node:fs';
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import dockerIgnore from '@balena/dockerignore';
 import tar from 'tar-stream';
 import { ChaosError } from '../../../base/errors.ts';
@@ -56,7 +57,7 @@ export function folderArchive(folder: string, dockerfile: string): NodeJS.Readab
   return pack(readFolder(folder, dockerfile));
 }
 
-async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<Entry> {
+async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<Entry | StreamedFile> {
   const ignoreFile = join(folder, '.dockerignore');
   const patterns = existsSync(ignoreFile) ? await readFile(ignoreFile, 'utf8') : '';
   const ignored = dockerIgnore.default({ ignorecase: false }).add(patterns);
@@ -68,9 +69,10 @@ async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<E
     if (name !== dockerfile && ignored.ignores(name)) {
       continue;
     }
-    const mode = (await lstat(path)).mode & 0o7777;
+    const stats = await lstat(path);
+    const mode = stats.mode & 0o7777;
     if (entry.isFile()) {
-      yield { name, type: 'file', mode, bytes: await readFile(path) };
+      yield { path, header: { name, mode, size: stats.size } };
     } else if (entry.isDirectory()) {
       yield { name, type: 'directory', mode, bytes: Buffer.alloc(0) };
     } else if (entry.isSymbolicLink()) {
@@ -79,10 +81,21 @@ async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<E
   }
 }
 
-function pack(entries: AsyncIterable<Entry>): NodeJS.ReadableStream {
+/** A file in a user's folder, which may be too large to read at once. */
+interface StreamedFile {
+  readonly path: string;
+  readonly header: { readonly name: string; readonly mode: number; readonly size: number };
+}
+
+function pack(entries: AsyncIterable<Entry | StreamedFile>): NodeJS.ReadableStream {
   const archive = tar.pack();
   const writeEntries = async (): Promise<void> => {
-    for await (const { bytes, ...header } of entries) {
+    for await (const entry of entries) {
+      if ('path' in entry) {
+        await pipeline(createReadStream(entry.path), archive.entry(entry.header));
+        continue;
+      }
+      const { bytes, ...header } = entry;
       await new Promise<void>((resolve, reject) => {
         archive.entry(header, bytes, (error) => (error ? reject(error) : resolve()));
       });
