@@ -71,11 +71,13 @@ export class TriggerFeed {
       return;
     }
 
-    const before = this.#statuses.get(node) ?? status;
+    const before = this.#statuses.get(node);
     this.#statuses.set(node, status);
     // A simulator reports `start` even if the cluster is not monitored.
     const isInferred = (kind: DenseTriggerKind): boolean => kind !== 'start' || this.#inspector === null;
-    const kinds = denseTriggerKinds.filter((kind) => isInferred(kind) && triggerDetectors[kind](before, status));
+    const kinds = denseTriggerKinds.filter(
+      (kind) => before && isInferred(kind) && triggerDetectors[kind](before, status),
+    );
     // A deposed leader may go on claiming to lead, so the newer claim wins.
     if (status.isLeader && (this.#reportedLeader === null || kinds.includes('elected'))) {
       this.#reportedLeader = node;

@@ -28,6 +28,8 @@ export interface ReportedStatus extends NodeStatus {
 export const statusTimeoutsMs = {
   /** For the timing of a fault, which must not be late by more than about one election. */
   brief: 300,
+  /** For a fault that lasts until an election. Like elections, it shrinks with the time scale. */
+  election: 300,
   /**
    * While faults are active, and nodes may well be silent. It shrinks with the time scale, or a
    * quick cluster would get fewer faults. Only `watch` waits it out, as the checkers assume.
@@ -220,7 +222,8 @@ export class ClusterView {
   }
 
   #timeoutMs(patience: Patience): number {
-    return statusTimeoutsMs[patience] * (patience === 'normal' ? this.#cluster.timeScale : 1);
+    const isScaled = patience === 'normal' || patience === 'election';
+    return statusTimeoutsMs[patience] * (isScaled ? this.#cluster.timeScale : 1);
   }
 
   async #leader(timeoutMs: number): Promise<string | null> {

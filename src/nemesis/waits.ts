@@ -1,12 +1,14 @@
 import { type CancellableSleep, type Clock, cancellableSleep, pollUntil } from '../base/ports/clock.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { isMonitored } from '../cluster/inspector.ts';
+import { statusTimeoutsMs } from '../cluster/view.ts';
 import type { DenseTriggerKind, Trigger } from '../system/observer.ts';
 import type { ServiceMonitor, WriteMonitor } from './ports.ts';
 
 const electionPollMs = 2;
 const writePollMs = 2;
-const failoverPollMs = 300;
+/** `forFailover` leaves one interval for its last request, so that must not take longer. */
+const failoverPollMs = statusTimeoutsMs.election;
 const defaultPollMs = 20;
 
 /** The things that a nemesis waits for between and during its faults. `stop` ends every wait. */
@@ -156,7 +158,7 @@ export class Waits {
   }
 
   async #isReplaced(oldLeader: string | null): Promise<boolean> {
-    const leader = await this.#cluster.view.leader('brief');
+    const leader = await this.#cluster.view.leader('election');
     return leader !== null && leader !== oldLeader;
   }
 
