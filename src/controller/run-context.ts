@@ -1,13 +1,13 @@
 // The input of a run, and the progress that it reports to its caller.
 
 import type { Interrupt } from '../base/interrupt.ts';
-import type { SeekableRandom } from '../base/random.ts';
 import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
 import type { RecordOperation } from '../history/operation.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import type { OperationListener } from './clients/clients.ts';
 import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
+
 export interface RunContext {
   readonly options: RunSpec;
   /** The code of the system, workload and nemeses, which `options` refers to only by name. */
@@ -17,10 +17,6 @@ export interface RunContext {
   readonly cluster: Cluster;
   /** Appends to the history. It is first called after `onStart`. */
   readonly record: RecordOperation;
-  /**
-   * The random number generator for clients and nemeses. By default it is seeded from the options.
-   */
-  readonly random?: SeekableRandom;
   /**
    * Signals that the run should stop early. An interrupted run heals all faults, performs its final
    * reads and returns.

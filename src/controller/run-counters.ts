@@ -10,14 +10,10 @@ export interface OperationCounts {
 
 /** Tracks operation outcomes and active faults while a run is in progress. */
 export class RunCounters {
-  readonly #counts = { ok: 0, fail: 0, info: 0 };
-  #lastError = '';
-  readonly #faults = new FaultMonitor();
-
   /** The message of the most recent client error. Empty if there was none. */
-  get lastError(): string {
-    return this.#lastError;
-  }
+  lastError = '';
+  readonly #counts = { ok: 0, fail: 0, info: 0 };
+  readonly #faults = new FaultMonitor();
 
   get counts(): OperationCounts {
     return { ...this.#counts };
@@ -39,7 +35,7 @@ export class RunCounters {
       if (type !== 'invoke') {
         this.#counts[type]++;
       }
-      this.#lastError = error?.message ?? this.#lastError;
+      this.lastError = error?.message ?? this.lastError;
       return;
     }
 

@@ -31,6 +31,7 @@ import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
 import { fullEnding, type ScriptEnding } from './script.ts';
 import { workloadOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
+
 export class Run {
   readonly context: RunContext;
   readonly options: RunSpec;
@@ -89,7 +90,7 @@ export class Run {
     this.options = options;
     this.cluster = cluster;
     this.interrupt = context.interrupt;
-    this.random = context.random ?? seekableRandom(options.seed);
+    this.random = seekableRandom(options.seed);
     this.ending = options.script?.ending ?? fullEnding;
     this.recoveredNodes = servingNodes(cluster);
     this.workloadDefinition = workloadOf(options, context.definitions);
@@ -100,7 +101,7 @@ export class Run {
     this.calls = new CallMonitor(cluster.clock, this.traits, this.faults);
     this.replicas = new ReplicaMonitor(cluster, this.record);
     this.members = new MemberMonitor({
-      timeoutMs: options.system.convergenceMs ?? undefined,
+      timeoutMs: options.system.convergenceMs,
       createDeadline: (timeoutMs) => this.machine.deadline(timeoutMs),
       isFaulted: (node) => this.faults.affects(node),
       onViolation: (violation) => recordEvent(this.record, 'broken-rule', violation, { rule: violation.rule }),

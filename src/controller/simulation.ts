@@ -6,7 +6,6 @@ import { present } from '../base/assert.ts';
 import type { Range } from '../base/duration.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import type { DelayDistribution } from '../base/ports/conditions.ts';
-import { seekableRandom } from '../base/random.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { SimOptions } from '../cluster/sim/options.ts';
 import { SimCluster } from '../cluster/sim/sim-cluster.ts';
@@ -141,7 +140,6 @@ async function simulate(
     scriptedFaults,
     onNextOperation,
     cluster,
-    random: seekableRandom(options.seed),
     interrupt: new Interrupt(),
     record: (operation) => writer?.append(operation),
     onPhase: () => {},

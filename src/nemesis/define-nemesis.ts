@@ -12,7 +12,7 @@ import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type BreakpointWait, waitForBreakpoint } from './breakpoint-wait.ts';
-import type { Evidence, Fault, NemesisKind } from './nemesis.ts';
+import type { Evidence, Fault, FaultTarget, NemesisKind } from './nemesis.ts';
 import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, targetedNodes, targetOption } from './targets.ts';
 
@@ -104,7 +104,7 @@ export function defineNemesis<Observation>(definition: NemesisDefinition<Observa
  * Adapts a user-defined nemesis to the interface used by the built-in nemeses. Throws a UsageError
  * if the name of an option is taken.
  */
-export function toNemesisKind<Observation>(definition: NemesisDefinition<Observation>): NemesisKind {
+export function toNemesisKind(definition: NemesisDefinition): NemesisKind {
   const { name, summary, options: userOptions = {} } = definition;
   const reserved = Object.keys(userOptions).find((option) => Object.hasOwn(scheduleOptions, option));
   if (reserved !== undefined) {
@@ -127,7 +127,10 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
       const targets = new NodeTargets(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
         const value = options.get(option) ?? declared.default;
-        assertAllowedValue(declared, { nemesis: name, option, value });
+        if (declared.values?.includes(value) === false) {
+          const remedy = `Valid values: ${declared.values.join(', ')}.`;
+          throw new UsageError('bad-nemesis', `nemesis ${name}: invalid ${option}=${value}`, { remedy });
+        }
         return [option, value];
       });
       return async (cluster, first) => ({
@@ -135,31 +138,14 @@ export function toNemesisKind<Observation>(definition: NemesisDefinition<Observa
         options: Object.fromEntries(chosen),
       });
     },
-    createFault: (target, cluster) => {
-      const options = (target['options'] ?? {}) as InjectionContext['options'];
-      return createFault(definition, targetedNodes(target, cluster), options, cluster);
-    },
+    createFault: (target, cluster) => createFault(definition, target, cluster),
   };
 }
 
-function assertAllowedValue(
-  { values }: SystemOption,
-  { nemesis, option, value }: { nemesis: string; option: string; value: string },
-): void {
-  if (values !== undefined && !values.includes(value)) {
-    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: invalid ${option}=${value}`, {
-      remedy: `Valid values: ${values.join(', ')}.`,
-    });
-  }
-}
-
 /** Creates a fault that calls the user's `inject` and `heal`, and observes its nodes in between. */
-function createFault<Observation>(
-  definition: NemesisDefinition<Observation>,
-  hitNodes: readonly string[],
-  options: InjectionContext['options'],
-  cluster: Cluster,
-): Fault {
+function createFault(definition: NemesisDefinition, target: FaultTarget, cluster: Cluster): Fault {
+  const hitNodes = targetedNodes(target, cluster);
+  const options = (target['options'] ?? {}) as InjectionContext['options'];
   /** The effects of the user's calls of `fault.cluster`, which healing undoes. */
   const effects: FaultEffect[] = [];
   /** How many of `effects` come from `inject`. The rest come from `heal`. */
@@ -210,13 +196,9 @@ function createFault<Observation>(
 }
 
 /** Compares the user's observations of `hitNodes` with those from before the fault. */
-function observerOf<Observation>(
-  definition: NemesisDefinition<Observation>,
-  cluster: Cluster,
-  hitNodes: readonly string[],
-) {
+function observerOf(definition: NemesisDefinition, cluster: Cluster, hitNodes: readonly string[]) {
   // A node that did not respond before the fault has no baseline, and so cannot show an effect.
-  const before = new Map<string, Observation>();
+  const before = new Map<string, unknown>();
   const takeBaselines = async (): Promise<string[]> => {
     for (const node of hitNodes) {
       const observation = await observeNode(definition, cluster, node);
@@ -274,11 +256,7 @@ function clusterControls(cluster: Cluster, faultName: string, effects: FaultEffe
  * Observes one node using the user's `observe` function. Resolves to null if the node does not
  * respond in time.
  */
-async function observeNode<Observation>(
-  { observe }: NemesisDefinition<Observation>,
-  cluster: Cluster,
-  node: string,
-): Promise<Observation | null> {
+async function observeNode({ observe }: NemesisDefinition, cluster: Cluster, node: string): Promise<unknown> {
   try {
     const response = observe(new TestedNode(node, cluster, observeTimeoutMs), cluster.plan);
     return await awaitResponse(cluster, observeTimeoutMs, response);

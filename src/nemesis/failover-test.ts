@@ -223,7 +223,7 @@ export class FailoverTest {
       const leader = await cluster.view.leader('brief');
       return leader === null || hit.includes(leader) ? null : nowMs(cluster.clock) - sinceMs;
     };
-    const attempt = !cluster.view.hasStatus ? this.#watchWriteGaps() : timeToSuccessor;
+    const attempt = cluster.view.hasStatus ? timeToSuccessor : this.#watchWriteGaps();
     return (await this.#wait.poll(timeoutMs, attempt)) ?? undefined;
   }
 

@@ -22,7 +22,7 @@ import { restart } from './faults/restart.ts';
 import { pausesThread } from './faults/thread-pause.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
-import type { ChosenFault, Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
+import type { Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
 import { checkFitsTimeLimit, type RunFacts, resolveSchedule, scheduleOptions } from './schedule.ts';
 
 /**
@@ -129,15 +129,13 @@ export function createNemesis(
   const chooseTarget = kind.create(options, { ...context, knownLeader });
   checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);
 
-  // `first` is the node to target first, if any, and `turn` is the fault's number, starting at 1.
-  const choose = async (cluster: Cluster, first?: string, turn?: number): Promise<ChosenFault> => {
-    const target = await chooseTarget(cluster, first, turn);
-    return { target, fault: kind.createFault(target, cluster) };
-  };
   return {
     name,
     schedule,
-    choose,
+    choose: async (cluster, first, turn) => {
+      const target = await chooseTarget(cluster, first, turn);
+      return { target, fault: kind.createFault(target, cluster) };
+    },
     stopsNodes: kind.stopsNodes === true && !pausesThread(spec),
     impact: kind.impact ?? 'outage',
     createFault: kind.createFault,

@@ -69,7 +69,7 @@ const noLeaderNote = 'no leader found';
  * leader.
  */
 export class TargetSelector<Choice extends string> {
-  readonly #cycle: ShuffledCycle<Choice>;
+  readonly choices: ShuffledCycle<Choice>;
   readonly #leaderChoice: Choice;
   readonly #hits = new Map<string, number>();
   /** Returns the last known leader without querying the nodes. Set only with `every=dense`. */
@@ -82,17 +82,9 @@ export class TargetSelector<Choice extends string> {
    */
   constructor(choices: readonly Choice[], leaderChoice: Choice, { random, knownLeader }: NemesisContext) {
     this.#knownLeader = knownLeader;
-    this.#cycle = new ShuffledCycle(choices, random);
+    this.choices = new ShuffledCycle(choices, random);
     this.#leaderChoice = leaderChoice;
-    this.#cycle.moveToFront(leaderChoice);
-  }
-
-  next(): Choice {
-    return this.#cycle.next();
-  }
-
-  moveToFront(choice: Choice): void {
-    this.#cycle.moveToFront(choice);
+    this.choices.moveToFront(leaderChoice);
   }
 
   /**
@@ -118,7 +110,7 @@ export class TargetSelector<Choice extends string> {
     if (!cluster.view.hasStatus) {
       return { node: fallback };
     }
-    this.#cycle.moveToFront(this.#leaderChoice);
+    this.choices.moveToFront(this.#leaderChoice);
     return { node: fallback, note: noLeaderNote };
   }
 
@@ -177,12 +169,11 @@ export class NodeTargets {
     this.#nemesis = nemesis;
     this.#named = parseNodesOption(options, nemesis, context);
 
-    if (this.#named === undefined || !options.has('target')) {
-      return;
+    if (this.#named !== undefined && options.has('target')) {
+      throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {
+        remedy: 'Remove one of them.',
+      });
     }
-    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: target= and nodes= are mutually exclusive`, {
-      remedy: 'Remove one of them.',
-    });
   }
 
   /**
@@ -195,7 +186,7 @@ export class NodeTargets {
       return { target: 'named', nodes: this.#named };
     }
 
-    const target = this.#selector.next();
+    const target = this.#selector.choices.next();
     const nodes = targetNodes(cluster, this.#nemesis);
     const shuffled = this.#selector.leastHitFirst(this.#random.shuffle(nodes));
     const ordered = first === undefined ? await runningFirst(cluster, shuffled) : moveFirst(first, shuffled);

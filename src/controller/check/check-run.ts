@@ -29,8 +29,7 @@ import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
-import type { CheckerResult, Results } from '../../checker/verdict.ts';
-import { toWarnings } from '../../checker/verdict.ts';
+import { type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';

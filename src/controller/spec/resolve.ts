@@ -29,13 +29,7 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { rulesOf } from '../kinds.ts';
-import {
-  chooseFallback,
-  chooseScenario,
-  planAvailable,
-  type ScenarioChoice,
-  scenarioQueue,
-} from '../scenarios/choice.ts';
+import { chooseFallback, chooseScenario, planAvailable, scenarioQueue } from '../scenarios/choice.ts';
 import { openEndOf } from '../scenarios/pace.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { checkSystem } from './check-system.ts';
@@ -98,8 +92,8 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
 
   // How it is tested: the faults and the load.
   const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
-  const plan =
-    chosenNemeses === undefined ? planAvailable(scenarioOfRun(request, context, seed), context, missing) : undefined;
+  const choose = request.isSeries ? chooseScenario : chooseFallback;
+  const plan = chosenNemeses === undefined ? planAvailable(choose(context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
@@ -143,10 +137,6 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   };
   validateSpec(spec, definitionsOf(request));
   return spec;
-}
-
-function scenarioOfRun({ isSeries }: RunRequest, context: ScenarioContext, seed: number): ScenarioChoice {
-  return isSeries ? chooseScenario(context, seed) : chooseFallback(context, seed);
 }
 
 /** The names of the options that differ from their defaults, or that the planted bug presets. */
@@ -400,11 +390,7 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
  * Returns the default operation timeout. A simulation scales it with the election timeout, because
  * a request to a node without power hangs for this long, and delays the end of the run.
  */
-function defaultOpTimeoutMsOf({
-  system: { tuning },
-  backend,
-  options,
-}: Pick<ScenarioContext, 'system' | 'backend' | 'options'>): number {
+function defaultOpTimeoutMsOf({ system: { tuning }, backend, options }: ScenarioContext): number {
   const scale = backend === 'sim' ? timeScaleOf(tuning?.timing?.(options).electionTimeoutMs[0]) : 1;
   return Math.round((tuning?.defaults?.opTimeoutMs ?? defaultOpTimeoutMs) * scale);
 }

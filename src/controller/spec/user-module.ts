@@ -152,8 +152,8 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
   const seenInline = new Set<NemesisDefinition>();
   for (const { definition, ...choice } of choices) {
     const spec = definition === undefined ? choice : { ...choice, name: inlineModule(definition) };
+    nemeses.push(spec);
     if (!isModule(spec.name)) {
-      nemeses.push(spec);
       continue;
     }
 
@@ -167,18 +167,13 @@ async function loadNemeses(choices: readonly NemesisChoice[]): Promise<Pick<Load
     } else {
       seenInline.add(definition);
     }
-    requireUnusedName(kind, spec.name, userNemeses);
+    if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
+      const remedy = 'Rename the nemesis.';
+      throw new UsageError('bad-nemesis', `${spec.name}: a nemesis named ${kind.name} already exists`, { remedy });
+    }
     userNemeses.set(spec.name, kind);
-    nemeses.push(spec);
   }
   return { nemeses, userNemeses };
-}
-
-function requireUnusedName(kind: NemesisKind, module: string, userNemeses: UserNemeses): void {
-  if ([...nemesisKinds, ...userNemeses.values()].some(({ name }) => name === kind.name)) {
-    const remedy = 'Rename the nemesis.';
-    throw new UsageError('bad-nemesis', `${module}: a nemesis named ${kind.name} already exists`, { remedy });
-  }
 }
 
 /**

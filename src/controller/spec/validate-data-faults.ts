@@ -10,19 +10,15 @@ import type { RunSpec } from './run-spec.ts';
 
 /** Throws a UsageError if damage to files or a change of members does not fit the run. */
 export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {
-  const [problem] = problemsOf(nemesis, spec, system);
+  const [problem] = [
+    ...(nemesis.name === 'membership' ? membershipProblems(nemesis, spec, system) : []),
+    ...(damagesFiles(nemesis) ? damageProblems(nemesis, spec, system) : []),
+  ];
   if (problem !== undefined) {
     throw new UsageError('bad-nemesis', `nemesis ${formatNemesis(nemesis)} ${problem}`, {
       remedy: 'Change the options or the system to meet this requirement, or remove this nemesis from --nemesis.',
     });
   }
-}
-
-function problemsOf(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): Iterable<string> {
-  if (nemesis.name === 'membership') {
-    return membershipProblems(nemesis, spec, system);
-  }
-  return damagesFiles(nemesis) ? damageProblems(nemesis, spec, system) : [];
 }
 
 /**

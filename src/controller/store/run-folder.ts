@@ -4,7 +4,7 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { GenericSchema } from 'valibot';
+import type { GenericSchema, InferOutput } from 'valibot';
 import { errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
@@ -12,7 +12,6 @@ import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { isModule } from '../../nemesis/spec.ts';
-import type { StoredEnvironment } from '../../system/module-environment.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -33,17 +32,8 @@ export const runFiles = {
   nodes: 'nodes',
 } as const;
 
-/** The contents of `test.json`: a run's options and environment. */
-export interface TestRecord {
-  readonly name: string;
-  readonly runId: string;
-  readonly startedAt: string;
-  /** The command that repeats the run, including the seed. */
-  readonly command: string;
-  readonly options: RunSpec;
-  readonly versions: Readonly<Record<string, string>>;
-  /** Facts that the backend reports, such as versions, image digests and addresses. */
-  readonly cluster: Readonly<Record<string, unknown>>;
+/** The contents of `test.json`: a run's options and environment. Two fields are narrowed here. */
+export interface TestRecord extends Readonly<InferOutput<typeof testRecordSchema>> {
   /**
    * Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the
    * corresponding time in the run's history.
@@ -59,23 +49,6 @@ export interface TestRecord {
     readonly options: RunSpec;
     readonly failure: TargetFailure;
   };
-  /**
-   * The environment variables that the system's module has read. A run in Docker stores no values,
-   * only the names of the variables that may be secrets.
-   */
-  readonly environment?: StoredEnvironment;
-  /** How the run ended. Absent if the controller died before the run finished. */
-  readonly ending?: RunEnding;
-}
-
-interface RunEnding {
-  /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
-  readonly historySha256: string;
-  /**
-   * Whether the user stopped the run early. A replay runs to completion, so it may differ from an
-   * interrupted run.
-   */
-  readonly interrupted: boolean;
 }
 
 const maxFolderAttempts = 100;

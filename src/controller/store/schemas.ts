@@ -33,18 +33,23 @@ const targetFailure = v.object({
   crashedAt: v.nullable(v.object({ timeNs: number, succeeded: number })),
 });
 
-/** A run's `test.json`: its options and environment. `TestRecord` documents the fields. */
+/** A run's `test.json`: its options and environment. */
 export const testRecordSchema = v.object({
   name: v.string(),
+  /** The command that repeats the run, including the seed. */
   command: v.string(),
   runId: v.string(),
   startedAt: v.string(),
   options: runSpecSchema,
   versions: v.record(v.string(), v.string()),
+  /** Facts that the backend reports, such as versions, image digests and addresses. */
   cluster: v.looseObject({}),
   traceOffsetsNs: v.record(v.string(), v.union([number, v.bigint()])),
-  // A variable is null if it was not set, and true if its value is withheld as a possible secret.
-  environment: v.optional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
+  /**
+   * The environment variables that the system's module has read. One is null if it was not set, and
+   * true if its value is withheld as a possible secret. A run in Docker stores only the latter.
+   */
+  environment: v.exactOptional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
   shrunkFrom: v.optional(
     v.object({
       report: v.nullable(v.string()),
@@ -56,7 +61,15 @@ export const testRecordSchema = v.object({
       failure: targetFailure,
     }),
   ),
-  ending: v.optional(v.object({ historySha256: v.string(), interrupted: v.boolean() })),
+  /** How the run ended. Absent if the controller died before the run finished. */
+  ending: v.exactOptional(
+    v.object({
+      /** The hash of `history.jsonl`. Two simulated runs with the same hash are identical. */
+      historySha256: v.string(),
+      /** Whether the user stopped the run early. A replay runs to completion, so it may differ. */
+      interrupted: v.boolean(),
+    }),
+  ),
 });
 
 /** The data that `report.html` embeds, so that the run can be replayed from that file alone. */

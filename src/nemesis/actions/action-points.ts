@@ -137,8 +137,7 @@ const pointsByCluster = new WeakMap<Cluster, Map<string, ActionPoints>>();
  * targets of faults. A replay does not need it, because the history records those targets.
  */
 export function pointsOf(cluster: Cluster, action: string): ActionPoints {
-  const byAction = pointsByCluster.get(cluster) ?? new Map<string, ActionPoints>();
-  pointsByCluster.set(cluster, byAction);
+  const byAction = getOrCreate(pointsByCluster, cluster, () => new Map<string, ActionPoints>());
   return getOrCreate(byAction, action, () => new ActionPoints());
 }
 

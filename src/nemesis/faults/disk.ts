@@ -235,8 +235,7 @@ function slowdownEffect(baseline: DiskCounters, now: DiskCounters): DiskEffect {
 }
 
 function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCounters, output: string): DiskEffect {
-  const code = fault === 'full' ? 'ENOSPC' : 'EIO';
-  const refused = now.refused[code] - baseline.refused[code];
+  const refused = affectedCalls(fault, now) - affectedCalls(fault, baseline);
   return {
     isVisible: refused > 0 && errorPatterns[fault].test(output),
     sentence: `refused ${refused} of ${now.operations - baseline.operations} calls`,

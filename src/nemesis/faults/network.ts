@@ -90,7 +90,7 @@ export const network: NemesisKind = {
     ...lentCaseOption,
   },
   create: (options, context) => {
-    const choices = allowedChoices(options, 'fault', options.has('fault') ? faultTypes : defaultFaults);
+    const choices = allowedChoices(options, 'fault', faultTypes, defaultFaults);
     const cycle = new ShuffledCycle(choices, context.random);
     const targets = new NodeTargets(options, 'network', context);
     const delayMs = parseDurationMs(options.get('delay') ?? '50ms', 'nemesis option delay');

@@ -50,7 +50,7 @@ export const partition: NemesisKind = {
     const selector = new TargetSelector(parseShapes(options, context), 'isolate-leader', context);
     // If the nodes run on several machines, start with the `hosts` shape, which separates the
     // machines. No other nemesis tests that situation.
-    selector.moveToFront('hosts');
+    selector.choices.moveToFront('hosts');
 
     // Chooses each partition. It isolates `first` if possible, or else the nodes hit least often.
     return async (cluster, first) => {
@@ -58,7 +58,7 @@ export const partition: NemesisKind = {
         return { shape: namedSide.shape, groups: split(cluster.nodes, namedSide.nodes) };
       }
 
-      const shape = selector.next();
+      const shape = selector.choices.next();
       const shuffled = selector.leastHitFirst(context.random.shuffle(cluster.nodes));
       const ordered = first === undefined ? shuffled : moveFirst(first, shuffled);
       const chosen = await chooseGroups(shape, cluster, ordered, context.random, selector);
@@ -163,10 +163,9 @@ function createFault({ shape: name, groups }: FaultTarget, cluster: Cluster): Fa
   // two sides, the cluster is not expected to make progress: only the middle node reaches a
   // majority, and its log may be too old for it to be elected.
   const isStar = shape === 'bridge' && groups.length > 3;
-  const description = describePartition(shape, groups);
 
   return {
-    description,
+    description: describePartition(shape, groups),
     title: partitionTitle(shape, groups),
     verb: (shape === 'isolate-leader' || shape === 'isolate-one') && hit.length === 1 ? 'isolate' : undefined,
     effects: [{ kind: 'cut', links, shape }],
