@@ -75,10 +75,12 @@ export interface CheckerResult {
   readonly marks?: Readonly<Record<string, readonly number[]>> | undefined;
   /**
    * A run may read its final state several times, for example again after restarting all nodes.
-   * Each such round is checked, and the first invalid result is reported. These are the other
-   * rounds that were not valid, with the kinds of their anomalies.
+   * Each is checked, and the first invalid result is reported. These are the other
+   * results that were not valid, with the kinds of their anomalies.
    */
-  readonly otherRounds?: readonly (Pick<CheckerResult, 'valid' | 'stats'> & { readonly kinds: readonly string[] })[];
+  readonly otherFinalStates?: readonly (Pick<CheckerResult, 'valid' | 'stats'> & {
+    readonly kinds: readonly string[];
+  })[];
   /** Counts and other facts for the report. */
   readonly stats?: Readonly<Record<string, unknown>>;
 }

@@ -169,29 +169,29 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
 /**
  * Splits the result of the total-order checker into three guarantees: total order, linearizability
  * and convergence. If one is violated, the others are shown as passed only if the order is intact
- * and every node's log was read to its end, in every round of final reads.
+ * and every node's log was read to its end, in every final state.
  *
- * The checker runs after each such round. `check` is the result of one round, and `otherRounds` are
- * the other rounds that were not valid. `unlisted` counts, by kind, the anomalies omitted from
+ * The checker runs on each final state. `check` is one result, and `otherFinalStates` are
+ * the others that were not valid. `unlisted` counts, by kind, the anomalies omitted from
  * `anomalies`. `endReads` counts the `read-end` operations, which ask for the log's last position
  * and must be linearizable.
  */
 function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
-  const { valid, reason, anomalies, unlisted = {}, stats = {}, otherRounds = [] } = check;
+  const { valid, reason, anomalies, unlisted = {}, stats = {}, otherFinalStates = [] } = check;
   const violations = new Map<string, string[]>();
   const guaranteeOf = (kind: string): string => anomalyKind(kind).guarantee ?? 'total-order';
   for (const kind of new Set(anomalies.map((anomaly) => anomaly.kind))) {
     const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
     addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));
   }
-  const laterKinds = [...new Set(otherRounds.flatMap(({ kinds }) => kinds))];
+  const laterKinds = [...new Set(otherFinalStates.flatMap(({ kinds }) => kinds))];
   for (const name of laterKinds.map(guaranteeOf).filter((guarantee) => !violations.has(guarantee))) {
     const kinds = laterKinds.filter((kind) => guaranteeOf(kind) === name);
     violations.set(name, [`violated later in the run (anomalies: ${kinds.join(', ')})`]);
   }
 
-  const isComplete = [check, ...otherRounds].every(
-    (round) => round.valid !== 'unknown' && round.stats?.['missing'] === 0 && round.stats['acknowledged'] !== 0,
+  const isComplete = [check, ...otherFinalStates].every(
+    (result) => result.valid !== 'unknown' && result.stats?.['missing'] === 0 && result.stats['acknowledged'] !== 0,
   );
   const line = (name: string, text: string): CheckLine => {
     const found = violations.get(name);

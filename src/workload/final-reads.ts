@@ -40,7 +40,7 @@ export async function readAll(
 ) {
   // Failed reads are retried only after all other reads have been attempted.
   let remaining = reads;
-  for (let round = 1; remaining.length > 0; round++) {
+  for (let pass = 1; remaining.length > 0; pass++) {
     const failed: FinalRead[] = [];
     for (const read of remaining) {
       const { type, error } = await perform(read.node, read.invocation);
@@ -48,7 +48,7 @@ export async function readAll(
         // If many reads hang, each may have had only one attempt by the deadline. Retry one of
         // them, so that it reaches `minReadAttempts`.
         const [first = read] = failed;
-        for (let attempt = round; attempt < minReadAttempts; attempt++) {
+        for (let attempt = pass; attempt < minReadAttempts; attempt++) {
           await perform(first.node, first.invocation);
         }
         return false;

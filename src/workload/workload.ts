@@ -163,7 +163,7 @@ export interface WorkloadRun {
    */
   finalReads?(nodes: readonly string[]): readonly FinalRead[];
   /**
-   * Returns how far `nodes` are behind after a round of `settle` and final reads. It is used only
+   * Returns how far `nodes` are behind after `settle` and the final reads. It is used only
    * with `converges`. Without this method, the harness runs the checkers to find out.
    */
   lag?(nodes: readonly string[]): Lag;

@@ -1,14 +1,13 @@
 // A run reads its final state several times: after the faults, after the closing phase, and
-// after a restart of all nodes. The system's guarantees must hold in each such *round* of final
-// reads.
+// after a restart of all nodes. The system's guarantees must hold each time.
 
 import { isEvent, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Checker } from '../compose.ts';
 import type { CheckerResult, Validity } from '../verdict.ts';
 
-/** The harness events that directly follow a round of final reads, and so mark its end. */
-const roundEndEvents = ['closing', 'closing-actions', 'final-restart'] as const;
+/** The harness events that directly follow the reads of a final state. */
+const eventsAfterReads = ['closing', 'closing-actions', 'final-restart'] as const;
 
 export function hasFinalPowerCut(history: readonly Operation[]): boolean {
   return history.some((operation) => isEvent(operation, 'final-power-cut'));
@@ -20,7 +19,7 @@ export function finalRestartIndex(history: readonly Operation[]): number {
 }
 
 /**
- * Wraps a checker so that it also checks the history up to the end of each round of final reads.
+ * Wraps a checker so that it also checks the history up to each final state.
  * Checking only the whole history could miss an anomaly, because later writes or a restart may
  * repair it. The first invalid result is reported, or else the first unknown one.
  *
@@ -35,14 +34,14 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
     }
 
     const ends = history.flatMap((operation, index) =>
-      roundEndEvents.some((name) => isEventStart(operation, name)) ? [index] : [],
+      eventsAfterReads.some((name) => isEventStart(operation, name)) ? [index] : [],
     );
     const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
     const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
-    const result = withOtherRounds(decisive, [...earlier, whole]);
-    // Blame the final restart only if the round just before it was valid, and the reported result
-    // comes from after it. Without a final restart, `untilRestart` is empty.
+    const result = withOtherFinalStates(decisive, [...earlier, whole]);
+    // Blame the final restart only if the final state just before it was valid, and the reported
+    // result comes from after it. Without a final restart, `untilRestart` is empty.
     const untilRestart = earlier.slice(0, ends.indexOf(finalRestartIndex(history)) + 1);
     if (untilRestart.includes(decisive) || untilRestart.at(-1)?.valid !== true) {
       return result;
@@ -54,16 +53,16 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
 }
 
 /**
- * Adds to an invalid result what the other rounds found. Otherwise a summary could list a guarantee
- * as upheld, although another round showed it to be violated.
+ * Adds to an invalid result what the other final states showed. Otherwise a summary could list a
+ * guarantee as upheld, although another one showed it to be violated.
  */
-function withOtherRounds(decisive: CheckerResult, rounds: readonly CheckerResult[]): CheckerResult {
-  const otherRounds = rounds
-    .filter((round) => round !== decisive && round.valid !== true)
+function withOtherFinalStates(decisive: CheckerResult, results: readonly CheckerResult[]): CheckerResult {
+  const otherFinalStates = results
+    .filter((result) => result !== decisive && result.valid !== true)
     .map(({ valid, anomalies, stats = {} }) => ({
       valid,
       kinds: [...new Set(anomalies.map(({ kind }) => kind))],
       stats,
     }));
-  return decisive.valid === false && otherRounds.length > 0 ? { ...decisive, otherRounds } : decisive;
+  return decisive.valid === false && otherFinalStates.length > 0 ? { ...decisive, otherFinalStates } : decisive;
 }

@@ -74,8 +74,8 @@ export class Convergence {
     findings: AnomalyCollector,
     options: ConvergenceOptions,
   ) {
-    // A run has several rounds of final reads, with more writes in between. Only the last round
-    // counts, so even a read marked `final` must follow the event that precedes that round.
+    // A run reads several final states, with more writes in between. Only the last one
+    // counts, so even a read marked `final` must follow the event that precedes it.
     const wait = lastWait(history);
     const fromIndex = Math.min(recoveryIndex(history), wait?.start.index ?? Number.POSITIVE_INFINITY);
     const markedFromIndex = history.findLast(precedesFinalReads)?.index ?? -1;
@@ -194,7 +194,7 @@ export class Convergence {
 }
 
 /**
- * Returns the run's wait for convergence, if any. A run waits in each round of final reads, and
+ * Returns the run's wait for convergence, if any. A run waits at each final state, and
  * only the last wait counts.
  */
 function lastWait(

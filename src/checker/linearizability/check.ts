@@ -164,15 +164,15 @@ type PartVerdict =
   | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
- * Keys are searched in rounds, and each round retries the undecided keys with a higher work limit.
- * These are the limits per key, in units of a few hundred search steps. The first round is short so
+ * Keys are searched in passes, and each pass retries the undecided keys with a higher work limit.
+ * These are the limits per key, in units of a few hundred search steps. The first pass is short so
  * that every key gets an early turn, because a single non-linearizable key decides the verdict.
  */
 const roundWorkLimits = [40, 2000, Number.POSITIVE_INFINITY];
 
 /**
  * Checks the independent parts of a history, usually one per key. One non-linearizable part decides
- * the verdict. After such a part is found, undecided parts get further rounds of search only if a
+ * the verdict. After such a part is found, undecided parts get further passes of search only if a
  * time limit bounds the extra work.
  */
 function checkParts(parts: readonly ObjectCalls[], budget: Budget): readonly PartVerdict[] {

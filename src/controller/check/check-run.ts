@@ -3,7 +3,7 @@
 // None of them needs the cluster, so a stored run can be checked again.
 //
 // A run reads its final state several times. `atEachFinalState` checks the history up to each of
-// those rounds, because later writes or a restart may hide damage. Its second argument is true if a
+// those states, because later writes or a restart may hide damage. Its second argument is true if a
 // valid history has only valid prefixes, which then need no check.
 
 import { distinctBy } from '../../base/multimap.ts';
@@ -33,6 +33,7 @@ import { type CheckerResult, type Results, toWarnings } from '../../checker/verd
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import type { SettleCheck } from '../../history/settlement.ts';
 import { isPrefixClosed } from '../../workload/prefix-closed.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { commonRules, rulesOf } from '../kinds.ts';
@@ -87,11 +88,8 @@ export function checkRun(
         true,
       ),
       ...ofKind?.results,
-      finalChecks:
-        hasFinalChecks(spec) && atEachFinalState((operations) => checkSettled('finalChecks', operations), false),
-      subscriptions:
-        waitsOf('subscriptions', history).length > 0 &&
-        atEachFinalState((operations) => checkSettled('subscriptions', operations), true),
+      finalChecks: hasFinalChecks(spec) && atEachFinalState(settled('finalChecks'), false),
+      subscriptions: waitsOf('subscriptions', history).length > 0 && atEachFinalState(settled('subscriptions'), true),
       ...hangs.results,
       logs: logs && checkLogMatches(logs),
       drivers: checkDriverErrors(history),
@@ -99,6 +97,7 @@ export function checkRun(
     }),
   };
   const results = analyzeHistory(history, checkers, machine);
+  const caveats = [...(ofKind?.warnings ?? []), ...hangs.warnings, ...observedCaveats(history, results)];
 
   return {
     ...results,
@@ -110,17 +109,17 @@ export function checkRun(
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
     errors: groupErrors(failures, finalRestartIndex(history)),
     warnings: [
-      ...toWarnings('behaviour', [
-        ...(ofKind?.warnings ?? []),
-        ...hangs.warnings,
-        ...observedCaveats(history, results),
-      ]),
+      ...toWarnings('behaviour', caveats),
       ...toWarnings('unavailable-fault', (spec.unavailableFaults ?? []).map(describeUnavailable)),
       ...toWarnings('coverage', uncheckedRules(history)),
       ...toWarnings('restarts', restartWarnings(history)),
       ...shortfalls.warnings(results.faults),
     ],
   };
+}
+
+function settled(check: SettleCheck): Checker {
+  return (history) => checkSettled(check, history);
 }
 
 function applicable(checks: Readonly<Record<string, Check>>): Record<string, Checker> {

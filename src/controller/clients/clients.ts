@@ -463,8 +463,8 @@ export class Clients {
     if (isReadOnly || concurrency >= nodes.length) {
       return this.#availableNode(nodes[index % nodes.length]);
     }
-    for (let round = operationCount; round < operationCount + nodes.length; round++) {
-      const node = this.#availableNode(nodes[(index + round * concurrency) % nodes.length]);
+    for (let count = operationCount; count < operationCount + nodes.length; count++) {
+      const node = this.#availableNode(nodes[(index + count * concurrency) % nodes.length]);
       if (node !== null) {
         return node;
       }

@@ -66,7 +66,7 @@ type Saturation = { readonly kind: 'saturated'; readonly graph: Graph } | Exclud
 
 /**
  * The searches for several levels take turns (see `#search`). On its first turn, a search may take
- * this many steps per edge in the graph. The limit grows fourfold with each round.
+ * this many steps per edge in the graph. The limit grows fourfold with each pass.
  */
 const stepsPerEdge = 20;
 const stepLimitGrowth = 4;
@@ -296,7 +296,7 @@ export class IsolationChecker {
    * example, a strictly serializable order also proves serializability.
    *
    * So one search is run for this level and one for each stricter level. They take turns, strictest
-   * first, with a larger step limit in each round, until one finds an order or this level is proved
+   * first, with a larger step limit in each pass, until one finds an order or this level is proved
    * impossible.
    */
   #search(rule: OrderRule, scope: Scope, budget: SearchBudget, accesses = this.#accesses): OrderDecision {

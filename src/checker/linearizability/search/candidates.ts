@@ -53,13 +53,13 @@ export class Candidates {
   readonly #open: Int32Array;
   #openCount = 0;
   /**
-   * For each action, the last round in which any open call had this action, and the last round in
-   * which a required call had it. A round is one invocation of `push`. Calls with the same action
+   * For each action, the last pass in which any open call had this action, and the last pass in
+   * which a required call had it. A pass is one invocation of `push`. Calls with the same action
    * are interchangeable, so only the first is tried.
    */
-  readonly #seenInRound: Int32Array;
-  readonly #seenRequiredInRound: Int32Array;
-  #round = 0;
+  readonly #seenInPass: Int32Array;
+  readonly #seenRequiredInPass: Int32Array;
+  #pass = 0;
 
   constructor(config: SearchConfiguration, lookahead: Lookahead, rulesOut: SequentialModel['rulesOut']) {
     this.#config = config;
@@ -68,8 +68,8 @@ export class Candidates {
     const { slots } = config.timeline;
     const actions = config.transitions.actions.length;
     this.#open = new Int32Array(slots);
-    this.#seenInRound = new Int32Array(actions);
-    this.#seenRequiredInRound = new Int32Array(actions);
+    this.#seenInPass = new Int32Array(actions);
+    this.#seenRequiredInPass = new Int32Array(actions);
   }
 
   /**
@@ -83,7 +83,7 @@ export class Candidates {
   push(unseenSince: number): void {
     const config = this.#config;
     const start = this.stack.length;
-    this.#round++;
+    this.#pass++;
     this.#collectOpen();
     if (this.#lookahead.isEnabled) {
       this.#lookahead.update(this.#open, this.#openCount);
@@ -164,17 +164,17 @@ export class Candidates {
   }
 
   /**
-   * Records an action, and returns whether no earlier call of this round can stand in for it. An
+   * Records an action, and returns whether no earlier call of this pass can stand in for it. An
    * optional call cannot stand in for a required one.
    */
   #isNew(action: number, isRequired: boolean): boolean {
-    const seenInRound = isRequired ? this.#seenRequiredInRound : this.#seenInRound;
-    if (seenInRound[action] === this.#round) {
+    const seenInPass = isRequired ? this.#seenRequiredInPass : this.#seenInPass;
+    if (seenInPass[action] === this.#pass) {
       return false;
     }
-    this.#seenInRound[action] = this.#round;
+    this.#seenInPass[action] = this.#pass;
     if (isRequired) {
-      this.#seenRequiredInRound[action] = this.#round;
+      this.#seenRequiredInPass[action] = this.#pass;
     }
     return true;
   }

@@ -67,7 +67,7 @@ export function decideBySegments(problem: Problem, budget: Budget): Linearizatio
         return null;
       }
 
-      // Each round makes every order one call longer.
+      // Each pass makes every order one call longer.
       for (let remaining = end - from; remaining > 0; remaining--) {
         prefixes = extendAll({ calls, model, step }, prefixes, from, end);
         if (prefixes.length > maxPrefixes) {
