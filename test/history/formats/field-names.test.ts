@@ -68,7 +68,7 @@ describe('unknown fields', () => {
     ];
     const check = (renaming = {}) => checkHistory(parserOf(lines, renaming).end().operations, { format: 'jsonl' });
 
-    expect(check()).toMatchObject({ valid: false, warnings: [expect.stringContaining('--rename')] });
+    expect(check()).toMatchObject({ valid: false, warnings: [{ sentence: expect.stringContaining('--rename') }] });
     expect(check({ 'value.k': 'key', 'value.v': 'value' }).valid).toBe(true);
   });
 
