@@ -59,6 +59,13 @@ describe('a removal invents no anomaly', () => {
     expect(await shrink(checkCounter, calls)).toEqual(calls);
   });
 
+  it("a user's invariant keeps the calls that it cites", async () => {
+    const notTooHigh = defineInvariant((calls) =>
+      Number(calls.at(-1)!.output) >= calls.length ? [{ kind: 'too-many', sentence: 'Too many.', calls }] : [],
+    );
+    expect(await shrink(notTooHigh, [add(1), add(1), read(3)])).toHaveLength(3);
+  });
+
   it("a set's read keeps the additions of its elements", async () => {
     expect(await shrink(checkSetFull, [add(1), add(2), read([1, 2, 9])])).toHaveLength(3);
   });
