@@ -3,6 +3,7 @@
 // and a call's `parent` is the client's request that the sender was handling.
 
 import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
+import { hasStatusClass } from './content.ts';
 import type { Transmission } from './traffic-cause.ts';
 
 export class DependencyCalls {
@@ -43,12 +44,11 @@ export class DependencyCalls {
     dependencies: readonly string[],
   ): Pick<DiagramRow, 'nodes' | 'text' | 'source'> | null {
     const { anomaly, fromNs, untilNs } = this.#focus;
-    const responseTo = ({ response }: Transmission) => (response && response.sentNs <= untilNs ? response : null);
     // The failed request is the first to the anomaly's node that got a 5xx response, or none in
     // time.
     const request = requests
       .filter(({ receiver, sentNs }) => receiver === anomaly.nodes?.[0] && sentNs >= fromNs)
-      .find((candidate) => responseTo(candidate)?.message.text.startsWith('5') ?? true);
+      .find(({ response }) => !response || response.sentNs > untilNs || hasStatusClass(response.message.content, 5));
     if (request === undefined) {
       return null;
     }

@@ -1,4 +1,5 @@
 import { redact } from '../../base/secrets/secrets.ts';
+import type { Content, DatabaseResult } from './content.ts';
 import {
   headerBytes,
   messageType,
@@ -15,6 +16,14 @@ import {
 /** The maximum length of a statement or response in a trace, in characters. */
 const maxSummaryChars = 200;
 const maxSummaryRows = 5;
+const resultPrefix = 'OK ';
+
+const effectByCommandTag = new Map<string, DatabaseResult['effect']>([
+  ['INSERT 0 0', 'none'],
+  ['UPDATE 0', 'none'],
+  ['DELETE 0', 'none'],
+  ['ROLLBACK', 'rolled-back'],
+]);
 
 /**
  * The major protocol version in a client's startup message. Encryption and cancel requests put a
@@ -24,7 +33,7 @@ const protocolVersion = 3;
 
 /** Reads one direction of a PostgreSQL connection and summarizes each request or response. */
 export class PostgresDecoder {
-  readonly #onMessage: (text: string, call?: string) => void;
+  readonly #onMessage: (text: string, content: Content, call?: string) => void;
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
   #hasStarted = false;
@@ -32,6 +41,8 @@ export class PostgresDecoder {
   readonly #statements = new Map<string, string>();
   #summaries: string[] = [];
   #rows: string[] = [];
+  /** The outcome of the first statement in the current response. */
+  #outcome: Content | undefined;
   /**
    * The SQL text of the current request's first statement. It is passed to `onMessage` as `call`,
    * and serves to find the line of the program that sent the request.
@@ -42,14 +53,17 @@ export class PostgresDecoder {
    * Returns a decoder if a connection's first bytes look like the PostgreSQL protocol, or null
    * otherwise.
    */
-  static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): PostgresDecoder | null {
+  static detect(
+    bytes: Buffer,
+    onMessage: (text: string, content: Content, call?: string) => void,
+  ): PostgresDecoder | null {
     const isClient = bytes.length >= 8 && isStartupCode(bytes.readInt32BE(4));
     // A server begins by refusing encryption (`N`), or with an authentication message (`R`).
     const isServer = /^(?:N$|N?R\0\0\0)/.test(bytes.toString('latin1', 0, 5));
     return isClient || isServer ? new PostgresDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, onMessage: (text: string, call?: string) => void) {
+  private constructor(isClient: boolean, onMessage: (text: string, content: Content, call?: string) => void) {
     this.#onMessage = onMessage;
     this.#isClient = isClient;
   }
@@ -134,25 +148,30 @@ export class PostgresDecoder {
     if (type === replyType.commandComplete) {
       const [tag = ''] = readStrings(message, 1);
       const rows = this.#rows.splice(0);
+      const dataOffset = resultPrefix.length + tag.length;
+      this.#outcome ??= { kind: 'database-result', effect: effectByCommandTag.get(tag), dataOffset };
       this.#summaries.push(rows.length === 0 ? tag : `${tag}: ${rows.join('; ')}`);
     }
     if (type === replyType.error) {
       const fields = readFields(message);
+      this.#outcome ??= { kind: 'database-error', sqlState: fields.get('C') };
       // The severity, the SQLSTATE and the message.
       this.#summaries.push(`${fields.get('V')} ${fields.get('C')}: ${fields.get('M')}`);
     }
 
-    if (type === replyType.readyForQuery && this.#summaries.length > 0) {
+    if (type === replyType.readyForQuery && this.#outcome !== undefined) {
       const summary = this.#summaries.splice(0).join('; ');
-      this.#emit(summary.startsWith('ERROR') ? summary : `OK ${summary}`);
+      this.#emit(this.#outcome.kind === 'database-error' ? summary : resultPrefix + summary);
     }
   }
 
   #emit(text: string): void {
     const line = redact(text).replaceAll(/\s+/g, ' ').trim();
+    const isShortened = line.length > maxSummaryChars;
     // Shorten a long column list, as ORMs write it, to leave room for the table and the condition.
-    const short = line.length > maxSummaryChars ? line.replace(/^(select) [^()]{40,}? (from) /i, '$1 ... $2 ') : line;
-    this.#onMessage(short.slice(0, maxSummaryChars), this.#call);
+    const short = isShortened ? line.replace(/^(select) [^()]{40,}? (from) /i, '$1 ... $2 ') : line;
+    this.#onMessage(short.slice(0, maxSummaryChars), this.#outcome ?? { kind: 'request', isShortened }, this.#call);
+    this.#outcome = undefined;
     this.#call = undefined;
   }
 }

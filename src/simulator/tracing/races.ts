@@ -11,6 +11,7 @@
 // that it is about, and a statement that mentions it is *relevant*.
 
 import { abbreviate } from '../../checker/verdict.ts';
+import { effectOf } from './content.ts';
 import { isWrite, mayHaveChangedData, type Transmission } from './traffic-cause.ts';
 
 const sqlStatement = /^(select|insert|update|delete from|begin|start|commit|end|rollback)\b/i;
@@ -143,7 +144,7 @@ function toStatement(request: Transmission, later: readonly Transmission[]): rea
   const sqlTable = /^(?:select\b.*?\bfrom|insert into|update|delete from) ([\w."]+)/i.exec(text)?.[1];
   const table = sqlTable ?? redisCommand.exec(text)?.[1];
   // A command that Redis has only queued, inside MULTI, may yet be discarded.
-  const isChange = isWrite(request) && mayHaveChangedData(request) && response.message.text !== 'OK QUEUED';
+  const isChange = isWrite(request) && mayHaveChangedData(request) && effectOf(response.message.content) !== 'queued';
   return [{ request, text, table, response, committedNs: isChange ? findCommitNs(request, later) : null }];
 }
 
@@ -162,7 +163,10 @@ function findCommitNs(request: Transmission, later: readonly Transmission[]): nu
   const { response } = isInTransaction ? boundary : request;
 
   // The COMMIT of a failed transaction is answered with ROLLBACK.
-  return response !== null && /^OK(?! ROLLBACK)/.test(response.message.text) ? response.sentNs : null;
+  const content = response?.message.content;
+  return response !== null && content?.kind === 'database-result' && content.effect !== 'rolled-back'
+    ? response.sentNs
+    : null;
 }
 
 function touchSameRow(one: Statement, other: Statement): boolean {
@@ -183,11 +187,12 @@ function firstWhereLiteral({ text }: Statement): string | undefined {
   return /\bwhere\b.*?('[^']*'|\b\d+\b)/i.exec(text)?.[1];
 }
 
-const deadlockError = 'ERROR 40P01';
+const deadlockSqlState = '40P01';
 
 function findDeadlock(victim: Statement, rivals: readonly Statement[]): Conflict | null {
   const abortedNs = victim.response.sentNs;
-  if (!victim.response.message.text.startsWith(deadlockError)) {
+  const { content } = victim.response.message;
+  if (content.kind !== 'database-error' || content.sqlState !== deadlockSqlState) {
     return null;
   }
   // The other party was still waiting when the victim was aborted.

@@ -1,4 +1,5 @@
 import { redact } from '../../base/secrets/secrets.ts';
+import type { Content, DatabaseResult } from './content.ts';
 
 /** The maximum length of a command or reply in a trace, in characters. */
 const maxSummaryChars = 200;
@@ -13,14 +14,22 @@ const maxArgumentChars = 60;
 interface ParsedValue {
   readonly text: string;
   readonly end: number;
+  readonly isError?: boolean;
+  readonly isShortened?: boolean;
+  readonly effect?: DatabaseResult['effect'];
 }
+
+const effectByLine = new Map<string, DatabaseResult['effect']>([
+  ['0', 'none'],
+  ['QUEUED', 'queued'],
+]);
 
 /**
  * Reads one direction of a Redis connection and summarizes each command or reply. `onMessage`
  * receives the summary and, for a command, its identifier from `redisCall`.
  */
 export class RedisDecoder {
-  readonly #onMessage: (text: string, call?: string) => void;
+  readonly #onMessage: (text: string, content: Content, call?: string) => void;
   readonly #isClient: boolean;
   #buffer: Buffer = Buffer.alloc(0);
 
@@ -28,7 +37,10 @@ export class RedisDecoder {
    * Returns a decoder if a connection's first bytes look like the Redis protocol, or null
    * otherwise.
    */
-  static detect(bytes: Buffer, onMessage: (text: string, call?: string) => void): RedisDecoder | null {
+  static detect(
+    bytes: Buffer,
+    onMessage: (text: string, content: Content, call?: string) => void,
+  ): RedisDecoder | null {
     const prefix = bytes.toString('latin1', 0, maxSummaryChars);
     // A command is an array of bulk strings. The exception is an array that starts with `server`,
     // which is the reply to `HELLO`.
@@ -38,7 +50,7 @@ export class RedisDecoder {
     return isClient || isServer ? new RedisDecoder(isClient, onMessage) : null;
   }
 
-  private constructor(isClient: boolean, onMessage: (text: string, call?: string) => void) {
+  private constructor(isClient: boolean, onMessage: (text: string, content: Content, call?: string) => void) {
     this.#isClient = isClient;
     this.#onMessage = onMessage;
   }
@@ -53,16 +65,22 @@ export class RedisDecoder {
       this.#buffer = this.#buffer.subarray(value.end);
 
       // A command is an array, and is shown without its brackets.
-      const text = this.#isClient ? value.text.slice(1, -1) : describeReply(value.text);
+      const text = this.#isClient ? value.text.slice(1, -1) : describeReply(value);
       // Passwords follow AUTH, which is a command and also an option of HELLO and MIGRATE.
       const redacted = redact(text).replace(/^(auth|(?:hello|migrate) .*?\bauth2?) .*/i, '$1 [redacted]');
-      this.#onMessage(redacted.slice(0, maxSummaryChars), this.#isClient ? redisCall(text) : undefined);
+      const isShortened = value.isShortened === true || redacted.length > maxSummaryChars;
+      const content: Content = this.#isClient ? { kind: 'request', isShortened } : contentOfReply(value);
+      this.#onMessage(redacted.slice(0, maxSummaryChars), content, this.#isClient ? redisCall(text) : undefined);
     }
   }
 }
 
-function describeReply(text: string): string {
-  return text === 'OK' || text.startsWith('ERROR') ? text : `OK ${text}`;
+function contentOfReply({ isError, effect }: ParsedValue): Content {
+  return isError ? { kind: 'database-error' } : { kind: 'database-result', effect, dataOffset: 0 };
+}
+
+function describeReply({ text, isError }: ParsedValue): string {
+  return text === 'OK' || isError ? text : `OK ${text}`;
 }
 
 /**
@@ -90,10 +108,10 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
   const end = lineEnd + 2;
 
   if (kind === '-') {
-    return { text: `ERROR ${line}`, end };
+    return { text: `ERROR ${line}`, end, isError: true };
   }
   if (kind === '_' || ('$*'.includes(kind) && line === '-1')) {
-    return { text: 'nil', end };
+    return { text: 'nil', end, effect: 'none' };
   }
 
   // Bulk strings, verbatim strings and bulk errors begin with their length.
@@ -104,14 +122,15 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
     }
     const text = bytes.toString('utf8', end, end + Math.min(length, maxArgumentChars));
     const printable = text.replaceAll(/[^\p{L}\p{N}\p{P}\p{S}]+/gu, ' ').trim();
-    return { text: length > maxArgumentChars ? `${printable}...` : printable, end: end + length + 2 };
+    const isShortened = length > maxArgumentChars;
+    return { text: isShortened ? `${printable}...` : printable, end: end + length + 2, isShortened };
   }
 
   // Arrays, sets, pushes and maps begin with a count. Any other value is just its line.
   if (!'*~>%'.includes(kind)) {
-    return { text: line, end };
+    return { text: line, end, effect: effectByLine.get(line) };
   }
-  const parts: string[] = [];
+  const parts: ParsedValue[] = [];
   let offset = end;
   // A map's count is its number of key-value pairs.
   const partCount = kind === '%' ? 2 * Number(line) : Number(line);
@@ -120,8 +139,9 @@ function parseValue(bytes: Buffer, start: number): ParsedValue | null {
     if (part === null) {
       return null;
     }
-    parts.push(part.text);
+    parts.push(part);
     offset = part.end;
   }
-  return { text: `[${parts.join(' ')}]`, end: offset };
+  const isShortened = parts.some((part) => part.isShortened);
+  return { text: `[${parts.map(({ text }) => text).join(' ')}]`, end: offset, isShortened };
 }

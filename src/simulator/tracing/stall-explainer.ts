@@ -11,6 +11,7 @@ import { formatElapsed, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
+import { hasStatusClass } from './content.ts';
 import type { Transmission } from './traffic-cause.ts';
 
 /**
@@ -212,7 +213,8 @@ function hasFailed(call: Transmission): boolean {
 }
 
 function isAnsweredWithError({ response }: Transmission): boolean {
-  return /^(ERROR|5\d\d)/.test(response?.message.text ?? '');
+  const content = response?.message.content;
+  return content?.kind === 'database-error' || hasStatusClass(content, 5);
 }
 
 function describeOutcome({ arrivedNs, response }: Transmission): string {

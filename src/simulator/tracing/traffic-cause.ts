@@ -1,8 +1,8 @@
 // Finds the request that caused an element, such as an order that a client added, to be duplicated
 // or lost. A typical cause is a retry after a lost response. It matches known patterns against the
-// message summaries from traffic.ts, such as `OK UPDATE 0` for an SQL response, and blames nothing
-// if none fits.
+// messages from traffic.ts, and blames nothing if none fits.
 
+import { effectOf, hasStatusClass } from './content.ts';
 import type { TracedMessage } from './traffic.ts';
 
 /** A message, and what became of it. Times are in nanoseconds since the run began. */
@@ -53,8 +53,11 @@ const readVerbs = {
 };
 const readRequest = new RegExp(`^(${Object.values(readVerbs).flat().join('|')})\\b`, 'i');
 
-/** Matches the responses that say that a request changed nothing. */
-const noEffect = /^(ERROR|[34]\d\d|OK (INSERT 0 0|UPDATE 0|DELETE 0|0$|nil$))/;
+/** Whether the response to a request says that it changed nothing. */
+function hadNoEffect({ response }: Transmission): boolean {
+  const content = response?.message.content;
+  return content?.kind === 'database-error' || hasStatusClass(content, 3, 4) || effectOf(content) === 'none';
+}
 
 export function isWrite({ message }: Transmission): boolean {
   return !readRequest.test(message.text);
@@ -70,7 +73,7 @@ export function findDuplicateCause(writes: readonly Transmission[]): TrafficCaus
   // requests to the database, but those repeats are only consequences.
   const retry = repeats.find(({ first, repeat }) => !isAnsweredBefore(first, repeat));
   // A request that is repeated after it succeeded may well be harmless, so it is not blamed.
-  const afterServerError = repeats.find(({ first }) => /^5\d\d/.test(first.response?.message.text ?? ''));
+  const afterServerError = repeats.find(({ first }) => hasStatusClass(first.response?.message.content, 5));
   const blamed = retry ?? afterServerError;
   if (blamed === undefined) {
     return null;
@@ -93,7 +96,7 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   const repetition = findRepeats(writes).find(({ first, repeat }) => repeat === last && mayHaveChangedData(first));
   const first = repetition?.first;
   const answer = last.response?.message.text ?? '';
-  if (first !== undefined && noEffect.test(answer) && !isAnsweredBefore(first, last)) {
+  if (first !== undefined && hadNoEffect(last) && !isAnsweredBefore(first, last)) {
     return {
       request: last,
       clause: ` a second time, gets ${answer}, and writes nothing more: ${describeAttempt(first, last)}`,
@@ -104,7 +107,9 @@ export function findLossCause(writes: readonly Transmission[]): TrafficCause | n
   if (last.arrivedNs === null) {
     return { request: last, clause: ', and does not send it again' };
   }
-  if (!/^(ERROR|[45]\d\d)/.test(answer) || first !== undefined) {
+  const content = last.response?.message.content;
+  const isRefused = content?.kind === 'database-error' || hasStatusClass(content, 4, 5);
+  if (!isRefused || first !== undefined) {
     return null;
   }
   return { request: last, clause: `, gets ${answer}, and does not send it again` };
@@ -122,7 +127,7 @@ export function findUnconfirmedCommit(
   for (const request of succeeded) {
     const response = request.response!;
     const commit = statements.findLast(({ parent, message }) => parent === request && /^commit\b/i.test(message.text));
-    if (commit === undefined || (isAnsweredBefore(commit, response) && !noEffect.test(commit.response!.message.text))) {
+    if (commit === undefined || (isAnsweredBefore(commit, response) && !hadNoEffect(commit))) {
       continue;
     }
     const outcome = isAnsweredBefore(commit, response) ? commit.response!.message.text : 'no response';
@@ -132,11 +137,11 @@ export function findUnconfirmedCommit(
   return null;
 }
 
-export function mayHaveChangedData({ message, arrivedNs, response }: Transmission): boolean {
-  const answer = response?.message.text ?? '';
+export function mayHaveChangedData(request: Transmission): boolean {
+  const { message, arrivedNs, response } = request;
   // Redis's INCR and DECR return the new value, so a reply of 0 does not mean that nothing changed.
-  const isCounterUpdate = /^[hz]?(in|de)cr/i.test(message.text) && answer.startsWith('OK');
-  return arrivedNs !== null && (isCounterUpdate || !noEffect.test(answer));
+  const isCounterUpdate = /^[hz]?(in|de)cr/i.test(message.text) && response?.message.content.kind === 'database-result';
+  return arrivedNs !== null && (isCounterUpdate || !hadNoEffect(request));
 }
 
 const idOrTimestamp = /[\da-f][\da-fTZ:.-]{11,}/g;

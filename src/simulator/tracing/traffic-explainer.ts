@@ -9,17 +9,18 @@
 
 import { unescape as decodeUrl } from 'node:querystring';
 import { getOrCreate } from '../../base/multimap.ts';
-import { isRecord, tryParseJson } from '../../base/value-checks.ts';
+import { isRecord, recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TracedEvent, TraceExplainer, TraceObserver } from '../../system/observer.ts';
+import { hasStatusClass, isResponse } from './content.ts';
 import { DependencyCalls } from './dependency-calls.ts';
 import { FileCallExplainer, type TracedFileCall } from './file-explainer.ts';
 import { findRace, isStatement } from './races.ts';
 import { describeShutdown, type TracedShutdown } from './shutdown-cause.ts';
 import { StallExplainer, type TracedWaits } from './stall-explainer.ts';
 import { Subscriptions } from './subscriptions.ts';
-import { maxSummaryChars, type TracedClose, type TracedMessage } from './traffic.ts';
+import type { TracedClose, TracedMessage } from './traffic.ts';
 import {
   type Cause,
   findDuplicateCause,
@@ -35,8 +36,10 @@ import {
  */
 export const trafficObserver: TraceObserver = {
   parse: (line) => {
-    const message = tryParseJson(line);
-    return isRecord(message) && typeof message['time'] === 'number' ? (message as unknown as TracedEvent) : null;
+    const event = tryParseJson(line);
+    const { time, what, content } = recordOf(event);
+    const lacksContent = (what === 'sent' || what === 'received') && !isRecord(content);
+    return typeof time === 'number' && !lacksContent ? (event as TracedEvent) : null;
   },
   explain: (focus, nodes, _isExact, onRow) => new TrafficExplainer(focus, nodes, onRow),
 };
@@ -51,12 +54,6 @@ const shutdownKinds = ['dropped-request', 'shutdown-timeout'];
 
 /** The anomalies that a missed pub/sub notification can cause. */
 const missingDataKinds = ['lost', 'stale', 'stale-read', 'not-converged'];
-
-/**
- * For data in an unknown protocol, the trace has only a size, such as `12 bytes`. Such data counts
- * as neither a request nor a response.
- */
-const unknownData = /^\d+ bytes$/;
 
 /** How many of the last database statements before an anomaly are searched for a race. */
 const maxStatements = 1000;
@@ -164,7 +161,7 @@ class TrafficExplainer implements TraceExplainer {
     const [node] = nodes;
 
     // If some client traffic could not be decoded, as with TLS, the true response may be in it.
-    const isDoubtful = this.#clientRequests.some(({ message }) => unknownData.test(message.text));
+    const isDoubtful = this.#clientRequests.some(({ message }) => message.content.kind === 'opaque');
     return nodes.size === 1 && !isDoubtful ? node : undefined;
   }
 
@@ -264,9 +261,9 @@ class TrafficExplainer implements TraceExplainer {
   }
 
   #send(timeNs: number, message: TracedMessage): void {
-    const { from, to, text } = message;
+    const { from, to, text, content } = message;
     // A response belongs to the oldest unanswered request in the opposite direction.
-    const request = isResponse(text) ? takeFrom(this.#unanswered, `${to} ${from}`, () => true) : undefined;
+    const request = isResponse(content) ? takeFrom(this.#unanswered, `${to} ${from}`, () => true) : undefined;
     const sent = this.#createTransmission(timeNs, message, request);
     if (request !== undefined) {
       request.response = sent;
@@ -279,7 +276,7 @@ class TrafficExplainer implements TraceExplainer {
       return;
     }
     getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
-    if (!isResponse(text) && !unknownData.test(text)) {
+    if (content.kind === 'request') {
       this.#stalls?.addCall(sent);
       this.#dependencyCalls.add(sent);
     }
@@ -294,15 +291,15 @@ class TrafficExplainer implements TraceExplainer {
         this.#statements.shift();
       }
     }
-    if (timeNs >= this.#focus.fromNs && !isResponse(text)) {
+    if (timeNs >= this.#focus.fromNs && !isResponse(content)) {
       this.#noteRequestDuringAnomaly(sent);
     }
   }
 
   #noteRequestDuringAnomaly(sent: Transmission): void {
     // Data that cannot be decoded, or that the trace has shortened, may contain the subject.
-    const { text } = sent.message;
-    if (unknownData.test(text) || text.length >= maxSummaryChars || text.includes('...')) {
+    const { content } = sent.message;
+    if (content.kind !== 'request' || content.isShortened) {
       this.#isPassedOn = true;
     }
     if (!sent.isRelevant || !isWrite(sent)) {
@@ -320,7 +317,7 @@ class TrafficExplainer implements TraceExplainer {
       takeFrom(this.#inFlight, connection, (sent) => sent.message.text === message.text) ??
       this.#createTransmission(timeNs, message);
     received.arrivedNs = timeNs;
-    if (!isResponse(message.text) && !unknownData.test(message.text)) {
+    if (message.content.kind === 'request') {
       getOrCreate(this.#unanswered, connection, () => []).push(received);
       this.#latestRequests.set(`${received.receiver} ${message.from}`, received);
     }
@@ -337,19 +334,16 @@ class TrafficExplainer implements TraceExplainer {
   #createTransmission(sentNs: number, message: TracedMessage, request?: Transmission): Transmission {
     const sender = hostOf(message.from);
     const receiver = hostOf(message.to);
-    // Strip a leading status code or row count, which could be mistaken for a numeric key or
-    // element.
-    const content = message.text.replace(/^(\d+|OK [A-Z][A-Z \d]*)/, '');
-    const isRelevant = request?.isRelevant === true || this.#isRelevant(content);
+    const isRelevant = request?.isRelevant === true || this.#isRelevant(dataOf(message));
     const parent = this.#latestRequests.get(`${sender} ${message.client}`);
     return { message, sender, receiver, sentNs, arrivedNs: null, response: null, isRelevant, parent };
   }
 
   /** `causeClause` is given if the message caused the anomaly. */
   #addRow({ message, sender, receiver, sentNs, arrivedNs, isRelevant }: Transmission, causeClause?: string): void {
-    const { text, source, headers } = message;
-    const verb = isResponse(text) ? 'responds to' : 'sends';
-    const usualPriority = isResponse(text) ? priorities.response : priorities.request;
+    const { text, content, source, headers } = message;
+    const verb = isResponse(content) ? 'responds to' : 'sends';
+    const usualPriority = isResponse(content) ? priorities.response : priorities.request;
     const lossClause = arrivedNs === null ? ' (not delivered)' : '';
     const row: DiagramRow = {
       timeNs: arrivedNs ?? sentNs,
@@ -371,8 +365,18 @@ function hostOf(endpoint: string): string {
   return endpoint.replace(/:\d+$/, '');
 }
 
-function isResponse(text: string): boolean {
-  return /^(?:\d{3}|OK|ERROR)\b/.test(text) && !unknownData.test(text);
+/** A summary without its size, status or row count, which could be mistaken for a numeric key. */
+function dataOf({ text, content }: TracedMessage): string {
+  switch (content.kind) {
+    case 'opaque':
+      return '';
+    case 'http-response':
+      return text.slice(String(content.status).length);
+    case 'database-result':
+      return text.slice(content.dataOffset);
+    default:
+      return text;
+  }
 }
 
 /**
@@ -390,7 +394,8 @@ function isDuring(pair: Pair, timeNs: number): boolean {
 
 /** Whether a request was both sent and answered with success during an operation. */
 function succeededDuring(pair: Pair, { sentNs, response }: Transmission): boolean {
-  if (response === null || !/^(2\d\d|OK)/.test(response.message.text)) {
+  const content = response?.message.content;
+  if (response === null || !(content?.kind === 'database-result' || hasStatusClass(content, 2))) {
     return false;
   }
   const { fromNs, untilNs } = intervalOf(pair);

@@ -4,12 +4,13 @@
 import type { Socket } from '../../base/ports/sockets.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
 import { isOutsideHost } from '../../system/stubs.ts';
+import type { Content } from './content.ts';
 import { PostgresDecoder } from './postgres-traffic.ts';
 import { redactHeader, redactMessage } from './redact.ts';
 import { RedisDecoder } from './redis-traffic.ts';
 
 /** The maximum length of a message's text in a trace, in characters. */
-export const maxSummaryChars = 120;
+const maxSummaryChars = 120;
 
 /**
  * How much of a text is searched for credentials to redact. This is more than the trace keeps,
@@ -29,7 +30,7 @@ type Headers = NonNullable<DiagramRow['headers']>;
  * Receives a message's summary. For a request, `call` is an identifying text such as `GET /orders`.
  * It is used to look up the line of the user's code that sent the request.
  */
-type OnMessage = (text: string, call?: string, headers?: Headers) => void;
+type OnMessage = (text: string, content: Content, call?: string, headers?: Headers) => void;
 
 /** On whose behalf a message was sent, as far as that is known. */
 export interface MessageOrigin {
@@ -55,6 +56,7 @@ export interface TracedMessage extends MessageOrigin {
    * - Anything else: the number of bytes.
    */
   readonly text: string;
+  readonly content: Content;
   /** The headers of an HTTP request that was sent. */
   readonly headers?: Headers;
 }
@@ -123,7 +125,7 @@ export class TrafficDecoder {
       return emptyBuffer;
     }
     if (!isHttp || !isComplete) {
-      this.#onMessage(`${bytes.length} bytes`);
+      this.#onMessage(`${bytes.length} bytes`, { kind: 'opaque' });
       return emptyBuffer;
     }
 
@@ -161,10 +163,15 @@ export class TrafficDecoder {
   }
 
   #emit(): void {
-    const text = redactMessage(`${this.#startLine} ${this.#body}`.slice(0, maxRedactedChars));
+    const whole = `${this.#startLine} ${this.#body}`;
+    const text = redactMessage(whole.slice(0, maxRedactedChars));
     // Put the summary on one line, because reports quote it inside a sentence.
     const line = text.replaceAll(/\s*[\r\n]\s*/g, ' ');
-    this.#onMessage(line.slice(0, maxSummaryChars).trimEnd(), this.#request?.call, this.#request?.headers);
+    const content: Content =
+      this.#request === null
+        ? { kind: 'http-response', status: Number(this.#startLine) }
+        : { kind: 'request', isShortened: line.length > maxSummaryChars || whole.length >= maxRedactedChars };
+    this.#onMessage(line.slice(0, maxSummaryChars).trimEnd(), content, this.#request?.call, this.#request?.headers);
   }
 }
 
@@ -203,9 +210,9 @@ export function createTraceDecoder(
   const remoteEnd = `${remote.host}:${remote.port}`;
   const from = isSent ? localEnd : remoteEnd;
   const to = isSent ? remoteEnd : localEnd;
-  return new TrafficDecoder((text, call, headers) => {
+  return new TrafficDecoder((text, content, call, headers) => {
     const details = isSent ? { ...originOf?.(call), headers } : {};
-    trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, ...details })}\n`);
+    trace.append(`${JSON.stringify({ time: trace.nowNs(), what, from, to, text, content, ...details })}\n`);
   });
 }
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Operation, Pair } from '../../../src/history/operation.ts';
+import type { Content } from '../../../src/simulator/tracing/content.ts';
 import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
 import type { DiagramRow } from '../../../src/system/explanation.ts';
 import { isRead } from '../../support/reads.ts';
@@ -16,6 +17,22 @@ type Message = readonly [
 
 const invocation: Operation = { index: 0, time: 0, type: 'invoke', process: 0, f: 'add', value: 17, node: 'n1' };
 const pair: Pair = { invocation, completion: { ...invocation, index: 1, time: 100, type: 'ok' } };
+
+/** A message as a decoder would trace it. */
+function decoded(text: string): { text: string; content: Content } {
+  const [first = '', second] = text.split(' ');
+  if (first === 'OK') {
+    return { text, content: { kind: 'database-result', effect: second === '0' ? 'none' : undefined, dataOffset: 0 } };
+  }
+  if (first === 'ERROR') {
+    return { text, content: { kind: 'database-error', sqlState: second } };
+  }
+  const status = Number(first);
+  return {
+    text,
+    content: status > 0 ? { kind: 'http-response', status } : { kind: 'request', isShortened: text.length >= 200 },
+  };
+}
 
 function explain(kind: string, messages: readonly Message[], details: Record<string, number> = { element: 17 }) {
   const anomaly = { kind, sentence: '', operations: [0], details };
@@ -35,8 +52,8 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
   const rows: DiagramRow[] = [];
   const explainer = trafficObserver.explain(focus, ['n1', 'n2', 'db'], true, (row) => rows.push(row), {});
   const events = messages.flatMap(([sentNs, arrivedNs, from, to, text, client]) => [
-    ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, text, client }]),
-    ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, text }]),
+    ...(from.startsWith('client') ? [] : [{ time: sentNs, what: 'sent', from, to, ...decoded(text), client }]),
+    ...(arrivedNs === null ? [] : [{ time: arrivedNs, what: 'received', from, to, ...decoded(text) }]),
   ]);
   for (const event of events.sort((a, b) => a.time - b.time)) {
     explainer.addEvent(event.time, event);
@@ -58,6 +75,11 @@ it.each([
   ]);
   expect(causes).toEqual([expect.stringContaining(fate)]);
   expect(causes).toMatchSnapshot();
+});
+
+it('counts a message without its content as unreadable', () => {
+  const message = { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', text: 'GET k' };
+  expect(trafficObserver.parse(JSON.stringify(message), 'n1')).toBeNull();
 });
 
 it('does not blame a retry of a request that was lost or rejected', () => {
@@ -155,9 +177,9 @@ describe('a subscription whose connection has closed', () => {
     const rows: DiagramRow[] = [];
     const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (row) => rows.push(row), {});
     const events = [
-      { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', text: 'LISTEN jobs' },
+      { time: 1, what: 'sent', from: 'n1:1', to: 'db:5', ...decoded('LISTEN jobs') },
       { time: closedNs, what: 'closed', from: 'n1:1' },
-      ...later.map((text) => ({ time: 3, what: 'sent', from: 'n1:2', to: 'db:5', text })),
+      ...later.map((text) => ({ time: 3, what: 'sent', from: 'n1:2', to: 'db:5', ...decoded(text) })),
     ];
     for (const event of events) {
       explainer.addEvent(event.time, event);

@@ -56,6 +56,28 @@ it.each([1000, 9])('decodes Redis commands and replies in chunks of %i bytes', (
   expect(summaries).toEqual(['set k4-1 7', 'PING', 'OK', 'OK [7 nil]', 'OK -1', 'ERROR ERR no such key']);
 });
 
+const postgresReply = (message: Uint8Array) =>
+  Buffer.concat([encodeMessage('R', encodeInt32(0)), message, encodeMessage('Z', Buffer.from('I'))]);
+
+it.each<[string, string | Buffer, object]>([
+  ['500 unknown bytes', Buffer.alloc(500, 5), { kind: 'opaque' }],
+  ['a status', 'HTTP/1.1 503 No\r\n\r\n', { kind: 'http-response', status: 503 }],
+  ['a request with dots', 'GET /a...b HTTP/1.1\r\n\r\n', { kind: 'request', isShortened: false }],
+  ['a long request', `GET /${'a/'.repeat(99)} HTTP/1.1\r\n\r\n`, { isShortened: true }],
+  ['a long argument', `*2\r\n$3\r\nget\r\n$61\r\n${'k'.repeat(61)}\r\n`, { isShortened: true }],
+  ['an error of Redis', '-ERR no\r\n', { kind: 'database-error' }],
+  ['a stored value that looks like an error', '$5\r\nERROR\r\n', { kind: 'database-result' }],
+  ['nil', '$-1\r\n', { effect: 'none' }],
+  ['a queued command', '+QUEUED\r\n', { effect: 'queued' }],
+  ['an update of no rows', postgresReply(encodeMessage('C', 'UPDATE 0')), { effect: 'none', dataOffset: 11 }],
+  ['a rollback', postgresReply(encodeMessage('C', 'ROLLBACK')), { effect: 'rolled-back' }],
+  ['a deadlock', postgresReply(encodeError('ERROR', '40P01', 'deadlock')), { sqlState: '40P01' }],
+])('tells the content of %s', (_name, message, expected) => {
+  const contents: unknown[] = [];
+  new TrafficDecoder((_text, content) => contents.push(content)).push(Buffer.from(message));
+  expect(contents).toMatchObject([expected]);
+});
+
 it('counts the bytes of other protocols', () => {
   const summaries: string[] = [];
   new TrafficDecoder((text) => summaries.push(text)).push(Buffer.from([5, 1, 0]));
@@ -123,7 +145,7 @@ it.each([
   ].map((body) => `POST / HTTP/1.1\r\nContent-Length: ${body.length}\r\n\r\n${body}`),
 ])('redacts the credentials in %j', (message) => {
   const stored: unknown[] = [];
-  new TrafficDecoder((text, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
+  new TrafficDecoder((text, _content, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
   expect(JSON.stringify(stored)).toContain('[redacted]');
   expect(JSON.stringify(stored)).not.toContain('hunter2');
 });
@@ -132,7 +154,7 @@ it('keeps the keys that explain bugs', () => {
   const stored: unknown[] = [];
   const key = '6f1c2a7e-52b0-4c1e-9d55-0b6f3c1d8e42';
   const message = `GET /?key=k1-3&author=ann HTTP/1.1\r\nIdempotency-Key: ${key}\r\n\r\n`;
-  new TrafficDecoder((text, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
+  new TrafficDecoder((text, _content, _call, headers) => stored.push(text, headers)).push(Buffer.from(message));
   expect(stored).toEqual(['GET /?key=k1-3&author=ann', [['Idempotency-Key', key]]]);
 });
 
