@@ -3,6 +3,7 @@
 // error codes which mean that it is missing.
 
 import type { ChaosError } from '../base/errors.ts';
+import { AgentError } from './agent-error.ts';
 
 const errorCodes = {
   'packet-filter': ['no-packet-filter'],
@@ -30,10 +31,12 @@ export interface MissingFeature {
  * Returns the missing feature that kept a cluster from starting, or null if the error has another
  * cause.
  */
-export function missingFeatureOf({ code, message }: ChaosError): MissingFeature | null {
-  const feature = features.find((candidate) => errorCodes[candidate].includes(code));
+export function missingFeatureOf(error: ChaosError): MissingFeature | null {
+  const feature = features.find((candidate) => errorCodes[candidate].includes(error.code));
+  // A stored run may have wrapped the error, to name its folder.
+  const ofAgent = [error, error.cause].find((each) => each instanceof AgentError);
   // Drop the agent's name, which does not matter. Keep only the first line, because tools such as
   // nft go on to quote their input.
-  const reason = message.replace(/^the agent of \S+: /, '').replace(/\n.*/s, '');
+  const [reason = ''] = (ofAgent?.reason ?? error.message).split('\n');
   return feature === undefined ? null : { feature, reason };
 }

@@ -1,5 +1,4 @@
 import { present } from '../base/assert.ts';
-import { asChaosError } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
 import { recordOf } from '../base/value-checks.ts';
 import type { OperationError } from '../history/operation.ts';
@@ -273,7 +272,7 @@ function toOperationError(thrown: unknown): OperationError {
   if (bug !== null) {
     return bug;
   }
-  const { message } = isRefused(thrown) ? thrown : asChaosError(thrown, 'client');
+  const message = isRefused(thrown) || thrown instanceof Error ? thrown.message : String(thrown);
   // `idleConnection` marks a failure on an idle keep-alive connection, which servers may close.
   const { code, idleConnection } = recordOf(thrown);
   const error = { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };

@@ -101,7 +101,7 @@ export function failedRequests(
     const { status } = error;
     const { logged, database, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
     // Drop the body of an HTML error page, which is long and says little.
-    const text = error.message.replace(/, "<(!doctype|html).*/is, '').replace(/^client: /, '');
+    const text = error.message.replace(/, "<(!doctype|html).*/is, '');
     const omitsStatus =
       request.completion.type === 'info' && status !== undefined && !text.includes(`status ${status}`);
     const seen = omitsStatus ? `${text} (status ${status})` : text;

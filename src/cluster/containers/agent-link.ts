@@ -5,6 +5,7 @@ import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
 import { parseDiskReport } from '../agent/disk.ts';
 import type { AgentCalls, AgentOperation, AgentReply } from '../agent/protocol.ts';
+import { AgentError } from '../agent-error.ts';
 import { emptyEchoStats } from '../echoes.ts';
 
 /**
@@ -111,7 +112,7 @@ export function connectAgent(node: string, { stream, replies, stderr }: AgentStr
       );
 
       if (!reply.ok) {
-        throw new ChaosError(reply.code, `the agent of ${node}: ${reply.message}`, reply);
+        throw new AgentError(node, reply);
       }
       // The cast is safe because the controller and the agent share the `AgentCalls` type.
       return reply.result as AgentCalls[typeof op]['result'];

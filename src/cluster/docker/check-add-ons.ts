@@ -102,7 +102,8 @@ for (const [folder, dependent] of dependents) {
   const failure = isNeeded ? optionalFailure : addOnFailure([folder]);
   if (failure !== null) {
     const target = `Node.js ${process.version} on ${process.platform}-${process.arch}`;
-    process.stdout.write(`the native add-on of ${name} does not load in ${target}: ${failure}\n`);
+    // A build has no channel but its output. `rethrowProgramFailure` finds the line by its tag.
+    process.stdout.write(`[raft-chaos:add-on] the native add-on of ${name} does not load in ${target}: ${failure}\n`);
     process.exitCode = 1;
   }
 }

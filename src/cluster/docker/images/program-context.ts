@@ -54,7 +54,7 @@ export async function programContext(program: string): Promise<BuildContext> {
  * UsageError that says what to do.
  */
 export function rethrowProgramFailure(error: Error): never {
-  const refusals = error.message.match(/the native add-on of .*/g);
+  const refusals = error.message.match(/(?<=\[raft-chaos:add-on\] ).*/g);
   if (refusals === null) {
     throw error;
   }
