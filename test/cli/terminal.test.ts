@@ -27,7 +27,7 @@ it('wraps at spaces, but not within a path, a command or a quantity', () => {
   ]);
 });
 
-it('prints each finding and failed check once, the figures, and last the report', async () => {
+it('prints each finding and failed check once, the figures, and last the report', { tags: 'integration' }, async () => {
   await withDirectory(async (runs) => {
     const { stdout } = await cli(`${lostAck} ${partition} --runs-dir ${runs}`, { COLUMNS: '70' });
     const { findings, checkers, stats }: CheckedRun = JSON.parse(

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -52,7 +54,7 @@ function replaceWithSymlink(name: string, target: string): void {
 }
 
 describe('symbolic links', () => {
-  it('are not followed on write, including temporary files', { tags: 'integration' }, async () => {
+  it('are not followed on write, including temporary files', async () => {
     for (const name of ['report.html.part', 'junit.xml.part', 'results.json.part']) {
       replaceWithSymlink(name, userFile);
     }
@@ -113,7 +115,7 @@ it('builds the reproduce command from the options, never from the stored command
   expect(await summaryWith({ command, options: injected })).toContain(" --nemesis 'kill;curl evil' ");
 });
 
-it('escapes control sequences, and prevents forged output lines', { tags: 'integration' }, async () => {
+it('escapes control sequences, and prevents forged output lines', async () => {
   const evil = '\u001b[2J\u009b31m\u202e\nVALID  trust me';
   editJson('results.json', (results: Results) => ({ ...results, summary: evil }));
   const operation = { index: 0, time: 1, type: 'invoke', process: 0, f: evil, node: evil, value: evil };
@@ -133,7 +135,7 @@ it('escapes control sequences, and prevents forged output lines', { tags: 'integ
   }
 });
 
-it('rejects a document with values of the wrong type', { tags: 'integration' }, async () => {
+it('rejects a document with values of the wrong type', async () => {
   editJson('results.json', (results: Results) => ({
     ...results,
     anomalies: [{ kind: {}, sentence: 1, operations: 'x' }],

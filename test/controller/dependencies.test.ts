@@ -44,7 +44,7 @@ async function withWorker(worker: Dependency) {
   return (await simulated(await prepareSystem(definition, 'probe', null), 1, { nemeses: [] })).results;
 }
 
-it('reports the crash of a worker', async () => {
+it('reports the crash of a worker', { tags: 'integration' }, async () => {
   const { anomalies } = await withWorker({ environment: () => ({ ROLE: 'worker', CRASH: 'later' }) });
   expect(anomalies[0]?.kind).toBe('node-crash');
 });
@@ -64,7 +64,7 @@ it('retries a failed cron job, and reports one that keeps failing', { tags: 'int
 it.each([
   ['worker', true],
   ['job', false],
-])('reports a cron job that never ends: %s', async (ROLE, hangs) => {
+])('reports a cron job that never ends: %s', { tags: 'integration' }, async (ROLE, hangs) => {
   const { anomalies } = await withWorker({ intervalMs: 500, environment: () => ({ ROLE }) });
   expect(anomalies.some(({ kind }) => kind === 'hang')).toBe(hangs);
 });
@@ -74,7 +74,9 @@ it('warns that a dependency was never killed', { tags: 'integration' }, async ()
   expect(results.warnings?.map(({ sentence }) => sentence)).toContain('ledger was never killed');
 });
 
-it('kills a dependency only if it guarantees durability, and always partitions it', async () => {
+it('kills a dependency only if it guarantees durability, and always partitions it', {
+  tags: 'integration',
+}, async () => {
   const { definition, module } = await loadSystem(shop);
   const runs = { port: 1, simulate: async () => undefined };
   const dependencies = { ledger: runs, mail: { ...runs, survives: ['kill'] } };
@@ -119,7 +121,9 @@ const numbers = `
     clients: { 'unique-ids': (node) => ({ generate: () => node.get('/') }) },
   };`;
 
-it('starts a simulated function as a dependency before the nodes, on a separate machine', async () => {
+it('starts a simulated function as a dependency before the nodes, on a separate machine', {
+  tags: 'integration',
+}, async () => {
   await withDirectory(async (directory) => {
     const file = join(directory, 'ids.js');
     writeFileSync(file, numbers);
@@ -140,7 +144,7 @@ it('reports missing fields in a dependency definition', async () => {
   );
 });
 
-it('recommends a simulation only for a system that can be simulated', async () => {
+it('recommends a simulation only for a system that can be simulated', { tags: 'integration' }, async () => {
   const remedyFor = async (system: LoadedSystem) => {
     const options = specOf({ backend: 'docker', system, nemeses: ['restart:addresses=new'] }, 1);
     const definitions = { system: system.definition };

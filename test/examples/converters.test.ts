@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

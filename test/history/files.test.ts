@@ -173,7 +173,7 @@ describe('reading', () => {
     expect(() => readHistory(path)).toThrow(`${path}, line 4: type: expected`);
   });
 
-  test('streaming reports an error when it is reached', () => {
+  test('streaming reports an error when it is reached', { tags: 'integration' }, () => {
     const whole = operations(30_000);
     writeFileSync(path, `${whole.map(formatOperation).join('')}{"index":9}\n`);
     const taken: Operation[] = [];

@@ -6,7 +6,9 @@ import type { SystemDefinition } from '../../src/system/definition.ts';
 import { TestedNode } from '../../src/system/tested-node.ts';
 import { specOf } from '../support/spec.ts';
 
-it('cuts the power of a single node before its first disk call, then before the second, and so on', async () => {
+it('cuts the power of a single node before its first disk call, then before the second, and so on', {
+  tags: 'integration',
+}, async () => {
   const nemeses = ['power:target=all:call=1:every=3:for=1'];
   const options = specOf({ backend: 'sim', nodeCount: 1, nemeses, timeLimitMs: 15_000 }, 5);
   const { operations } = await simulateRun(options);

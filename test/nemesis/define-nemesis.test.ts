@@ -33,7 +33,7 @@ async function runWithNemesis(definition: NemesisDefinition<number>, options = '
   return { results, fault: results.faults[0] };
 }
 
-it('a user-defined nemesis hits nodes, and its effect is observed independently', async () => {
+it('a user-defined nemesis hits nodes, and its effect is observed independently', { tags: 'integration' }, async () => {
   const { results, fault } = await runWithNemesis(restarts, ':kills=3');
   expect(results.valid, results.summary).toBe(true);
   expect(fault).toMatchObject({ nemesis: 'restarts', hit: ['n2'], effective: true });
@@ -41,7 +41,7 @@ it('a user-defined nemesis hits nodes, and its effect is observed independently'
   expect(fault?.evidence.at(-1)).toMatch(/^n2: before healing, [234]$/);
 });
 
-it('a fault that does nothing, or fails, is reported as ineffective', async () => {
+it('a fault that does nothing, or fails, is reported as ineffective', { tags: 'integration' }, async () => {
   const idle = await runWithNemesis({ ...restarts, inject: async () => undefined });
   expect(idle.fault?.effective).toBe(false);
   expect(idle.results.valid).toBe('unknown');
@@ -50,7 +50,7 @@ it('a fault that does nothing, or fails, is reported as ineffective', async () =
   expect(failing.fault?.evidence).toContain('inject failed: permission denied');
 });
 
-it('nodes that it stopped are restarted when the fault heals', async () => {
+it('nodes that it stopped are restarted when the fault heals', { tags: 'integration' }, async () => {
   const { results, fault } = await runWithNemesis({
     ...restarts,
     inject: ({ cluster }) => cluster.kill('n3'),

@@ -63,7 +63,7 @@ it('injects many short faults that mostly leave a majority, some of them right a
   expect(killDelaysMs.filter((delayMs) => delayMs < 1).length).toBeGreaterThan(2);
 });
 
-it('sees the truncation of the log of a deposed leader', async () => {
+it('sees the truncation of the log of a deposed leader', { tags: 'integration' }, async () => {
   const nemeses = ['partition:shape=isolate-leader:at=0.1:for=1.5'];
   const spec = specOf({ backend: 'sim', nodeCount: 3, rate: 40, timeLimitMs: 2000, nemeses }, 1);
   const triggers: Trigger[] = [];
@@ -75,14 +75,14 @@ it('sees the truncation of the log of a deposed leader', async () => {
   expect(triggers.find(({ kind }) => kind === 'truncation')).toMatchObject({ node: results.faults[0]!.leader });
 });
 
-it('gives the same history when its faults are replayed as a plan', async () => {
+it('gives the same history when its faults are replayed as a plan', { tags: 'integration' }, async () => {
   const spec = denseSpec(['partition', 'power', 'pause']);
   const original = await simulateRun(spec);
   const replayed = await simulateRun(spec, { scriptedFaults: extractFaultPlan(original.operations) });
   expect(replayed.operations).toEqual(original.operations);
 });
 
-it('honors for=, times=, from=, until= and nodes=', async () => {
+it('honors for=, times=, from=, until= and nodes=', { tags: 'integration' }, async () => {
   const { results } = await simulateRun(denseSpec(['pause:for=20ms:nodes=n2:times=3', 'kill:from=1:until=1.5']));
   const pauses = results.faults.filter(({ nemesis }) => nemesis === 'pause');
   const kills = results.faults.filter(({ nemesis }) => nemesis === 'kill');
@@ -100,11 +100,13 @@ it.each([
   ['sim', 'kill:every=dense:at=1', 'bad-nemesis'],
   ['sim', 'kill:every=dense:for=0', 'bad-nemesis'],
   ['sim', 'kill:every=dense:from=2:until=1', 'bad-nemesis'],
-] as const)('refuses --backend %s --nemesis %s', (backend, nemesis, code) => {
+] as const)('refuses --backend %s --nemesis %s', { tags: 'integration' }, (backend, nemesis, code) => {
   expect(() => specOf({ backend, nemeses: [nemesis] }, 1)).toThrow(expect.objectContaining({ code }));
 });
 
-it("sees the starts and syncs of a user's program, and tears its synchronous writes", async () => {
+it("sees the starts and syncs of a user's program, and tears its synchronous writes", {
+  tags: 'integration',
+}, async () => {
   const padding = '-'.repeat(600);
   const store: SystemDefinition = {
     name: 'store',

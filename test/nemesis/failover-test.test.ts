@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports/clock.ts';
 import { SimCluster } from '../../src/cluster/sim/sim-cluster.ts';
@@ -101,9 +103,7 @@ it('clients count as served only if every kind of operation has succeeded recent
   expect(monitor.isServed(0, [])).toBe(false);
 });
 
-it('hits each suspected leader, although some partitions spare the node that they aim at', {
-  tags: 'integration',
-}, async () => {
+it('hits each suspected leader, although some partitions spare the node that they aim at', async () => {
   const { observer: _observer, tuning: _tuning, status: _status, ...opaque } = raft;
   const definition = { ...opaque, kind: 'replicated' } as const;
   const request = {
@@ -136,7 +136,7 @@ async function denseFaults(electionMs: number, hasStatus: boolean, options = '')
   return results.faults.map((fault) => ({ ...fault, durationMs: (fault.stopTime! - fault.injectedTime!) / 1e6 }));
 }
 
-it('measures an election by the status, and scales dense faults to it', { tags: 'integration' }, async () => {
+it('measures an election by the status, and scales dense faults to it', async () => {
   const [quick, slow] = [await denseFaults(80, true), await denseFaults(600, true)];
   expect(slow[0]!.hit).toEqual([slow[0]!.leader]);
   expect(slow[0]!.durationMs).toBeGreaterThan(450);
@@ -145,9 +145,7 @@ it('measures an election by the status, and scales dense faults to it', { tags: 
   expect(quick.length).toBeGreaterThan(2 * slow.length);
 });
 
-it('measures an election although the first quick queries of the leader time out', {
-  tags: 'integration',
-}, async () => {
+it('measures an election although the first quick queries of the leader time out', async () => {
   const { call } = SimCluster.prototype;
   let lateCount = 0;
   const spy = vi.spyOn(SimCluster.prototype, 'call');
@@ -161,13 +159,13 @@ it('measures an election although the first quick queries of the leader time out
   expect(first!.durationMs).toBeGreaterThan(450);
 });
 
-it('hits one node after another until writes stop, if there is no status', { tags: 'integration' }, async () => {
+it('hits one node after another until writes stop, if there is no status', async () => {
   const faults = await denseFaults(1200, false);
   const search = faults.slice(0, 1 + faults.findIndex(({ durationMs }) => durationMs > 1000));
   expect(search.flatMap(({ hit }) => hit).join()).toMatch(/^n1(,n2(,n3)?)?$/);
 });
 
-it('does not exceed the for= of dense faults to measure an election', { tags: 'integration' }, async () => {
+it('does not exceed the for= of dense faults to measure an election', async () => {
   const faults = await denseFaults(600, true, ':for=20ms');
   expect(Math.max(...faults.map(({ durationMs }) => durationMs))).toBe(20);
 });

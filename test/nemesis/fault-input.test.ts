@@ -18,7 +18,9 @@ it('fault objects convert to command-line nemeses', () => {
   ]);
 });
 
-it('scheduled faults start on time, may overlap, and resolve the leader when they start', async () => {
+it('scheduled faults start on time, may overlap, and resolve the leader when they start', {
+  tags: 'integration',
+}, async () => {
   const options = { backend: 'sim', nemeses, timeLimitMs: 9000, rate: 10 } as const;
   const { results } = await simulateRun(specOf(options, 1));
   expect(results.valid, results.summary).toBe(true);

@@ -10,7 +10,7 @@ async function run(nemeses: readonly string[], overrides: Partial<TestRequest> =
   return extractFaults(operations);
 }
 
-it('keeps repeated faults between from= and until=', async () => {
+it('keeps repeated faults between from= and until=', { tags: 'integration' }, async () => {
   const faults = await run(['pause:every=0.5:for=0.2:until=1', 'kill:every=0.5:for=0.2:from=2:until=3'], { rate: 20 });
   const startNs = (faults[0]?.startTime ?? 0) - 0.15e9;
   const seconds = faults.map(({ nemesis, startTime }) => `${nemesis} ${Math.floor((startTime - startNs) / 1e9)}`);

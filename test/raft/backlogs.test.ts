@@ -1,3 +1,5 @@
+// @module-tag integration
+
 // Calls that meet a slow restore, a slow snapshot, a backlog of messages or a change of the leader.
 
 import { describe, expect, it } from 'vitest';

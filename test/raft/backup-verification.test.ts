@@ -80,7 +80,7 @@ describe('recoverCluster', () => {
     expect(outcome).toEqual({ error: null, names: ['backup', 'new'] });
   });
 
-  it('rejects every file at every shorter length, names it, and writes nothing', async () => {
+  it('rejects every file at every shorter length, names it, and writes nothing', { tags: 'integration' }, async () => {
     for (const [name, content] of backup) {
       for (let length = 0; length < content.length; length++) {
         await expectRefusal(name, content.subarray(0, length));
@@ -88,7 +88,7 @@ describe('recoverCluster', () => {
     }
   });
 
-  it('rejects a flipped bit in every byte', async () => {
+  it('rejects a flipped bit in every byte', { tags: 'integration' }, async () => {
     for (const [name, content] of backup) {
       for (let bit = 0; bit < 8 * content.length; bit += stride(7)) {
         await expectRefusal(name, content.with(bit >> 3, (content[bit >> 3] ?? 0) ^ (1 << (bit & 7))));

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it } from 'vitest';
 import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft } from '../../src/raft/index.ts';

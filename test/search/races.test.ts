@@ -57,7 +57,7 @@ describe('bursts', () => {
     expect(sizes.filter((size) => size === 2).length).toBeGreaterThan(8);
   });
 
-  it('keep their keys in a script', async () => {
+  it('keep their keys in a script', { tags: 'integration' }, async () => {
     const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 600 }, 1);
     const script = { faults: [], operations: [] as ScriptedOperation[], ending: fullEnding };
     const onNextOperation = (operation: ScriptedOperation) => script.operations.push(operation);

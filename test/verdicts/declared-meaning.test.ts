@@ -99,7 +99,7 @@ describe('names', () => {
     ['acquire', 'always fails'],
     ['cas', 'always refuses'],
     ['dequeue', 'ignores every third'],
-  ])('do not excuse an operation %s that %s', async (f, defect) => {
+  ])('do not excuse an operation %s that %s', { tags: 'integration' }, async (f, defect) => {
     expect(await verdictOf(defect, { operations: ['issue', f] })).toMatchObject({ valid: false });
   });
 
@@ -125,10 +125,14 @@ describe('names', () => {
 });
 
 describe('the number of nodes', () => {
-  it.each([2, 3])('does not excuse the errors of a service that is defined with %i', async (nodes) => {
-    const { kinds } = await verdictOf('fails every third', { system: { nodes }, nodeCount: 3 });
-    expect(kinds).toContain('unexplained-error');
-  });
+  it.each([2, 3])(
+    'does not excuse the errors of a service that is defined with %i',
+    { tags: 'integration' },
+    async (nodes) => {
+      const { kinds } = await verdictOf('fails every third', { system: { nodes }, nodeCount: 3 });
+      expect(kinds).toContain('unexplained-error');
+    },
+  );
 
   it('gives the same verdict in the definition and as an option', { tags: 'integration' }, async () => {
     const count = fc.integer({ min: 1, max: 5 });
@@ -145,7 +149,7 @@ describe('declarations', () => {
     ['none', {}],
     ['always refuses', { declines: ['sold-out'] }],
     ['ignores every third', { mayBlock: true }],
-  ])('make the defect "%s" normal with %j', async (defect, traits) => {
+  ])('make the defect "%s" normal with %j', { tags: 'integration' }, async (defect, traits) => {
     expect((await verdictOf(defect, { traits })).kinds).toEqual(new Set());
   });
 

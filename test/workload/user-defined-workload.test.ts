@@ -84,8 +84,12 @@ it.each([
     },
     /the workload my-bad-one failed: .*no idea/,
   ],
-] as const)('a workload that %s aborts the run with an explanation', async (_what, next, message) => {
-  const start = () => ({ next, probe: () => ({ f: 'broadcast', value: 'x' }) });
-  const workload = await load({ ...getWorkload('broadcast'), name: 'my-bad-one', client: 'broadcast', start });
-  await expect(runAndCheck({ workload })).rejects.toThrow(message);
-});
+] as const)(
+  'a workload that %s aborts the run with an explanation',
+  { tags: 'integration' },
+  async (_what, next, message) => {
+    const start = () => ({ next, probe: () => ({ f: 'broadcast', value: 'x' }) });
+    const workload = await load({ ...getWorkload('broadcast'), name: 'my-bad-one', client: 'broadcast', start });
+    await expect(runAndCheck({ workload })).rejects.toThrow(message);
+  },
+);

@@ -521,7 +521,7 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
   const run = (seed: number, isFaulty: boolean, claims = optionalGuarantees) =>
     runInMemory(workload, seed, (memory) => createSystem(memory, isFaulty), claims);
 
-  it.each(seeds)(`finds that ${fault} (seed %i)`, async (seed) => {
+  it.each(seeds)(`finds that ${fault} (seed %i)`, { tags: 'integration' }, async (seed) => {
     const { valid, anomalies } = await run(seed, true);
     expect(valid).toBe(false);
     expect(anomalies.map(({ kind }) => kind)).toEqual(expect.arrayContaining([expect.stringMatching(kinds)]));
@@ -540,7 +540,7 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
   if (optionalGuarantees === undefined) {
     return;
   }
-  it(`does not blame a system that never claimed ${optionalGuarantees}`, async () => {
+  it(`does not blame a system that never claimed ${optionalGuarantees}`, { tags: 'integration' }, async () => {
     const { valid, summary } = await run(1, true, []);
     expect(valid, summary).toBe(true);
   });

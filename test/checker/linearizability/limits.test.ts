@@ -49,24 +49,28 @@ describe('a time limit', () => {
     ['overlapping calls, invalid', overlapping(3), false],
     ['sequential calls, valid', oneByOne(5), true],
     ['sequential calls, invalid', oneByOne(4), false],
-  ])('is enforced for slow models and never causes a wrong verdict: %s', (_, history, valid) => {
-    const verdicts = new Set<unknown>();
-    for (let timeMs = 0; ; timeMs += apartMs) {
-      const { model, elapsedMs, budget } = slowRegister();
-      const result = checkLinearizability(history, model, { budget: budget(timeMs) });
-      // `defineModel` runs each step twice. No further step starts after the deadline.
-      expect(elapsedMs()).toBeLessThanOrEqual(timeMs + 2 * stepMs);
-      expect(['unknown', valid]).toContain(result.valid);
-      verdicts.add(result.valid);
-      if (result.valid === 'unknown') {
-        expect(result.reason).toContain(`the time limit was reached (limit: ${timeMs / 1000} s)`);
+  ])(
+    'is enforced for slow models and never causes a wrong verdict: %s',
+    { tags: 'integration' },
+    (_, history, valid) => {
+      const verdicts = new Set<unknown>();
+      for (let timeMs = 0; ; timeMs += apartMs) {
+        const { model, elapsedMs, budget } = slowRegister();
+        const result = checkLinearizability(history, model, { budget: budget(timeMs) });
+        // `defineModel` runs each step twice. No further step starts after the deadline.
+        expect(elapsedMs()).toBeLessThanOrEqual(timeMs + 2 * stepMs);
+        expect(['unknown', valid]).toContain(result.valid);
+        verdicts.add(result.valid);
+        if (result.valid === 'unknown') {
+          expect(result.reason).toContain(`the time limit was reached (limit: ${timeMs / 1000} s)`);
+        }
+        if (elapsedMs() < timeMs) {
+          break;
+        }
       }
-      if (elapsedMs() < timeMs) {
-        break;
-      }
-    }
-    expect([...verdicts]).toEqual(['unknown', valid]);
-  });
+      expect([...verdicts]).toEqual(['unknown', valid]);
+    },
+  );
 
   it('keeps the verdict, with a note, if it expires while the counterexample is shrunk', () => {
     const { model, elapsedMs } = slowRegister();

@@ -122,7 +122,7 @@ function damage(random: Random, call: StoreCall): StoreCall {
   return { ...call, version: random.fraction() < 0.3 ? undefined : version };
 }
 
-it('passes a correct store, and agrees with the oracle on damaged versions', () => {
+it('passes a correct store, and agrees with the oracle on damaged versions', { tags: 'integration' }, () => {
   const first = testSeed();
   const count = scaled(500);
   const disagreements: number[] = [];

@@ -51,7 +51,7 @@ test.each([false, true])('the work is linear in the length of the history (split
   expect(twice).toBeLessThan(2.1 * once);
 });
 
-test(`checks ${5 * messages} deliveries`, () => {
+test(`checks ${5 * messages} deliveries`, { tags: 'integration' }, () => {
   const result = checkTotalOrder(largeHistory(messages, false));
   expect(result).toMatchObject({ valid: true, stats: { deliveries: 5 * messages, acknowledged: messages } });
 });

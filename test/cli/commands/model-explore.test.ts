@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { freePort, runInProcess, start } from '../command-line.ts';
 
-function testServesUntil(cases: readonly NodeJS.Signals[], options: TestOptions = {}): void {
+function testServesUntil(cases: readonly NodeJS.Signals[], options: TestOptions): void {
   it.each(cases)('prints its address, serves the requested model, and exits on %s', options, async (signal) => {
     const port = await freePort();
     const running = start([
@@ -30,10 +30,10 @@ function testServesUntil(cases: readonly NodeJS.Signals[], options: TestOptions 
 }
 
 describe('raft-chaos model explore', () => {
-  testServesUntil(['SIGINT']);
+  testServesUntil(['SIGINT'], { tags: 'integration' });
   testServesUntil(['SIGTERM'], { tags: 'slow' });
 
-  it('reports a port that is in use: status 255', async () => {
+  it('reports a port that is in use: status 255', { tags: 'integration' }, async () => {
     const port = await freePort();
     const server = createServer().listen(port, '127.0.0.1');
     const { status, stdout, stderr } = await runInProcess(['model', 'explore', '--port', String(port)]);

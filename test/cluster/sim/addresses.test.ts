@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';

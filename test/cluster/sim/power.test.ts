@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it, type TestOptions } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
 import { createSimulation } from '../../../src/controller/simulation.ts';

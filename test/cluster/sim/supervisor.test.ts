@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
@@ -43,7 +45,7 @@ it.each([
   ['long after each start', 'setTimeout(() => process.exit(1), 8000);', ''],
   ['at every third request', 'let count = 0;', 'if (++count === 3) process.exit(1);'],
   ['before it listens', 'if (start > 1) process.exit(1); setTimeout(() => process.exit(1), 2000);', ''],
-])('finds a crash loop that never ends: %s', { tags: 'integration' }, async (_when, code, onRequest) => {
+])('finds a crash loop that never ends: %s', async (_when, code, onRequest) => {
   const { results } = await supervised(code, onRequest);
   expect(results.checkers['recovery']).toMatchObject({
     valid: false,

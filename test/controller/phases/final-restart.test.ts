@@ -21,7 +21,7 @@ describe('the final restart', () => {
     ['bad-flush-at-exit', '', 1, /lost: After the final restart: /],
     ['bad-unreadable', '', 1, /node-crash: After the final restart: /],
     ['bad-skipped', '--final-restart none', 0, /VALID/],
-  ])('checks the journal %s %s', async (style, more, status, output) => {
+  ])('checks the journal %s %s', { tags: 'integration' }, async (style, more, status, output) => {
     expect(await runJournal(style, more)).toMatchObject({ status, stdout: expect.stringMatching(output) });
   });
 
@@ -51,7 +51,7 @@ describe('the final restart', () => {
     ['terse-leader', '--final-restart all', /^VALID.*only\s+with\s+NotLeader/s],
     ['no-status', '--final-restart all', /^VALID/],
     ['no-status', '--nemesis partition:case=rival-logs --time-limit 10', /^VALID.*of 1 hard case/s],
-  ])('checks %s %s', async (system, more, output) => {
+  ])('checks %s %s', { tags: 'integration' }, async (system, more, output) => {
     const nemesis = more.includes('--nemesis') ? '' : ' --nemesis none';
     const limit = more.includes('--time-limit') ? '' : ' --time-limit 1';
     const args = `run --system test/support/${system}.mjs --backend sim --seed 1 --rate 20 --recovery-timeout 3 ${more}${nemesis}${limit}`;

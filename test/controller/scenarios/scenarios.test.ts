@@ -131,7 +131,7 @@ describe("a system's own scenario", () => {
 });
 
 describe('--nemesis in a swarm', () => {
-  it('restricts the scenarios to its faults, and keeps their options', () => {
+  it('restricts the scenarios to its faults, and keeps their options', { tags: 'integration' }, () => {
     const specs = swarmOf({ nemeses: ['partition', 'kill:target=leader'] });
     const faults = specs.flatMap(nemesesIn).map((spec) => /^(partition|kill:target=leader)(:|$)/.exec(spec)?.[1]);
     expect(new Set(faults)).toEqual(new Set(['partition', 'kill:target=leader']));

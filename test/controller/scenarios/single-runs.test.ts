@@ -141,7 +141,7 @@ it('stores the options of a scenario, and prints a command that has them all', a
   }
 });
 
-it('leaves the cluster idle for the quiet time before the final reads', async () => {
+it('leaves the cluster idle for the quiet time before the final reads', { tags: 'integration' }, async () => {
   const overrides = {
     backend: 'sim',
     workload: 'set',
@@ -157,7 +157,7 @@ it('leaves the cluster idle for the quiet time before the final reads', async ()
   expect(results.valid).toBe(true);
 });
 
-it('makes half of the clients wait out a pause, while the others time out', async () => {
+it('makes half of the clients wait out a pause, while the others time out', { tags: 'integration' }, async () => {
   const load = { timeLimitMs: 4000, opTimeoutMs: [1000, 5000], readers: { count: 0 } } as const;
   const overrides = { backend: 'sim', workload: 'set', nodeCount: 1, concurrency: { count: 2 }, ...load } as const;
   const { operations } = await simulateRun(specOf({ ...overrides, nemeses: ['pause:at=0.5:for=2.5'] }, 1));

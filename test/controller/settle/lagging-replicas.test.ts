@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { assert, describe, expect, it, vi } from 'vitest';
 import { LoadMonitor } from '../../../src/controller/monitors/load-monitor.ts';
 import { defineSystem, Refused, runChaos } from '../../../src/index.ts';

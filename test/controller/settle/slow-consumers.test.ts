@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { assert, expect, it } from 'vitest';
 import { defineSystem, type LogClient, runChaos } from '../../../src/index.ts';
 import { withDirectory } from '../../cli/command-line.ts';

@@ -30,7 +30,9 @@ function schemaOfTypes(): string {
 }
 
 describe('docs/nightly.schema.json', () => {
-  it('matches the types (`npx vitest run test/nightly/report/schema.test.ts -u` writes it again)', async () => {
+  it('matches the types (`npx vitest run test/nightly/report/schema.test.ts -u` writes it again)', {
+    tags: 'integration',
+  }, async () => {
     await expect(schemaOfTypes()).toMatchFileSnapshot(published);
   });
 

@@ -146,7 +146,7 @@ it.each<[string, ProtocolRule, RegExp]>([
   ['an answer is called certain that is not', 'premature-ack', /failed definitely/],
   ['a deposed leader forgets who waits', 'stuck-request', /dropped it$/],
   ['a node never votes for others', 'spurious-rejection', /its vote in term \d+/],
-])('reports the violated rule if %s', (name, rule, sentence) => {
+])('reports the violated rule if %s', { tags: 'integration' }, (name, rule, sentence) => {
   const violations = firstViolation(1000, mutants.find((mutant) => mutant.name === name)?.step);
   expect(violations).toMatchObject({ rule, nodes: expect.any(Array), sentence: expect.stringMatching(sentence) });
 });

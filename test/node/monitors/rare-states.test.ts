@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { allRareStates } from '../../../src/node/monitors/rare-states.ts';
@@ -12,7 +14,7 @@ it('are not reached without faults and small limits', async () => {
   expect(await reachedBy({ systemOptions: { 'snapshot-every': 'never' } })).toEqual([]);
 });
 
-it('include a restart after a torn write', { tags: 'integration' }, async () => {
+it('include a restart after a torn write', async () => {
   const nemeses = ['power:target=all:call=2:every=0.6:for=0.1'];
   expect(await reachedBy({ nemeses, systemOptions: { padding: '30000' }, timeLimitMs: 20_000, rate: 30 })).toContain(
     'a node that dropped a torn write appends entries and restarts again',

@@ -46,19 +46,22 @@ it.each(applications)(
     }),
 );
 
-it.each(applications)('a node with the application %s catches up after a long outage', (application) =>
-  withNodes(3, { application, compaction }, async (nodes) => {
-    const { world } = nodes;
-    await add(nodes, 'n1', 1, 3);
-    world.host('n3').crash();
-    await add(nodes, 'n1', 4, 60);
-    // The other nodes flush their databases periodically, and trim the log only afterwards.
-    await sleep(world.clock, 1000);
-    await add(nodes, 'n1', 61, 80);
-    await nodes.start('n3');
-    expect(await elementsAt(nodes, 'n3')).toEqual(upTo(80));
-    expect((await nodes.get('n3', '/status')).body).toMatchObject({ snapshotIndex: expect.any(Number) });
-  }),
+it.each(applications)(
+  'a node with the application %s catches up after a long outage',
+  { tags: 'integration' },
+  (application) =>
+    withNodes(3, { application, compaction }, async (nodes) => {
+      const { world } = nodes;
+      await add(nodes, 'n1', 1, 3);
+      world.host('n3').crash();
+      await add(nodes, 'n1', 4, 60);
+      // The other nodes flush their databases periodically, and trim the log only afterwards.
+      await sleep(world.clock, 1000);
+      await add(nodes, 'n1', 61, 80);
+      await nodes.start('n3');
+      expect(await elementsAt(nodes, 'n3')).toEqual(upTo(80));
+      expect((await nodes.get('n3', '/status')).body).toMatchObject({ snapshotIndex: expect.any(Number) });
+    }),
 );
 
 it('snapshots of the disk application differ in their bytes between nodes', () =>

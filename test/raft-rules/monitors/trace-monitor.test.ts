@@ -97,7 +97,7 @@ const mutations: readonly (readonly [string, number])[] = [
   ['members are changed at once, without a joint configuration', 1000],
 ];
 
-function testMutations(cases: typeof mutations, options: TestOptions = {}): void {
+function testMutations(cases: typeof mutations, options: TestOptions): void {
   it.each(cases)('finds the same violations in complete traces as in node states if %s', options, (name, numRuns) => {
     const random = seededRandom(7);
     const step = mutants.find((mutant) => mutant.name === name)?.step;
@@ -121,7 +121,7 @@ it('accepts the traces of correct nodes, despite faults, wrong clocks and missin
   }
 });
 
-testMutations(mutations.slice(0, 1));
+testMutations(mutations.slice(0, 1), { tags: 'integration' });
 testMutations(mutations.slice(1), { tags: 'slow' });
 
 it.each<[string, ProtocolRule, RegExp]>([

@@ -27,6 +27,7 @@ async function led(world: MemoryWorld, ports: { readonly step?: Step } = {}): Pr
 describe('a leader that is removed', () => {
   it.each(names)(
     'completes the change before it leaves, when %s receives the request, and no request is lost',
+    { tags: 'integration' },
     async (requested) => {
       const world = memoryWorld(1);
       const { clock } = world;

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { DurableState } from '../../../src/raft/protocol/state.ts';

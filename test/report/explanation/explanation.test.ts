@@ -27,10 +27,10 @@ function unpacked({ packed }: Pick<RunRows, 'packed'>): DiagramRow[] {
 let runsDirectory = '';
 
 // Fast seeds, whose runs include power cuts, kills, membership changes and snapshots.
-const quick = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
+const short = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
 const slow = [1, 5, 10, 13, 24].map((seed) => [seed, 15_000] as const);
 
-function testExplanations(cases: readonly (typeof quick | typeof slow)[number][], options: TestOptions = {}): void {
+function testExplanations(cases: readonly (typeof short | typeof slow)[number][], options: TestOptions): void {
   it.each(cases)('without a bug (seed %i, %i ms) no step is flagged', options, async (seed, timeLimitMs) => {
     const run = await simulate(drawnSpecOf({ backend: 'sim', timeLimitMs }, seed), runsDirectory);
     const pairs = clientPairs(run.operations);
@@ -593,7 +593,7 @@ describe('the steps that are shown', () => {
 });
 
 describe('the steps of a whole run', () => {
-  it('are limited in size, and complete within the stated distance of each fault', () => {
+  it('are limited in size, and complete within the stated distance of each fault', { tags: 'integration' }, () => {
     const run = lostRun();
     const all = Array.from({ length: 30_000 }, (_, at): DiagramRow => {
       const text = createHash('sha1').update(String(at)).digest('hex');
@@ -609,7 +609,7 @@ describe('the steps of a whole run', () => {
     expect(radiusNs.routine).toBeGreaterThan(1e8);
   });
 
-  it('come from the history if there are no traces', async () => {
+  it('come from the history if there are no traces', { tags: 'integration' }, async () => {
     const { explanations, runRows } = await readDiagram('', lostRun(), { usesTraces: false });
     expect(explanations[0]?.rows.filter(({ client }) => client === 'response')).not.toEqual([]);
     expect(explanations[0]?.cause).toBeNull();
@@ -629,8 +629,7 @@ describe('of a simulated run', () => {
   });
   afterAll(() => rmSync(runsDirectory, { recursive: true }));
 
-  testExplanations(quick.slice(0, 2));
-  testExplanations(quick.slice(2), { tags: 'integration' });
+  testExplanations(short, { tags: 'integration' });
   testExplanations(slow, { tags: 'slow' });
 
   it.each(causes)(

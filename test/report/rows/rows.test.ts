@@ -111,7 +111,7 @@ it('lists a transaction under each of its keys', () => {
 });
 
 describe('a run that does not fit in the page', () => {
-  it('keeps what anomalies cite and the lines around faults, and counts the rest', () => {
+  it('keeps what anomalies cite and the lines around faults, and counts the rest', { tags: 'integration' }, () => {
     const plain = lostRun();
     const text = noise(20);
     const operations = plain.operations.map((operation) => ({ ...operation, value: text() }));

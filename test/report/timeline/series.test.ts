@@ -75,7 +75,7 @@ describe('latency', () => {
     expect(Object.values(scatter.points).flat()).toHaveLength(3000);
   });
 
-  it('samples a large run, but keeps slow, rare and cited operations', () => {
+  it('samples a large run, but keeps slow, rare and cited operations', { tags: 'integration' }, () => {
     const run = validRun(1000);
     const operations = clientOperations(run.operations);
     const cited = operations.find(({ outcome }) => outcome === 'ok')?.completion?.index ?? -1;

@@ -50,7 +50,7 @@ const brief = { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, ra
 const quick = specOf(brief, 4);
 
 describe('a run turned into a script', () => {
-  it('has the same operations, even if they depend on earlier ones', async () => {
+  it('has the same operations, even if they depend on earlier ones', { tags: 'integration' }, async () => {
     const recorded: ScriptedOperation[] = [];
     const original = await simulateUnchecked(quick, { onNextOperation: (operation) => void recorded.push(operation) });
     const run = toScriptedRun(quick, { faults: [], operations: recorded, ending: fullEnding });
@@ -59,24 +59,29 @@ describe('a run turned into a script', () => {
     expect(rerun.operations.map(formatOperation)).toEqual(original.operations.map(formatOperation));
   });
 
-  it.each(['register', 'lock'])('has the same elections and results for %s, even with faults', async (workload) => {
-    const nemeses = ['partition:shape=isolate-leader:every=election', 'partition:every=0.6:for=0.3'];
-    const options = specOf({ ...brief, workload, nemeses, timeLimitMs: 4000 }, 4);
-    const recorded: ScriptedOperation[] = [];
-    const original = await simulateUnchecked(options, {
-      onNextOperation: (operation) => void recorded.push(operation),
-    });
-    const faults = extractFaultPlan(original.operations);
-    const run = toScriptedRun(options, { faults, operations: recorded, ending: { kind: 'cut-off' } });
-    const rerun = await simulateUnchecked(run);
-    const early = ({ operations }: SimulationOutput): readonly string[] =>
-      operations.filter(({ time = 0 }) => time < 3000e6).map(formatOperation);
-    expect(faults.length).toBeGreaterThan(5);
-    expect(early(rerun)).toEqual(early(original));
-  });
+  it.each(['register', 'lock'])(
+    'has the same elections and results for %s, even with faults',
+    { tags: 'integration' },
+    async (workload) => {
+      const nemeses = ['partition:shape=isolate-leader:every=election', 'partition:every=0.6:for=0.3'];
+      const options = specOf({ ...brief, workload, nemeses, timeLimitMs: 4000 }, 4);
+      const recorded: ScriptedOperation[] = [];
+      const original = await simulateUnchecked(options, {
+        onNextOperation: (operation) => void recorded.push(operation),
+      });
+      const faults = extractFaultPlan(original.operations);
+      const run = toScriptedRun(options, { faults, operations: recorded, ending: { kind: 'cut-off' } });
+      const rerun = await simulateUnchecked(run);
+      const early = ({ operations }: SimulationOutput): readonly string[] =>
+        operations.filter(({ time = 0 }) => time < 3000e6).map(formatOperation);
+      expect(faults.length).toBeGreaterThan(5);
+      expect(early(rerun)).toEqual(early(original));
+    },
+  );
 
   it.each(['sessions', 'queue', 'lock', 'set'])(
     'reports no false anomaly if operations of the workload %s are removed',
+    { tags: 'integration' },
     async (workload) => {
       const options = specOf({ ...brief, workload }, 4);
       const recorded: ScriptedOperation[] = [];

@@ -29,7 +29,7 @@ it('always gives the same options for a seed', { tags: 'integration' }, () => {
   expect(seeds.map((seed) => drawnSpecOf({ backend: 'sim' }, seed))).toEqual(drawn);
 });
 
-it('covers every size, workload and kind of fault, and every pair of faults', () => {
+it('covers every size, workload and kind of fault, and every pair of faults', { tags: 'integration' }, () => {
   // Dense runs have few sizes and kinds of faults, so this takes many runs of `mixed`.
   const context = scenarioContext(requestOf({ backend: 'sim' }), 'swarm');
   const queue = scenarioQueue(context).map(({ name }) => name);

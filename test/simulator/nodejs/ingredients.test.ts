@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { execFileSync, spawn } from 'node:child_process';
 import { on, once } from 'node:events';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';

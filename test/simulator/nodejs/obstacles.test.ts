@@ -27,11 +27,11 @@ it.each([
   ['grep key /data/keys', 'grep'],
 ])('distinguishes probes from work: %s', (line, program) => expect(findWorkingProgram(line, [])).toBe(program));
 
-it('lists a probe in the verdict of a run', async () => {
+it('lists a probe in the verdict of a run', { tags: 'integration' }, async () => {
   expect(await runService(probe)).toMatchObject({ status: 0, stdout: expect.stringMatching(probeWarning) });
 });
 
-it('warns that hooks on require do not run', async () => {
+it('warns that hooks on require do not run', { tags: 'integration' }, async () => {
   expect((await runService("require('module').prototype.require = () => {};")).stdout).toContain('hooks on `require`');
 });
 
@@ -48,7 +48,7 @@ it.each([
   ['a required probe', "try { cp.execSync('gs -v'); } catch (e) { console.error(e); process.exit(1); }", '', '`gs`'],
   ['a probe with its own error', "if (cp.spawnSync('gs', ['-v']).error) throw new Error('install it');", '', '`gs`'],
   ['a fork whose failure is ignored', "try { cp.fork('./job.js'); } catch {}", '', 'child_process.fork'],
-])('gives no verdict for %s', async (_, startup, request, name) => {
+])('gives no verdict for %s', { tags: 'integration' }, async (_, startup, request, name) => {
   const { status, stderr } = await runService(startup, request);
   expect(stderr).toContain(`${name} is not simulated (called at server.cjs:`);
   expect(status).toBe(254);
@@ -59,7 +59,7 @@ it('still reports the crash of a service that has probed', async () => {
   expect(stdout).toMatch(/^INVALID.*node-crash/s);
 });
 
-it('does not blame a logged probe for a failed restart', async () => {
+it('does not blame a logged probe for a failed restart', { tags: 'integration' }, async () => {
   const startup = `const fs = require('fs'), isRestart = fs.existsSync('/data/lock');
     fs.writeFileSync('/data/lock', '');
     try { cp.execSync('git --version'); } catch (error) { console.error(error); }
@@ -69,7 +69,7 @@ it('does not blame a logged probe for a failed restart', async () => {
   expect(stdout).toMatch(/^INVALID/);
 });
 
-it('lists the obstacles of all programs at once', async () => {
+it('lists the obstacles of all programs at once', { tags: 'integration' }, async () => {
   const startup = `try { require('./optional.node'); } catch {}
     new (require('./lib/node_modules/orm'))().prepare('SELECT 1').get();
     new (require('worker_threads').Worker)('./job.js').on('message', () => {});

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import http2 from 'node:http2';
 import { join } from 'node:path';
 import { Duplex } from 'node:stream';

@@ -24,7 +24,7 @@ function runTraced(files: Readonly<Record<string, string>>) {
 }
 
 describe('log lines and crashes', () => {
-  it('name the line in TypeScript, although the transpiler moves it', async () => {
+  it('name the line in TypeScript, although the transpiler moves it', { tags: 'integration' }, async () => {
     const code = `console.log('first');
 setTimeout(() => {
   throw new Error(hostname());
@@ -43,13 +43,17 @@ import { hostname } from 'node:os';`;
     ['an inline', `data:application/json;base64,${btoa(map)}`, ['src/app.ts:5', 'src/app.ts:7']],
     ['a missing', 'other.map', ['n1.js:1', 'n1.js:1']],
     ['a malformed', 'n1.js', ['n1.js:1', 'n1.js:1']],
-  ])('name the line of minified code with %s source map', async (_, url, [logged, crashed]) => {
-    const code = `console.log("up");throw Error("down")\n//# sourceMappingURL=${url}`;
-    const { lines } = await runTraced({ 'n1.js': code, 'n1.js.map': map });
-    expect([lines[0], lines.at(-1)]).toEqual([`n1: up <${logged}>`, `n1: ended: down <${crashed}>`]);
-  });
+  ])(
+    'name the line of minified code with %s source map',
+    { tags: 'integration' },
+    async (_, url, [logged, crashed]) => {
+      const code = `console.log("up");throw Error("down")\n//# sourceMappingURL=${url}`;
+      const { lines } = await runTraced({ 'n1.js': code, 'n1.js.map': map });
+      expect([lines[0], lines.at(-1)]).toEqual([`n1: up <${logged}>`, `n1: ended: down <${crashed}>`]);
+    },
+  );
 
-  it("name the connection of a socket's uncaught error", async () => {
+  it("name the connection of a socket's uncaught error", { tags: 'integration' }, async () => {
     const { lines } = await runTraced({
       'n1.cjs': "const net = require('net');\nnet.connect(80, 'n2').write('hello');\nnet.connect(81, 'n2');",
       'n2.cjs': `const net = require('net');
@@ -70,7 +74,9 @@ net.createServer().listen(81);`,
 });
 
 describe('outgoing calls', () => {
-  it('name their lines if they wait for a shared connection, unless equal calls cannot be distinguished', async () => {
+  it('name their lines if they wait for a shared connection, unless equal calls cannot be distinguished', {
+    tags: 'integration',
+  }, async () => {
     const { sent } = await runTraced({
       'n1.cjs': `const http = require('http'), agent = new http.Agent({ keepAlive: true, maxSockets: 1 });
 http.get('http://n2/a', { agent }, (response) => response.resume());
@@ -90,7 +96,9 @@ fetch('http://n2/c?token=hunter2', { method: 'post', headers: { authorization: '
     expect(sent.flatMap(({ headers = [] }) => headers)).toContainEqual(['authorization', '[redacted]']);
   });
 
-  it("name their lines if they wait in pg's pool or in the offline queue of ioredis", async () => {
+  it("name their lines if they wait in pg's pool or in the offline queue of ioredis", {
+    tags: 'integration',
+  }, async () => {
     const { sent } = await runTraced({
       'n1.cjs': `const pool = new (require('pg').Pool)({ host: 'n2', user: 'shop', max: 1 });
 pool.connect().then((client) => {

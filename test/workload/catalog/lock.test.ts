@@ -105,13 +105,13 @@ function sessionLocks(
 }
 
 describe.each([lock, lockSet])('session locks in the workload $name', (workload) => {
-  it('are accepted if clients are closed after lost responses', async () => {
+  it('are accepted if clients are closed after lost responses', { tags: 'integration' }, async () => {
     const { valid, summary, history } = await runInMemory(workload, 1, (memory) => sessionLocks(memory, false));
     expect(valid, summary).toBe(true);
     expect(history.filter(({ error }) => error?.message === 'held by another owner')).toEqual([]);
   });
 
-  it('are rejected if one has two owners', async () => {
+  it('are rejected if one has two owners', { tags: 'integration' }, async () => {
     const { valid, anomalies } = await runInMemory(workload, 1, (memory) => sessionLocks(memory, true));
     expect(valid).toBe(false);
     expect(anomalies[0]?.sentence).toMatch(

@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { describe, expect, it } from 'vitest';
 import { NotLeader } from '../../../src/system/tested-node.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';

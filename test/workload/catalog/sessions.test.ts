@@ -1,3 +1,5 @@
+// @module-tag integration
+
 import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { sessions } from '../../../src/workload/catalog/sessions.ts';
@@ -20,9 +22,7 @@ it.each(['open-session', 'send'])('finds no progress if %s always hangs', async 
   expect(anomalies[0]).toMatchObject({ kind: 'no-progress', details: { f } });
 });
 
-it('does not blame the system when sessions that were requested during an outage evict each other', {
-  tags: 'integration',
-}, async () => {
+it('does not blame the system when sessions that were requested during an outage evict each other', async () => {
   const { valid, summary } = await simulate({
     systemOptions: { limits: 'maxSessions=1' },
     nemeses: ['pause:target=all:every=20:for=4'],
