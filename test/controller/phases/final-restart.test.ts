@@ -78,7 +78,7 @@ describe('the final power cut', () => {
     ['bad-idle-sync', '--quiet-time 3', /^INVALID.*lost: After the final restart: .*lost\s+their\s+power/s],
     ['bad-idle-sync', '--nemesis none', /^VALID.*final\s+restart/s],
     ['bad-idle-sync', '--final-restart none', /^VALID/],
-  ])('checks the journal %s %s', async (style, more, output) => {
+  ])('checks the journal %s %s', { tags: 'integration' }, async (style, more, output) => {
     const args = `run --system test/verdicts/accuracy/systems/durable-journal.mjs --option style=${style} --backend sim --seed 1 --time-limit 3 --rate 30 ${more}`;
     const { stdout, stderr } = await withDirectory((directory) =>
       runInProcess([...args.trim().split(' '), '--runs-dir', directory]),
