@@ -69,6 +69,7 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
   const { cluster, clients, writes } = run;
   let start: { readonly timeNs: number; readonly writeCount: number } | undefined;
   let attempts = 0;
+  let pauseMs = minPauseMs;
 
   const poll: Condition['poll'] = async (deadline) => {
     start ??= { timeNs: cluster.clock.nowNs(), writeCount: writes.acknowledgedWrites() };
@@ -112,7 +113,8 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
   // An action may refuse as long as it has nothing to do, so clients write between the attempts.
   const pause = async (): Promise<void> => {
     clients.resume({ nodes: servingNodes(cluster), pace: 'ordinary', batchSize: 1 });
-    await sleep(cluster.clock, Math.min(maxPauseMs, minPauseMs * 2 ** (attempts - 1)));
+    await sleep(cluster.clock, pauseMs);
+    pauseMs = Math.min(maxPauseMs, 2 * pauseMs);
     await clients.stop();
   };
   const timeoutMs = run.options.recoveryTimeoutMs;

@@ -98,7 +98,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   const values = { ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
   const plain = withDefaults(plainOptions, values);
-  const { defaults } = system.tuning ?? {};
+  const defaults = system.tuning?.defaults;
   const opTimeoutMs = defaultOpTimeoutMsOf(context);
   const hasTransactions = [append.name, rwRegister.name].includes(workload.name);
 

@@ -12,7 +12,7 @@ const timedOutPut: NewOperation[] = [
   { process: 1, type: 'info', f: 'update', value: { b: 1 } },
 ];
 const action: NewOperation[] = [
-  { process: 'nemesis', type: 'invoke', f: 'start-action', value: { action: 'compact' } },
+  { process: 'nemesis', type: 'invoke', f: 'start-action', value: { action: { name: 'compact', node: 'n1' } } },
 ];
 const cancelledAt = (compacted: number) => [
   ...call('watch', { from: 1 }, null),
