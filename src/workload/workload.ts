@@ -144,8 +144,7 @@ export interface WorkloadRun {
    * a lock that it holds. `next` must eventually return this operation too. The harness handles it
    * as follows:
    * - While the load is running, the client stays on its node until `next` returns the operation.
-   * - Once the load has ended, or has been reduced to one operation at a time, the operation is
-   *   performed immediately.
+   * - Once the load has ended, the operation is performed immediately.
    * - If the client is closed before it performs the operation, the outcome is recorded as unknown.
    *   The service may perform it on its own, for example by releasing the lock when the session
    *   ends.

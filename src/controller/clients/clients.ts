@@ -68,26 +68,20 @@ export interface ClientSettings {
   readonly readers: number;
 }
 
-/**
- * How quickly the closing phase sends operations:
- * - `eager`: at the run's rate, and also whenever no operation is in flight.
- * - `ordinary`: at the run's rate.
- * - `serial`: at the run's rate, but one at a time.
- * - `light`: one at a time, and at most `lightRate` a second.
- */
-export type Pace = 'eager' | 'ordinary' | 'serial' | 'light';
-
-const lightRate = 10;
+/** The most operations a second while a nemesis restricts the load to reads. */
+const maxReadOnlyRate = 10;
 
 /** A pause in the load is recorded only if it lasts this long, to keep the history readable. */
 const minRecordedPauseNs = 1e9;
 
-/** The load of the closing phase. Its pace may change at any time. */
+/** The load of the closing phase. */
 export interface ClosingLoad {
   readonly nodes: readonly string[];
-  readonly pace: Pace;
-  /** The most operations that an `eager` load starts together. */
-  readonly batchSize: number;
+  /**
+   * How many operations start whenever none is in flight, besides those at the run's rate. It may
+   * change at any time.
+   */
+  readonly eagerCount: number;
 }
 
 /**
@@ -316,8 +310,7 @@ export class Clients {
     const { bursts } = this.#ports;
     const random = this.#random;
     const burst = this.#closing === null ? this.#settings.burst : undefined;
-    const isLight = this.#closing?.pace === 'light' || this.areOnlyReading;
-    const rate = isLight ? Math.min(lightRate, this.#settings.rate) : this.#settings.rate;
+    const rate = this.areOnlyReading ? Math.min(maxReadOnlyRate, this.#settings.rate) : this.#settings.rate;
     const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
@@ -340,19 +333,11 @@ export class Clients {
   }
 
   #startDueOperations(): void {
-    const pace = this.#closing?.pace;
-    if (pace === 'eager' && this.#areAllIdle) {
-      this.#dueCount ||= Math.min(this.#closing!.batchSize, this.#workers.length);
+    if (this.#closing !== null && this.#areAllIdle) {
+      this.#dueCount ||= Math.min(this.#closing.eagerCount, this.#workers.length);
     }
 
-    const mayOverlap = pace !== 'serial' && pace !== 'light';
-    // If operations run one at a time, locks are released at once. Otherwise, an acquire could wait
-    // for a release that is not sent until that acquire ends.
-    if (!mayOverlap) {
-      this.#invokeIdleCleanups();
-    }
-
-    while (this.#isRunning && this.#dueCount > 0 && (mayOverlap || this.#areAllIdle)) {
+    while (this.#isRunning && this.#dueCount > 0) {
       const idle = this.#workers.filter((worker) => !worker.isBusy && this.#pickNode(worker) !== null);
       if (idle.length === 0) {
         return;

@@ -6,6 +6,8 @@ import type { NewOperation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable } from '../../history/operation-traits.ts';
 import type { FaultMonitor } from './fault-monitor.ts';
 
+const maxBaselineSize = 2000;
+
 /** An operation that a client has invoked. Times are on the cluster's clock. */
 export interface PendingCall {
   readonly invocation: NewOperation;
@@ -51,6 +53,8 @@ export class CallMonitor {
   longestRemissionNs = 0;
   /** When the healing of a fault last began or ended. Earlier calls show no recovery. */
   healedNs = 0;
+  /** The last calls of the load that completed before the first fault. */
+  readonly baseline: Call[] = [];
   readonly observers: CallObserver[] = [];
 
   readonly #clock: Clock;
@@ -59,6 +63,7 @@ export class CallMonitor {
   readonly #pending = new Map<NewOperation['process'], PendingCall>();
   /** The time of the first response since the last fault or failure. Infinity if there is none. */
   #servedSinceNs = Infinity;
+  #isBaselineOver = false;
   /** Receives each completed call after the main load has ended. Null until then. */
   #listener: ((call: Call) => void) | null = null;
   /** The `loadCount` at the first and the last write of each key. */
@@ -103,6 +108,7 @@ export class CallMonitor {
 
   #observeEvent(operation: NewOperation): void {
     const phase = faultEventOf(operation)?.phase;
+    this.#isBaselineOver ||= phase === 'injecting' || isEvent(operation, 'recovery');
     if (phase === 'injecting') {
       this.#servedSinceNs = Infinity;
     } else if (phase === 'healing' || phase === 'healed') {
@@ -110,6 +116,7 @@ export class CallMonitor {
     } else if (isEvent(operation, 'first-operations')) {
       // The load may never use the kinds of operation that have verified the clients.
       this.loadKinds.clear();
+      this.baseline.length = 0;
     }
   }
 
@@ -133,6 +140,9 @@ export class CallMonitor {
       observer.onCompletion(call);
     }
 
+    if (!this.#isBaselineOver && this.baseline.push(call) > maxBaselineSize) {
+      this.baseline.shift();
+    }
     if (this.#listener === null) {
       this.#countLoad(call);
       this.#trackRemission(call);

@@ -23,8 +23,7 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
 
   const goal = writes.acknowledgedWrites() + writeCount;
   const hasWritten = async () => writes.acknowledgedWrites() >= goal || null;
-  // At the `eager` pace, a new operation starts whenever none is in flight.
-  clients.resume({ nodes, pace: 'eager', batchSize: 1 });
+  clients.resume({ nodes, eagerCount: 1 });
   await pollUntil(cluster.clock, pollMs, run.machine.deadline(writeTimeoutMs), hasWritten);
   // Let pending operations finish. The checkers would blame the system if the power cut made them
   // fail.

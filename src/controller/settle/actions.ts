@@ -112,7 +112,7 @@ function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condi
 
   // An action may refuse as long as it has nothing to do, so clients write between the attempts.
   const pause = async (): Promise<void> => {
-    clients.resume({ nodes: servingNodes(cluster), pace: 'ordinary', batchSize: 1 });
+    clients.resume({ nodes: servingNodes(cluster), eagerCount: 0 });
     await sleep(cluster.clock, pauseMs);
     pauseMs = Math.min(maxPauseMs, 2 * pauseMs);
     await clients.stop();

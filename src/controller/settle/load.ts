@@ -13,10 +13,11 @@ import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
-import type { ClosingLoad, Pace } from '../clients/clients.ts';
+import type { ClosingLoad } from '../clients/clients.ts';
 import { rulesOf } from '../kinds.ts';
 import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
+import { type Attempt, doubtAboutLoad } from './baseline.ts';
 import { describeFailures } from './failures.ts';
 import { requireWorkingHarness } from './harness.ts';
 import { type Condition, inDoubt, type Poll } from './settle.ts';
@@ -45,9 +46,6 @@ const minPauseMs = 250;
 /** After an operation fails, its key stays in use until this many operations on it are served. */
 const keyRecoveryCount = 30;
 
-const reducedLoadWarning =
-  "operations kept failing after the faults, so recovery was shown only under a reduced load of one operation at a time: the system is slow to recover or has lost capacity, --rate is too high, or a conflict needs `new Refused(reason, 'conflict')`";
-
 /** The undamaged nodes serve a complete streak of the workload's ordinary operations. */
 export function loadIsServed(run: Run): Condition {
   const poll = (deadline: Deadline) => new StreakSearch(run, deadline).search();
@@ -56,17 +54,12 @@ export function loadIsServed(run: Run): Condition {
 
 /**
  * Applies load until a streak is complete, or `minLateFailures` operations have failed after the
- * recovery timeout. The clients read `nodes`, `batchSize` and `pace` from this object.
+ * recovery timeout. The clients read `nodes` and `eagerCount` from this object.
  */
 class StreakSearch implements ClosingLoad {
   readonly nodes: readonly string[];
-  /** The most operations that start together at the `eager` pace. */
-  readonly batchSize: number;
-  /**
-   * How fast the clients send. `ordinary` is the run's rate, and `eager` also sends whenever
-   * nothing is in flight. `serial` sends one operation at a time, and `light` does so slowly.
-   */
-  pace: Pace = 'eager';
+  /** The first streak need not wait for the rate. After a failure, the load is the ordinary one. */
+  eagerCount: number;
 
   readonly #run: Run;
   readonly #beginNs: number;
@@ -86,7 +79,7 @@ class StreakSearch implements ClosingLoad {
     const { calls, cluster, options, requiredNodes: nodes } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
     this.nodes = nodes;
-    this.batchSize = rulesOf(options.system.kind).closingBatchSize;
+    this.eagerCount = rulesOf(options.system.kind).closingBatchSize;
     this.#run = run;
     this.#beginNs = cluster.clock.nowNs();
     this.#lateFromNs = this.#beginNs + recoveryTimeoutMs * 1e6;
@@ -170,43 +163,19 @@ class StreakSearch implements ClosingLoad {
 
   #observe(call: Call): void {
     this.#calls.push(call);
-    if (call.outcome === 'failed') {
-      this.#addError(call);
-    } else if (call.outcome !== 'unsent') {
+    const result = classify(this.#run, call);
+    if (result.kind === 'served') {
       this.#addServed(call);
-    }
-    if (this.pace === 'eager' && (this.#streak.hasSize || this.#calls.length >= maxStreakSize)) {
-      this.pace = 'ordinary';
-    }
-  }
-
-  /**
-   * Counts an operation that ended in an error as served, tolerated or failed. A *tolerated* error
-   * neither adds to the streak nor restarts it. Errors are tolerated if the system declares them in
-   * `expectedErrors`, if other clients may have caused them, for example by holding a lock, or if
-   * the server closed an idle connection.
-   */
-  #addError(call: Call): void {
-    const { options, traits } = this.#run;
-    const { completion } = call;
-    const failure = this.#toFailedRequest(call);
-    const isDeclared = isExpected(failure, options.system.expectedErrors);
-    // Some normal refusals, such as "session expired", are recorded as `info`. To recognize them,
-    // classify the error as if it were a `fail`.
-    const isRefusal = traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
-    const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
-
-    // A declared error counts as served, unless it is a timeout, a connection error or has an HTTP
-    // status.
-    if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
-      this.#addServed(call);
-    } else if (isDeclared || dependsOnOthers || completion.error?.idleConnection) {
-      this.#streak.addTolerated(call, { dependsOnOthers });
-      if (isDeclared) {
+    } else if (result.kind === 'failed') {
+      this.#addFailure(call, result.failure);
+    } else if (result.kind === 'tolerated') {
+      this.#streak.addTolerated(call, result);
+      if (result.isDeclared) {
         this.#keepKeysOf(call);
       }
-    } else {
-      this.#addFailure(call, failure);
+    }
+    if (result.kind === 'failed' || this.#streak.hasSize || this.#calls.length >= maxStreakSize) {
+      this.eagerCount = 0;
     }
   }
 
@@ -228,26 +197,6 @@ class StreakSearch implements ClosingLoad {
 
     this.#keepKeysOf(call);
     this.#restartStreak(call);
-    this.pace = this.#paceAfter(failure);
-  }
-
-  /**
-   * Returns the pace of the load after a failure. The load gets lighter if failures persist,
-   * because it may be causing them through conflicts or overload. It stays the same after a
-   * failure that load cannot cause in a correct system of this kind.
-   */
-  #paceAfter(failure: FailedRequest): Pace {
-    const { system, timeLimitMs, recoveryTimeoutMs } = this.#run.options;
-    const elapsedMs = (this.#nowNs - this.#beginNs) / 1e6;
-    const mayComeFromLoad = rulesOf(system.kind).mayComeFromLoad(failure);
-    if (
-      !mayComeFromLoad ||
-      this.#failures.length < minLateFailures ||
-      elapsedMs < Math.min(timeLimitMs, recoveryTimeoutMs / 3)
-    ) {
-      return 'ordinary';
-    }
-    return elapsedMs < (2 * recoveryTimeoutMs) / 3 ? 'serial' : 'light';
   }
 
   #keepKeysOf({ keys }: Call): void {
@@ -260,30 +209,19 @@ class StreakSearch implements ClosingLoad {
     this.#streak.restart(this.#retryGoal, this.#nowNs, failed);
   }
 
-  #toFailedRequest({ invocation, completion, node, outcome, beginNs }: Call): FailedRequest {
-    const { cluster, options } = this.#run;
-    const request = {
-      invocation: { ...invocation, index: 0 },
-      completion: { ...completion, index: 0 },
-      node: completion.node ?? node,
-      outcome,
-      mayBlock: this.#run.traits.mayBlock(invocation),
-      beginNs,
-      endNs: this.#nowNs,
-    };
-    // `expectedErrors` may also match the server's side of an error, such as what it logged.
-    const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
-    return failedRequests([request], serverErrors, redact)[0]!;
-  }
-
   async #result(): Promise<Poll> {
     if (this.#isCutShort) {
       return { ...inDoubt('the closing phase was cut short'), isLast: true };
     }
     if (!this.#streak.isComplete(this.#nowNs)) {
       // Report only recent failures. Operations that failed only at first have recovered.
-      const isRecent = ({ beginNs }: Call) => beginNs - this.#beginNs > (this.#run.options.recoveryTimeoutMs / 2) * 1e6;
-      return this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
+      const run = this.#run;
+      const recentNs = this.#beginNs + (run.options.recoveryTimeoutMs / 2) * 1e6;
+      const isRecent = ({ beginNs }: Call) => beginNs > recentNs;
+      const { mayComeFromLoad } = rulesOf(run.options.system.kind);
+      const baseline = attemptsOf(run, run.calls.baseline);
+      const doubt = doubtAboutLoad(baseline, attemptsOf(run, this.#calls), recentNs, mayComeFromLoad);
+      return { ...(await this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent))), doubt };
     }
     const unserved = this.#streak.unservedCalls(this.#nowNs);
     if (unserved.length > 0) {
@@ -294,7 +232,6 @@ class StreakSearch implements ClosingLoad {
     const hasCaveat = this.#failures.length > 0;
     const when = hasCaveat ? `after ${plural(this.#failures.length, 'more failure')}` : 'then';
     const warnings = [
-      ...(this.pace === 'serial' || this.pace === 'light' ? [reducedLoadWarning] : []),
       ...[...nodes].map((node) => ({
         topic: 'untested-node',
         sentence: `${node} served only probes and final reads after the faults`,
@@ -309,4 +246,59 @@ class StreakSearch implements ClosingLoad {
     await requireWorkingHarness(this.#run);
     return describeFailures(failures, calls, durationNs, 'load without faults');
   }
+}
+
+type CallResult =
+  | { readonly kind: 'served' | 'unsent' }
+  | { readonly kind: 'failed'; readonly failure: FailedRequest }
+  | { readonly kind: 'tolerated'; readonly isDeclared: boolean; readonly dependsOnOthers: boolean };
+
+/**
+ * A *tolerated* error neither adds to a streak nor restarts it. Errors are tolerated if the system
+ * declares them in `expectedErrors`, if other clients may have caused them, for example by holding
+ * a lock, or if the server closed an idle connection.
+ */
+function classify(run: Run, call: Call): CallResult {
+  const { completion, outcome } = call;
+  if (outcome !== 'failed') {
+    return { kind: outcome === 'unsent' ? outcome : 'served' };
+  }
+  const failure = toFailedRequest(run, call);
+  const isDeclared = isExpected(failure, run.options.system.expectedErrors);
+  // Some normal refusals, such as "session expired", are recorded as `info`. To recognize them,
+  // classify the error as if it were a `fail`.
+  const isRefusal = run.traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
+  const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
+
+  // A declared error counts as served, unless it is a timeout, a connection error or has an HTTP
+  // status.
+  if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
+    return { kind: 'served' };
+  }
+  const isTolerated = isDeclared || dependsOnOthers || completion.error?.idleConnection;
+  return isTolerated ? { kind: 'tolerated', isDeclared, dependsOnOthers } : { kind: 'failed', failure };
+}
+
+function attemptsOf(run: Run, calls: readonly Call[]): Attempt[] {
+  return calls.flatMap<Attempt>((call) => {
+    const result = classify(run, call);
+    if (result.kind === 'failed') {
+      return { call, failure: result.failure };
+    }
+    return result.kind === 'served' ? { call, failure: null } : [];
+  });
+}
+
+function toFailedRequest({ cluster, options, traits }: Run, call: Call): FailedRequest {
+  const { invocation, completion, node } = call;
+  const request = {
+    ...call,
+    invocation: { ...invocation, index: 0 },
+    completion: { ...completion, index: 0 },
+    node: completion.node ?? node,
+    mayBlock: traits.mayBlock(invocation),
+  };
+  // `expectedErrors` may also match the server's side of an error, such as what it logged.
+  const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
+  return failedRequests([request], serverErrors, redact)[0]!;
 }

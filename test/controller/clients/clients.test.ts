@@ -3,7 +3,7 @@ import { present } from '../../../src/base/assert.ts';
 import type { Clock } from '../../../src/base/ports/clock.ts';
 import { seededRandom, seekableRandom } from '../../../src/base/random.ts';
 import { Bursts } from '../../../src/controller/clients/bursts.ts';
-import { type ClientSettings, Clients, type Pace } from '../../../src/controller/clients/clients.ts';
+import { type ClientSettings, Clients } from '../../../src/controller/clients/clients.ts';
 import type { NewOperation } from '../../../src/history/operation.ts';
 import { importedTraits } from '../../../src/history/operation-traits.ts';
 import { type VirtualClock, virtualClock } from '../../../src/simulator/world/clock.ts';
@@ -413,7 +413,7 @@ it('makes only a few reads a second under such a limit, and records that as a pa
 
 describe('a lock is released', () => {
   /** Applies load to one lock. An acquire that finds it held waits for 15 s, and then fails. */
-  function contend(pace: Pace) {
+  function contend() {
     let holder: number | null = null;
     let isLocked = false;
     const release = (client: number) => (client === holder ? { f: 'release' } : undefined);
@@ -433,30 +433,12 @@ describe('a lock is released', () => {
         }
       },
     });
-    const closing = { nodes: ['n1', 'n2', 'n3'], batchSize: 1, pace };
-    load.clients.resume(closing);
-    return { load, closing };
+    load.clients.resume({ nodes: ['n1', 'n2', 'n3'], eagerCount: 0 });
+    return load;
   }
 
-  it.each(['serial', 'light'] as const)('before the next client asks for it, at the %s pace', async (pace) => {
-    const { load } = contend(pace);
-    await load.clock.run(10 * seconds);
-    const transcript = load.recorded.map(({ type, f }) => `${type} ${f}, `).join('');
-    expect(transcript).toMatch(/^(invoke acquire, ok acquire, invoke release, ok release, ){30}/);
-  });
-
-  it('at the serial pace, although other clients still wait from the ordinary pace', async () => {
-    const { load, closing } = contend('ordinary');
-    await load.clock.run(0.09 * seconds);
-    expect(load.underWay).toBe(5);
-
-    closing.pace = 'serial';
-    await load.clock.run(1 * seconds);
-    expect(load.ofType('ok').map(({ f }) => f)).toEqual(['acquire', 'release']);
-  });
-
   it('while a nemesis allows only reads', async () => {
-    const { load } = contend('ordinary');
+    const load = contend();
     await load.clock.run(0.09 * seconds);
 
     load.clients.restrict({ nodes: ['n1'], onlyReads: true });

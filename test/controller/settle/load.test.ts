@@ -44,6 +44,11 @@ describe('a store that stays partly broken has not recovered', () => {
     expect(sentence).toMatch(/^generate still failed/);
   });
 
+  it('also if it has only lost capacity, and its errors look like an overload', async () => {
+    const { sentence } = await runStore('bad-leaked-pool', { workload: 'unique-ids' });
+    expect(sentence).toMatch(/^generate still failed/);
+  });
+
   it('also if it works for seconds between its failures', async () => {
     const { sentence } = await runStore('bad-flapping', { workload: 'unique-ids', timeLimitMs: 8000 });
     expect(sentence).toMatch(/^generate still failed/);
@@ -102,12 +107,18 @@ describe('a correct store', () => {
     );
   });
 
-  it.each([
-    ['declared', [/status 409/], false],
-    ['undeclared', [], true],
-  ])('may have many %s conflicts', async (_, expectedErrors, isReduced) => {
-    const { valid, warnings, stats } = await runStore('ok-conflicts', { workload: 'unique-ids' }, { expectedErrors });
+  it('may have many declared conflicts', async () => {
+    const { valid, stats } = await runStore(
+      'ok-conflicts',
+      { workload: 'unique-ids' },
+      { expectedErrors: [/status 409/] },
+    );
     expect(stats.info).toBeGreaterThan(20);
-    expect([valid, warnings?.some(({ sentence }) => sentence.includes('reduced load'))]).toEqual([true, isReduced]);
+    expect(valid).toBe(true);
+  });
+
+  it('gets no verdict if it could not bear the load even before the fault', async () => {
+    const { valid, checkers } = await runStore('ok-conflicts', { workload: 'unique-ids' });
+    expect([valid, checkers['recovery']?.reason]).toEqual(['unknown', expect.stringContaining('lower --rate')]);
   });
 });

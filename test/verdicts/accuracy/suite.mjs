@@ -176,6 +176,7 @@ const systems = [
   styled('degraded', 'bad-reads', 'register', { foundBy: 'mixed' }),
   styled('degraded', 'bad-cas', 'register', { docker: true, foundBy: 'mixed' }),
   styled('degraded', 'bad-one-in-ten', 'unique-ids', { foundBy: 'mixed' }),
+  styled('degraded', 'bad-leaked-pool', 'unique-ids', { foundBy: 'mixed' }),
   styled('degraded', 'bad-partition', 'log', { foundBy: 'mixed' }),
 
   styled('worker', 'ok-backoff', 'requests'),

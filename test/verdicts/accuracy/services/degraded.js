@@ -79,9 +79,25 @@ async function lockBriefly() {
   isLocked = false;
 }
 
+let busyConnections = 0;
+
+/** Gives up after 200 ms if the pool has no free connection. */
+async function query(poolSize) {
+  if (busyConnections >= poolSize) {
+    await sleep(200);
+    throw httpError(500);
+  }
+  busyConnections++;
+  await sleep(100);
+  busyConnections--;
+}
+
 async function handle(name, args) {
   if (style === 'ok-conflicts') {
     await lockBriefly();
+  }
+  if (style === 'bad-leaked-pool') {
+    await query(faultMs === null ? Infinity : 1);
   }
   if (faultMs !== null && fails[style]?.(name, ...args)) {
     throw httpError(500);
