@@ -7,6 +7,12 @@
 //   Node.js v22.1.0
 
 import { truncateText } from '../base/format.ts';
+import {
+  joinMessage,
+  maxMessageLineLength,
+  maxMessageLines,
+  readCrashReports,
+} from '../checker/health/crash-reports.ts';
 
 /**
  * Returns the last lines of a program's output, omitting stack traces and boilerplate exit
@@ -14,9 +20,7 @@ import { truncateText } from '../base/format.ts';
  * the result is its cause.
  */
 export function lastLines(output: string): string {
-  const lines = output
-    .split(/\r?\n/)
-    .filter((line) => line.trim() !== '' && !noiseLines.some((noise) => noise.test(line)));
+  const lines = withoutNoise(output.split(/\r?\n/));
 
   // Show the last error in full if it is near the end. Short output without an error is also shown
   // in full.
@@ -24,26 +28,48 @@ export function lastLines(output: string): string {
   const shownCount = linesSinceError <= maxLinesSinceError ? Math.max(minLines, linesSinceError) : minLines;
   const shown = lines.slice(-shownCount);
 
-  const cause = crashCause(lines) ?? loggedErrors(lines);
+  const cause = reportedCause(output) ?? lastException(lines) ?? loggedErrors(lines);
   return (cause === null || cause === shown.at(-1) ? shown : [...shown, cause]).join('\n');
 }
 
 /** If more lines than this follow an error, assume that it did not end the program. */
 const maxLinesSinceError = 15;
 const minLines = 5;
-const maxMessageLines = 4;
-const maxLineLength = 200;
+
+function withoutNoise(lines: readonly string[]): string[] {
+  return lines.filter((line) => line.trim() !== '' && !noiseLines.some((noise) => noise.test(line)));
+}
+
+/**
+ * Returns the crash report that explains the end of the output, or null if none does. A fatal one
+ * may be far from the end, because a signal handler can print any amount after it.
+ */
+export function reportedCause(output: string): string | null {
+  const lines = output.split(/\r?\n/);
+  const all = readCrashReports(lines);
+  const candidates = [all.findLast(({ report }) => !report.format.isSignal), all.at(-1)];
+  for (const { report, endIndex } of candidates.filter((each) => each !== undefined)) {
+    const { format } = report;
+    const later = withoutNoise(lines.slice(endIndex + 1)).filter((line) => !detailLine.test(line));
+    const hasGoneOn = later.length >= maxLinesSinceError && (format.isSurvivable || lastException(later) !== null);
+    if (!hasGoneOn) {
+      // Other threads fail when they find the first one gone, so that one is the cause.
+      return format.isSurvivable ? all.find((each) => each.report.format === format)!.report.text : report.text;
+    }
+  }
+  return null;
+}
 
 /**
  * Returns the last error, with the errors that it is chained to, as one line. Returns null if no
  * error is near the end.
  */
-function crashCause(allLines: readonly string[]): string | null {
+function lastException(allLines: readonly string[]): string | null {
   const lines = allLines.filter((line) => !detailLine.test(line));
   const lineAt = (index: number): string => lines[index] ?? '';
   // In Python, the line that names the error belongs to the traceback before it.
   const starts = [...lines.keys()].filter(
-    (index) => crashStarts.some((start) => start.test(lineAt(index))) && !traceback.test(lineAt(index - 1)),
+    (index) => errorStarts.some((start) => start.test(lineAt(index))) && !traceback.test(lineAt(index - 1)),
   );
   const lastStart = starts.at(-1);
   if (lastStart === undefined || lines.length - lastStart > maxLinesSinceError) {
@@ -54,22 +80,15 @@ function crashCause(allLines: readonly string[]): string | null {
   const chainStart =
     starts.findLast((index) => !nestedError.test(lineAt(index)) && !pythonLink.test(lineAt(index - 1))) ?? lastStart;
 
-  // A panic in Rust ends only its thread. Other threads panic later, when they find that thread
-  // gone, so the first panic is the cause.
-  const rootStart = rustPanic.test(lineAt(lastStart)) ? lines.findIndex((line) => rustPanic.test(line)) : lastStart;
-
   // The very last line is always kept, because the program may have handled the error and exited
   // for another reason.
   const belongsToLastChain = (index: number): boolean =>
     index >= chainStart && (index < lastStart + maxMessageLines || index === lines.length - 1);
 
-  const parts = lines
-    .filter((_, index) => belongsToMessage(lines, rootStart, index) || belongsToLastChain(index))
-    .filter((line) => !traceback.test(line) && !pythonLink.test(line))
-    // The id of a Rust thread differs from run to run, so it is dropped.
-    .map((line) => truncateText(line.trim().replace(/^(thread '.*') \(\d+\)/, '$1'), maxLineLength));
-  // A line that ends in a colon runs on into the next, without a semicolon.
-  return [...new Set(parts)].join('; ').replaceAll(':; ', ': ') || null;
+  const parts = lines.filter(
+    (line, index) => belongsToLastChain(index) && !traceback.test(line) && !pythonLink.test(line),
+  );
+  return joinMessage(parts) || null;
 }
 
 /**
@@ -95,16 +114,10 @@ function loggedErrors(lines: readonly string[]): string | null {
   // Also quote the last line, unless it is routine: the program may have handled the earlier
   // errors, and exited for the reason given there.
   const quoted = routineLevel.test(last) ? earlier : [...earlier, last];
-  const messages = quoted.map((line) => truncateText(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, ''), maxLineLength));
+  const messages = quoted.map((line) =>
+    truncateText(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, ''), maxMessageLineLength),
+  );
   return [...new Set(messages)].slice(-maxMessageLines).join('; ');
-}
-
-/** Whether the line at `index` is part of the error message that begins at `startIndex`. */
-function belongsToMessage(lines: readonly string[], startIndex: number, index: number): boolean {
-  const distance = index - startIndex;
-  const followsColon = distance === 1 && lines[startIndex]!.endsWith(':');
-  const isIndentedDetail = distance > 0 && distance < maxMessageLines && /^\s/.test(lines[index]!);
-  return distance === 0 || followsColon || isIndentedDetail;
 }
 
 /**
@@ -113,21 +126,21 @@ function belongsToMessage(lines: readonly string[], startIndex: number, index: n
  */
 const errorLine = /^\[?[\w.]*(Error|Exception)\b/;
 
-export const rustPanic = /thread '.*' (\(\d+\) )?(panicked at|has overflowed)/;
 /** Matches the sentence that Python prints between two chained exceptions. */
 const pythonLink = /^(The above exception was|During handling of the above)/;
 const traceback = /^Traceback \(/;
-const nestedError = /^(Caused by|\s+\[cause\]|\tpanic): /;
-const fatalError = /^(panic|fatal error|FATAL ERROR|SIG[A-Z]+): |^# +SIG[A-Z]+ /;
+const nestedError = /^(Caused by|\s+\[cause\]): /;
+/** Node.js and Go also end in these ways when the cause is outside them, as with a SIGQUIT. */
+const abortLine = /^(FATAL ERROR|SIG[A-Z]+): /;
 
-/** The first lines of crashes in Rust, Go, Java, Python and Node.js. */
-const crashStarts = [rustPanic, fatalError, traceback, nestedError, errorLine];
+/** The first lines of errors that prove no crash, but explain one that follows at once. */
+const errorStarts = [abortLine, traceback, nestedError, errorLine];
 
 /**
  * Matches the indented details of an error, such as source lines and properties, but not a nested
- * error or the sides of a Rust assertion.
+ * error.
  */
-const detailLine = /^\s+(?!\s|\[cause\]: |panic: |left: |right: )|^[}\]]$/;
+const detailLine = /^\s+(?!\s|\[cause\]: )|^[}\]]$/;
 
 /** The lines of stack traces, and what runtimes print after them. */
 const noiseLines = [

@@ -236,7 +236,7 @@ function crashFailures(run: InvalidRun): Failure[] {
     .filter((line) => !isCrashReport(line))
     .map((line) => {
       const text = lastOutputLine(detailOf(line, 'text') ?? '') ?? '';
-      return toFailure(line, 'log', `${line.kind}: ${mask(text)}`, `A node logged: ${text}`);
+      return toFailure(line, 'log', `${familyOrKind(line)}: ${mask(text)}`, `A node logged: ${text}`);
     });
   const errors = anomaliesIn(run, 'error')
     .filter(isOwnError)

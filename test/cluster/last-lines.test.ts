@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { checkLogs } from '../../src/checker/health/log-patterns.ts';
 import { lastLines } from '../../src/cluster/last-lines.ts';
 
 it('shows the message of the last error, whatever Node.js prints after it', () => {
@@ -15,36 +16,68 @@ it('shows the last five lines if the last error is far from the end', () => {
 
 const causeOf = (output: string) => lastLines(output).split('\n').at(-1);
 
-// The files are the output of the real runtimes.
+/** The files are the output of the real runtimes. */
+const outputOf = (name: string) => readFileSync(new URL(`crash-outputs/${name}.txt`, import.meta.url), 'utf8');
+const anomaliesIn = (output: string) =>
+  checkLogs([{ node: 'n1', source: 'stderr', lines: output.split('\n') }]).anomalies;
+
 it.each([
+  ['c-assert', /^log.c:8: append: Assertion `index > 0' failed.$/],
+  ['c-double-free', /^free\(\): double free detected/],
+  ['c-sanitizer', /^ERROR: AddressSanitizer: heap-use-after-free .*log.c:9 in replay$/],
+  ['c-segfault', /Segmentation fault/],
+  ['cpp-assert', /^store.cc:3: void Log::append\(int\): Assertion .*empty log/],
+  ['cpp-exception', /'std::runtime_error'; what\(\): +torn tail at 12$/],
+  ['java-assert', /AssertionError: wrong offset$/],
+  ['java-memory', /^java.lang.OutOfMemoryError: Java heap space$/],
+  ['java-signal', /^A fatal error .*: SIGSEGV .*Unsafe_PutLong\+0x124$/],
+  ['python-signal', /^Fatal Python error: Segmentation fault; File .* in <module>$/],
+  ['rust-overflow', /^thread 'main' has overflowed its stack$/],
   ['go-fatal', /^fatal error: concurrent map writes$/],
   ['go-nil', /^panic: runtime error: invalid memory address.*SIGSEGV/],
   ['go-panic', /^panic: log not found.*; panic: cannot apply/],
   ['go-signal', /^SIGABRT: abort$/],
+  ['rust-assert', /wrong offset; left: 6; right: 4$/],
+  ['rust-backtrace', /^thread 'main' panicked at main.rs:2:94: called .*"torn tail" }$/],
+  ['rust-thread', /^thread '<unnamed>' panicked at \S+ log is corrupt$/],
+  ['rust-unwrap', /^thread 'main' panicked at main.rs:2:94: called .*"torn tail" }$/],
+])('ends with the crash report %s, as the check of the logs quotes it', (name, cause) => {
+  const output = outputOf(name);
+  expect(causeOf(output)).toMatch(cause);
+  expect(anomaliesIn(output)).toMatchObject([{ details: { text: causeOf(output) } }]);
+});
+
+it.each([
   ['java-chained', /IllegalStateException: cannot start; Caused by: java.io.EOFException: torn tail$/],
   ['node-chained', /^Error: cannot start; \[cause\]: Error: ENOENT.*'$/],
   ['node-properties', /^Error: ENOENT.*'$/],
   ['python-chained', /^struct.error: unpack .*; RuntimeError: cannot start$/],
   ['python-multiline', /^ValueError: bad journal; at offset 12$/],
-  ['rust-assert', /wrong offset; left: 6; right: 4$/],
-  ['rust-backtrace', /^thread 'main' panicked at main.rs:2:94: called .*"torn tail" }$/],
-  ['rust-thread', /^thread '<unnamed>' panicked at \S+ log is corrupt; thread 'main'/],
-  ['rust-unwrap', /^thread 'main' panicked at main.rs:2:94: called .*"torn tail" }$/],
-])('ends with the cause of the crash %s', (name, cause) => {
-  expect(causeOf(readFileSync(new URL(`crash-outputs/${name}.txt`, import.meta.url), 'utf8'))).toMatch(cause);
+  ['python-assert', /^AssertionError: wrong offset$/],
+])('ends with the exception %s, which alone is no anomaly', (name, cause) => {
+  expect(causeOf(outputOf(name))).toMatch(cause);
+  expect(anomaliesIn(outputOf(name))).toEqual([]);
 });
 
-it('begins with the first panic of Rust, however much follows it', () => {
+it('prefers an assertion to the signal that it raised', () => {
+  expect(causeOf(outputOf('cpp-assert') + outputOf('go-signal'))).toBe(causeOf(outputOf('cpp-assert')));
+});
+
+it('does not blame a panic that the program survived', () => {
+  expect(causeOf(`${outputOf('rust-thread')}${'serving\n'.repeat(20)}disk full`)).toBe('disk full');
+});
+
+it('ends with the first panic of Rust, however much follows it', () => {
   const panic = (location: string, message: string) => `\nthread 'worker' (40) panicked at ${location}:\n${message}\n`;
   const later = `${'retrying\n'.repeat(10)}${panic('network.rs:143:18', 'channel closed')}`.repeat(50);
   expect(causeOf(`${panic('raft.rs:85:18', 'early eof')}${later}`)).toBe(
-    "thread 'worker' panicked at raft.rs:85:18: early eof; thread 'worker' panicked at network.rs:143:18: channel closed",
+    "thread 'worker' panicked at raft.rs:85:18: early eof",
   );
 });
 
-it('finds a panic of Rust before 1.73, and keeps what was printed last', () => {
+it('finds a panic of Rust before 1.73', () => {
   const panic = "thread 'main' panicked at 'torn tail', src/main.rs:2:5";
-  expect(causeOf(`starting\n${panic}\nnote: run with \`RUST_BACKTRACE=1\`\nexiting\n`)).toBe(`${panic}; exiting`);
+  expect(causeOf(`starting\n${panic}\nnote: run with \`RUST_BACKTRACE=1\`\nexiting\n`)).toBe(panic);
 });
 
 it('quotes the errors that a server logged before the notes of its shutdown', () => {

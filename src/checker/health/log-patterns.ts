@@ -1,11 +1,12 @@
 // Searches the nodes' logs for panics, failed assertions and corruption, which clients may never
 // notice. `searchLogs` finds the lines, a run records them, and `checkLogMatches` gives the
-// verdict. Only `crashPatterns` and the user's patterns make a run invalid. `suspiciousPatterns`
+// verdict. Only crash reports and the user's patterns make a run invalid. `suspiciousPatterns`
 // only cause warnings.
 
 import { plural } from '../../base/format.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, maxListedPerKind } from '../verdict.ts';
+import { CrashReport, reportFormats } from './crash-reports.ts';
 
 /** A node's output or log file. */
 export interface NodeLog {
@@ -27,33 +28,6 @@ export interface LogPattern {
   /** A regular expression for lines that match `pattern` but are harmless. */
   readonly except?: string | RegExp;
 }
-
-/**
- * The crash reports of runtimes and database servers, in their exact formats. A program that is
- * merely killed prints none of them.
- */
-export const crashPatterns: readonly LogPattern[] = [
-  // Go
-  { kind: 'crash', pattern: /^(panic|fatal error|SIGSEGV|SIGABRT|SIGBUS): / },
-  { kind: 'data-race', pattern: /^WARNING: DATA RACE$/ },
-  // Rust
-  { kind: 'crash', pattern: /^thread '.*' (\(\d+\) )?panicked at / },
-  // The JVM, .NET and Node.js
-  { kind: 'crash', pattern: /^# A fatal error has been detected by the Java Runtime|^Unhandled exception\. \S+: / },
-  { kind: 'assertion', pattern: /^Exception in thread ".*" java\.lang\.AssertionError/ },
-  { kind: 'out-of-memory', pattern: /^(Exception in thread ".*"|Terminating due to) java\.lang\.OutOfMemoryError/ },
-  { kind: 'out-of-memory', pattern: /^FATAL ERROR: .*Allocation failed - / },
-  // C and C++, and the shell that started them
-  { kind: 'crash', pattern: /^terminate called (after|without) |^libc\+\+abi: terminating/ },
-  { kind: 'crash', pattern: /^(.*: line \d+: +\d+ Segmentation fault|Segmentation fault( \(core dumped\))?$)/ },
-  { kind: 'assertion', pattern: /:\d+: .*: Assertion `.*' failed\.$/ },
-  { kind: 'memory-error', pattern: /^(==\d+==)?(ERROR|WARNING|SUMMARY): \w+Sanitizer: / },
-  { kind: 'memory-error', pattern: /^(\*\*\* stack smashing detected|double free or corruption|(free|malloc)\(\): )/ },
-  // PostgreSQL, Redis and its forks, MariaDB and MySQL
-  { kind: 'crash', pattern: /\bPANIC: {2}|\(PID \d+\) was terminated by signal (6|7|11): / },
-  { kind: 'assertion', pattern: /^TRAP: (FailedAssertion|failed Assert)/ },
-  { kind: 'crash', pattern: /=== \w+ BUG REPORT START| crashed by signal: \d|\b(mysqld|mariadbd) got signal \d+ ;/ },
-];
 
 /** Phrases that may report a failure, but also occur in settings, advice and handled errors. */
 export const suspiciousPatterns: readonly LogPattern[] = [
@@ -82,35 +56,33 @@ export function searchLogs(
   patterns: readonly LogPattern[],
   isHarmless: (line: string, node: string, kind: string) => boolean = () => false,
 ): NodeLogsValue {
-  const compiled = patterns.map((given) => ({
-    kind: given.kind,
-    pattern: toRegExp(given.pattern),
-    except: given.except === undefined ? null : toRegExp(given.except),
-    isFailure: !suspiciousPatterns.includes(given),
-  }));
+  const compiled = patterns.map(compile);
   const suspicious = new Map<string, LogMatch>();
   const failing: LogMatch[] = [];
+  const reports = new WeakMap<LogMatch, CrashReport>();
   const unlisted = new Map<string, number>();
   const total = { logs: 0, lines: 0 };
 
   for (const { node, source, lines } of logs) {
     total.logs++;
     let lineNumber = 0;
+    let report: CrashReport | undefined;
     for (const line of lines) {
       lineNumber++;
-      continuePanicMessage(failing, { node, line: lineNumber, text: line });
+      const isContinuation = report?.read(line) === true;
 
-      // The first matching pattern determines the kind of anomaly. Use `search` rather than `test`,
-      // because `search` ignores a regular expression's `lastIndex`.
-      const match = compiled.find(
-        ({ pattern, except }) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
-      );
+      // The first matching pattern determines the kind of anomaly.
+      const match = compiled.find(({ matches, format }) => !(isContinuation && format) && matches(line));
       if (match === undefined || isHarmless(line, node, match.kind)) {
         continue;
       }
 
-      const { kind, isFailure } = match;
+      const { kind, isFailure, format } = match;
       const entry = { kind, node, source, line: lineNumber, text: truncateLine(line.trim()) };
+      if (format !== undefined) {
+        report = new CrashReport(format, line);
+        reports.set(entry, report);
+      }
       if (!isFailure) {
         suspicious.set(kind, suspicious.get(kind) ?? entry);
         continue;
@@ -129,13 +101,14 @@ export function searchLogs(
     }
     total.lines += lineNumber;
   }
-  return { ...total, failing, unlisted: Object.fromEntries(unlisted), suspicious: [...suspicious.values()] };
+  const quoted = failing.map((entry) => ({ ...entry, text: reports.get(entry)?.text ?? entry.text }));
+  return { ...total, failing: quoted, unlisted: Object.fromEntries(unlisted), suspicious: [...suspicious.values()] };
 }
 
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
 export function checkLogs(
   logs: Iterable<NodeLog>,
-  patterns: readonly LogPattern[] = [...crashPatterns, ...suspiciousPatterns],
+  patterns: readonly LogPattern[] = [...reportFormats, ...suspiciousPatterns],
 ): CheckerResult {
   const found = searchLogs(logs, patterns);
   const result = checkLogMatches(found);
@@ -165,12 +138,16 @@ export function describeSuspicious(match: LogMatch): string {
   return `${toAnomaly(match).sentence} (if that is a failure, add it to failurePatterns; if not, to ignorePatterns)`;
 }
 
-/** Rust prints the message of a panic on the next line. This appends such a line to its match. */
-function continuePanicMessage(matches: LogMatch[], next: Pick<LogMatch, 'node' | 'line' | 'text'>): void {
-  const last = matches.at(-1);
-  if (last?.node === next.node && last.line === next.line - 1 && /panicked at \S+:$/.test(last.text)) {
-    matches[matches.length - 1] = { ...last, text: truncateLine(`${last.text} ${next.text.trim()}`) };
-  }
+function compile(given: LogPattern) {
+  const pattern = toRegExp(given.pattern);
+  const except = given.except === undefined ? null : toRegExp(given.except);
+  return {
+    kind: given.kind,
+    // Unlike `test`, `search` ignores a regular expression's `lastIndex`.
+    matches: (line: string) => line.search(pattern) >= 0 && (except === null || line.search(except) < 0),
+    isFailure: !suspiciousPatterns.includes(given),
+    format: reportFormats.find((format) => format === given),
+  };
 }
 
 function toRegExp(pattern: string | RegExp): RegExp {

@@ -4,7 +4,7 @@ import { asChaosError } from '../../base/errors.ts';
 import { copyData, dataDirectory, writeLogs } from '../containers/node-files.ts';
 import type { CollectOptions } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
-import { lastLines, lastMatch, rustPanic } from '../last-lines.ts';
+import { lastLines, lastMatch, reportedCause } from '../last-lines.ts';
 import { engineMessage, nullIfNotFound } from './engine.ts';
 
 /**
@@ -55,9 +55,9 @@ export async function getDataArchive(container: Docker.Container): Promise<NodeJ
 
 /**
  * How many lines to read from the end of the log: by default, when searching for a pattern, and
- * when the log ends with a stack dump.
+ * when searching for a crash report.
  */
-const tailLines = { usual: 100, search: 5000, stackDump: 20_000 };
+const tailLines = { usual: 100, search: 5000, crashReport: 20_000 };
 
 /**
  * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For
@@ -87,12 +87,10 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
   const text = await readText(
     isRestarted ? { tail: tailLines.usual, since: previousExitS } : { tail: tailLines.usual },
   );
-  // Read further back after a panic. Its cause comes first, and is followed by the stacks of all
-  // goroutines in Go, or by the panics of other threads in Rust.
-  const isStackDump = /^goroutine \d+ /m.test(text) || rustPanic.test(text);
-  const dumpSinceS = isRestarted ? previousExitS : startS;
-  const wholeDump = isStackDump ? await readText({ tail: tailLines.stackDump, since: dumpSinceS }) : '';
-  const logs = lastLines(wholeDump || text);
+  // A crash report may begin much further back, as before the stacks of all goroutines in Go.
+  const sinceStart = await readText({ tail: tailLines.crashReport, since: isRestarted ? previousExitS : startS });
+  const hasReport = reportedCause(sinceStart) !== null || reportedCause(text) !== null;
+  const logs = lastLines((hasReport && sinceStart) || text);
   return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }
 

@@ -151,12 +151,15 @@ export class ContainerProcess implements PodProcess {
     await logs.fetch().catch(() => undefined);
 
     const lines = logs.lines.slice(-maxSearchedLines).map(parseLogLine);
-    const output = lines
-      .filter(({ timeMs }) => timeMs < endMs)
-      .map(({ text }) => text)
-      .join('');
-    const matchingLine = pattern === undefined ? null : lastMatch(output, pattern);
-    return matchingLine ?? lastLines(output);
+    const outputSince = (startMs: number): string =>
+      lines
+        .filter(({ timeMs }) => startMs <= timeMs && timeMs < endMs)
+        .map(({ text }) => text)
+        .join('');
+    const matchingLine = pattern === undefined ? null : lastMatch(outputSince(0), pattern);
+    // The crash report of an earlier process says nothing about this one.
+    const startMs = lifecycle.alive ? exitMs : Date.parse(lastTermination?.startedAt ?? '') - 1000;
+    return matchingLine ?? lastLines(outputSince(startMs || 0));
   }
 
   async killCause(): Promise<ExitCause | null> {

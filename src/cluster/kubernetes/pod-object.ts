@@ -66,6 +66,7 @@ interface ContainerState {
 export interface Termination {
   readonly containerID?: string;
   readonly exitCode: number;
+  readonly startedAt?: string;
   readonly finishedAt?: string;
   readonly reason?: string;
   readonly message?: string;

@@ -1,4 +1,5 @@
-import { crashPatterns, type NodeLog, searchLogs, suspiciousPatterns } from '../../checker/health/log-patterns.ts';
+import { reportFormats } from '../../checker/health/crash-reports.ts';
+import { type NodeLog, searchLogs, suspiciousPatterns } from '../../checker/health/log-patterns.ts';
 import type { NodeLogsValue } from '../../history/event-values.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { isSupervised } from '../../system/dependencies.ts';
@@ -30,7 +31,7 @@ export function searchNodeLogs(
   // Ignore crash output if a supervisor restarts all nodes (`system.restart`), because crashes are
   // then expected. Also ignore it in a simulation, which records crashes directly, and prints such
   // lines even for exits that a fault caused.
-  const genericPatterns = [...crashPatterns, ...suspiciousPatterns].filter(
+  const genericPatterns = [...reportFormats, ...suspiciousPatterns].filter(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
 
