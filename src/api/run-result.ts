@@ -26,7 +26,7 @@ export interface CheckedRun extends Results {
   readonly interrupted: boolean;
   /**
    * The signatures that identify the run's failures across runs, the most severe first. Empty
-   * unless the run is invalid.
+   * unless the run is invalid, or the cluster elected no first leader.
    */
   readonly signatures: readonly Signature[];
   /**

@@ -65,6 +65,12 @@ interface AnomalyKind {
   readonly demand?: string;
   /** Set for a rule about the nodes' internal state, as opposed to what their callers observe. */
   readonly isInternal?: true;
+  /**
+   * For a rule that only simulations check in full: the families or kinds by which clients notice a
+   * violation. The first that the run has, or else the first, gives the signature, as it would in
+   * containers.
+   */
+  readonly symptoms?: readonly string[];
 }
 
 type Rows = Readonly<Record<string, Partial<AnomalyKind>>>;
@@ -267,6 +273,7 @@ const rows: Rows = {
   'out-of-memory': { family: 'crash' },
   'memory-error': { family: 'crash' },
 
+  'no-leader': { family: 'liveness', category: 'stall', title: () => 'The cluster never elected a leader' },
   'no-recovery': {
     family: 'liveness',
     category: 'stall',
@@ -364,11 +371,19 @@ export const ruleRows = {
   'election-timer': { ...delayRule, demand: 'the election timer must restart and fire as Raft prescribes' },
   'spurious-rejection': { ...delayRule, demand: 'a node must not reject votes or entries without cause' },
 
-  'fresh-read': { ...safetyRule, demand: 'a read must see all earlier commits' },
-  'current-leader': { ...safetyRule, demand: 'a deposed leader must not serve reads' },
+  'fresh-read': { ...safetyRule, symptoms: ['staleness'], demand: 'a read must see all earlier commits' },
+  'current-leader': { ...safetyRule, symptoms: ['staleness'], demand: 'a deposed leader must not serve reads' },
   'same-delivery': { ...safetyRule, demand: 'all nodes must apply the same messages' },
-  'delivered-once': { ...safetyRule, demand: "a session's messages must be applied once, in order" },
-  'premature-ack': { ...safetyRule, demand: 'an acknowledged write must be committed, and a refused one must not be' },
+  'delivered-once': {
+    ...safetyRule,
+    symptoms: ['duplicated', 'order'],
+    demand: "a session's messages must be applied once, in order",
+  },
+  'premature-ack': {
+    ...safetyRule,
+    symptoms: ['loss', 'failed-but-delivered'],
+    demand: 'an acknowledged write must be committed, and a refused one must not be',
+  },
   application: { ...safetyRule, demand: 'a node must keep what its application has not saved' },
   'late-request': { ...safetyRule, demand: 'a request that has failed must not be sent' },
   'membership-change': { ...safetyRule, demand: 'membership changes must be safe, and reach all nodes' },

@@ -5,15 +5,19 @@
 //   loss after a power cut in set        each wrong result that precedes any such violation
 //   crash: Error: no row # at db.load    each distinct crash, and each unexplained error
 //   hang: POST /orders                   the first request that never ended
-//   invariant: stalled, or liveness      a lack of progress that no violation or crash explains
+//   liveness: load: timeout              a lack of progress that no violation or crash explains
 //
 // Signatures need no traces, because the runs of a swarm have none.
 // `checker/anomaly-kinds.ts` gives each kind of anomaly its category and its family.
 
 import { parse } from 'node:path';
+import { truncateText } from '../base/format.ts';
 import { distinctBy, groupBy } from '../base/multimap.ts';
 import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
 import { concurrencyNs } from '../checker/findings.ts';
+import { toAnomaly } from '../checker/health/gaps.ts';
+import { waitsOf } from '../checker/health/settle.ts';
+import { mask, withoutData } from '../checker/mask.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import { type Anomaly, asSentence, lastOutputLine, type Results } from '../checker/verdict.ts';
 import { eventsOf, isEvent } from '../history/events.ts';
@@ -51,9 +55,19 @@ interface Failure {
 
 type SignedSpec = Pick<RunSpec, 'workload'>;
 
-/** Returns the signatures of a run, the most severe first. Only an invalid run has any. */
+/**
+ * Returns the signatures of a run, the most severe first. Only an invalid run has any, and one
+ * whose cluster elected no first leader: a nightly run may know that it has done so before.
+ */
 export function signaturesOf(spec: SignedSpec, results: Results, history: readonly Operation[]): Signature[] {
-  return failuresOf(spec, results, history).map(({ signature }) => signature);
+  const failures = results.valid === 'unknown' ? startupFailures(history) : failuresOf(spec, results, history);
+  return failures.map(({ signature }) => signature);
+}
+
+function startupFailures(history: readonly Operation[]): Failure[] {
+  return waitsOf('startup', history)
+    .flatMap((wait) => wait.value.gaps.map((gap) => toAnomaly(gap, wait, history)))
+    .map((stall) => toFailure(stall, 'stall', stallSymptom(stall), anomalyKind(stall.kind).title(1, stall.kind)));
 }
 
 /** Returns the signatures of a run together with their anomalies. */
@@ -131,9 +145,13 @@ function toFailure(
   return { signature: { id, severity, workload, symptom, title, sentence: anomaly.sentence, source }, anomaly };
 }
 
-function ruleFailure(anomaly: Anomaly): Failure {
-  const { category, title } = anomalyKind(anomaly.kind);
-  return toFailure(anomaly, category, `invariant: ${anomaly.kind}`, title(1, anomaly.kind));
+function ruleFailure(anomaly: Anomaly, { results, workload }: InvalidRun): Failure {
+  const { category, title, symptoms = [] } = anomalyKind(anomaly.kind);
+  const seen = results.anomalies.map(familyOrKind);
+  const symptom = symptoms.find((each) => seen.includes(each)) ?? symptoms[0];
+  return symptom === undefined
+    ? toFailure(anomaly, category, `invariant: ${anomaly.kind}`, title(1, anomaly.kind))
+    : toFailure(anomaly, category, symptom, title(1, anomaly.kind), workload);
 }
 
 /**
@@ -163,7 +181,8 @@ function safetyFailures(run: InvalidRun): Failure[] {
   const consequences = anomaliesIn(run, 'result').filter((each) => !precedesViolation(each));
   const anomaly = anomalies.find((each) => each === violation || consequences.includes(each))!;
   const later = [...consequences, ...anomaliesIn(run, 'rule')];
-  return [...subsume([{ ...ruleFailure(violation), anomaly }], later, run), ...own];
+  const { signature } = subsume([ruleFailure(violation, run)], later, run)[0]!;
+  return [{ signature, anomaly }, ...own];
 }
 
 /** Sets each failure's `subsumed` to the signatures that `consequences` would have on their own. */
@@ -172,7 +191,7 @@ function subsume(failures: readonly Failure[], consequences: readonly Anomaly[],
   const examples = distinctBy(consequences, (each) => (isProtocolRule(each.kind) ? each.kind : familyOrKind(each)));
   const signatures = examples.flatMap((example) => {
     if (isProtocolRule(example.kind)) {
-      return ruleFailure(example).signature;
+      return ruleFailure(example, run).signature;
     }
     const alike = consequences.filter(({ kind }) => kind === example.kind);
     const isCovered = failures.some(
@@ -270,19 +289,6 @@ export function withoutFrame(id: string): string {
   return id.replace(/ at \S+$/, '');
 }
 
-/** Replaces what differs between runs: numbers, words with digits, UUIDs and lists of them. */
-export function mask(message: string): string {
-  return withoutData(message)
-    .replaceAll(/\b[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}\b/gi, '#')
-    .replaceAll(/\w+/g, (word) => (/\d/.test(word) ? '#' : word))
-    .replaceAll(/-?#([-.,: ]+#)*/g, '#');
-}
-
-/** Drops the object or array that a message quotes after a colon. */
-function withoutData(message: string): string {
-  return message.replace(/: (\{|\[[\s\d"'[\]{#]).*/, '');
-}
-
 function livenessFailures(run: InvalidRun): Failure[] {
   const toLiveness = (anomaly: Anomaly, symptom: string): Failure =>
     toFailure(anomaly, anomalyKind(anomaly.kind).category, symptom, titleOf(anomaly, run));
@@ -298,10 +304,26 @@ function livenessFailures(run: InvalidRun): Failure[] {
   const stalls = anomaliesIn(run, 'stall').filter((stall) => !follows(stall, explanations, run));
   const violation = stalls.find(({ kind }) => isProtocolRule(kind));
   if (violation !== undefined) {
-    return [...failures, ruleFailure(violation)];
+    return [...failures, ruleFailure(violation, run)];
   }
-  return [...failures, ...stalls.map((stall) => toLiveness(stall, withDetail('liveness', stall, 'action')))];
+  // Timeouts and pauses come with a failure to recover in some runs, and say less about it.
+  const unmet = stalls.filter((stall) => detailOf(stall, 'condition') !== null);
+  return [...failures, ...(unmet.length > 0 ? unmet : stalls).map((stall) => toLiveness(stall, stallSymptom(stall)))];
 }
+
+/** Names the unmet condition and its error, as in `liveness: action snapshot: busy`. */
+function stallSymptom(stall: Anomaly): string {
+  const condition = detailOf(stall, 'condition');
+  if (condition === null) {
+    return `liveness: ${stall.kind}`;
+  }
+  const name = [condition, detailOf(stall, 'action')].filter(Boolean).join(' ');
+  const error = mask(detailOf(stall, 'error') ?? '').replaceAll(/\s+/g, ' ');
+  return ['liveness', name, truncateText(error, maxErrorLength)].filter(Boolean).join(': ');
+}
+
+/** An error may quote a whole page. Express begins its message after 150 characters of markup. */
+const maxErrorLength = 240;
 
 /**
  * Whether an anomaly was proven after one of `causes`. It may also be up to `concurrencyNs`

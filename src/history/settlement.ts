@@ -76,7 +76,7 @@ const observation = v.object({
 /** What one poll of a condition has found. */
 export type Observation = ValueOf<typeof observation>;
 
-const check = v.picklist(['recovery', 'replicas', 'finalChecks', 'subscriptions']);
+const check = v.picklist(['startup', 'recovery', 'replicas', 'finalChecks', 'subscriptions']);
 /** The checks of a run whose verdicts come from `settle` events. */
 export type SettleCheck = ValueOf<typeof check>;
 

@@ -3,7 +3,7 @@
 // triage.ts need not tell them apart.
 //
 // A run is *inconclusive* if it is neither valid nor invalid. An inconclusive run has a signature
-// only if a node crashed during startup.
+// only if its start failed: a node crashed, or none became the leader.
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
@@ -92,8 +92,8 @@ interface SwarmRunJson extends Omit<RunSummary, 'test' | 'valid'> {
 /** The reason code for a run that is inconclusive only because none of its faults took effect. */
 export const noEffectCode = 'no-effect';
 
-/** The reason code for a run that is inconclusive because a node crashed during startup. */
-export const startCrashCode = 'start-crash';
+/** The reason code for a run that is inconclusive because its start failed. */
+export const failedStartCode = 'failed-start';
 
 type Outcome = Omit<BatchRecord, 'test' | 'index' | 'startedAt' | 'seconds'>;
 
@@ -179,7 +179,7 @@ function summarizeSwarm(
   const listed = [...invalid, ...inconclusive.filter(isListed)];
   const codeOf = ({ seed, valid, signatures }: SwarmRunJson): string => {
     if (signatures.length > 0) {
-      return startCrashCode;
+      return failedStartCode;
     }
     const unknownCode = excusedSeeds?.includes(seed) ? noEffectCode : 'no-verdict';
     return valid === null ? 'simulation-failed' : unknownCode;
@@ -225,8 +225,11 @@ function summarizeSwarm(
 function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] {
   const { error, summary = '', stats, faults = [], checkers = {} } = result;
   if (error !== undefined) {
-    const code = result.signatures?.length ? startCrashCode : error.code;
+    const code = result.signatures?.length ? failedStartCode : error.code;
     return { code, sentence: asSentence(error.message), remedy: error.remedy ?? null, runs: 1 };
+  }
+  if (result.signatures?.length) {
+    return { code: failedStartCode, sentence: summary, remedy: null, runs: 1 };
   }
   if (faults.length > 0 && !faults.some(({ effective }) => effective) && hasPassedChecks({ checkers })) {
     return { code: noEffectCode, sentence: summary, remedy: null, runs: 1 };

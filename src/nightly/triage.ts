@@ -18,7 +18,7 @@ import { asSentence, formatList } from '../checker/verdict.ts';
 import { situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';
-import { startCrashCode } from './batch-record.ts';
+import { failedStartCode } from './batch-record.ts';
 import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
 import { accepts, currentFailures, failsJob, formatStates, nextFailures, refOf, systemOf } from './failures.ts';
 import type { NightlyMetadata } from './folder.ts';
@@ -35,7 +35,7 @@ import type {
 } from './nightly-record.ts';
 import { countRuns, formatVariant } from './recent-nightlies.ts';
 import type { TestCase } from './scheduler.ts';
-import { blameStartCrashes, describeAbandoned, excuseRuns } from './unchecked-runs.ts';
+import { blameFailedStarts, describeAbandoned, excuseRuns } from './unchecked-runs.ts';
 
 /**
  * Summarizes a nightly run's results and groups its failures. The result depends only on the
@@ -51,7 +51,7 @@ export function triage(
   accept: readonly Acceptance[] = [],
 ): NightlyRecord {
   // A crash during startup counts as a failure if the system could start on an earlier night.
-  const allBatches = storedBatches.map((batch) => blameStartCrashes(batch, testCases, before));
+  const allBatches = storedBatches.map((batch) => blameFailedStarts(batch, testCases, before));
   const { batches, excused } = excuseRuns(testCases, allBatches);
   const tests = testCases
     .map((test) => summarizeTest(test, batches))
@@ -210,7 +210,7 @@ export function isUnknownTest(
  */
 function isAbort({ code }: InconclusiveReason): boolean {
   return [
-    startCrashCode,
+    failedStartCode,
     'simulation-failed',
     'internal',
     'did-not-yield',

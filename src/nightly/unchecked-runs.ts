@@ -4,7 +4,7 @@
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';
 import { runOptions } from '../controller/spec/run-options.ts';
-import { type BatchRecord, noEffectCode, startCrashCode } from './batch-record.ts';
+import { type BatchRecord, failedStartCode, noEffectCode } from './batch-record.ts';
 import { systemOf } from './failures.ts';
 import type { Ledger } from './ledger.ts';
 import { maxInconclusiveStreak, type TestCase } from './scheduler.ts';
@@ -48,21 +48,21 @@ export function describeAbandoned({ name }: TestCase, allBatches: readonly Batch
 }
 
 /**
- * Counts a crash during startup as an invalid run, if the system has started successfully on an
- * earlier night. Otherwise the run stays inconclusive, because the user's definition of the system
- * may be wrong.
+ * Counts a crash during startup, or the lack of a first leader, as an invalid run, if the system
+ * has started successfully on an earlier night. Otherwise the run stays inconclusive, because the
+ * user's definition of the system may be wrong.
  */
-export function blameStartCrashes(batch: BatchRecord, tests: readonly TestCase[], ledger: Ledger): BatchRecord {
+export function blameFailedStarts(batch: BatchRecord, tests: readonly TestCase[], ledger: Ledger): BatchRecord {
   const test = tests.find(({ name }) => name === batch.test);
-  // Signatures identify failures. A run without a verdict has one only if it crashed at startup.
-  const crashes = batch.runs.filter(({ valid, signatures }) => valid === 'unknown' && signatures.length > 0);
+  // Signatures identify failures. A run without a verdict has one only if its start failed.
+  const failed = batch.runs.filter(({ valid, signatures }) => valid === 'unknown' && signatures.length > 0);
   const hasStarted = (system: string): boolean =>
     ledger.nights.some(({ passedWorkloads }) => Object.hasOwn(passedWorkloads, system)) ||
     ledger.failures.some((failure) => failure.system === system);
-  if (test === undefined || crashes.length === 0 || !hasStarted(systemOf(test))) {
+  if (test === undefined || failed.length === 0 || !hasStarted(systemOf(test))) {
     return batch;
   }
-  const blamed = crashes.map((run) => {
+  const blamed = failed.map((run) => {
     const args = argsOf(
       runOptions,
       parseOptions(runOptions, { workload: run.workload || undefined, ...test.options, seed: run.seed }),
@@ -71,9 +71,9 @@ export function blameStartCrashes(batch: BatchRecord, tests: readonly TestCase[]
   });
   return {
     ...batch,
-    invalid: batch.invalid + crashes.length,
-    runs: [...blamed, ...batch.runs.filter((run) => !crashes.includes(run))],
-    inconclusive: batch.inconclusive.filter(({ code }) => code !== startCrashCode),
+    invalid: batch.invalid + failed.length,
+    runs: [...blamed, ...batch.runs.filter((run) => !failed.includes(run))],
+    inconclusive: batch.inconclusive.filter(({ code }) => code !== failedStartCode),
   };
 }
 

@@ -5,6 +5,7 @@ import { shrinkPath } from '../../src/api/shrink/shrink.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { runInProcess } from '../cli/command-line.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
+import { moduleOf, withService } from '../support/tiny-service.ts';
 
 const files = {
   'package.json': '{ "type": "module" }',
@@ -39,3 +40,25 @@ it('two bugs keep their signatures in untraced, stored and shrunk runs', { tags:
     expect(shrunk).toMatchObject({ run: { signatures } });
   });
 });
+
+it.each([
+  ['count > 15', 'not prepared', 'nodes-serve'],
+  ['count > 15 && count % 2', 'no free connection', 'load'],
+])(
+  'a failure to recover (%s) is named by its condition and error',
+  { tags: 'integration' },
+  async (fails, error, condition) => {
+    const server = `let count = 0;
+require('node:http').createServer((_, response) => {
+  count++;
+  if (${fails}) response.writeHead(500).end('${error} for request ' + count);
+  else response.end(String(count));
+}).listen(process.env.PORT);`;
+    await withService({ 'server.cjs': server, 'system.ts': moduleOf("kind: 'replicated'") }, async (args) => {
+      const { stdout } = await runInProcess([...args, ...'--rate 30 --recovery-timeout 2s --json'.split(' ')]);
+      expect(JSON.parse(stdout).signatures).toMatchObject([
+        { id: `liveness: ${condition}: status 500, "${error} for request #"` },
+      ]);
+    });
+  },
+);

@@ -79,7 +79,23 @@ describe('the signatures of a run', () => {
     ],
     ['omit a stuck replica after a loss', [at('lost', 1, 3), at('not-converged', 9)], ['loss in set']],
     ['omit a stall after a crash', [crash(1), at('no-recovery', 9)], ['crash: Error: down']],
-    ['keep a stall before a crash', [crash(9), at('no-progress', 1)], ['crash: Error: down', 'liveness']],
+    ['keep a stall before a crash', [crash(9), at('no-progress', 1)], ['crash: Error: down', 'liveness: no-progress']],
+    [
+      'name the unmet condition and its error, and omit the pause before it',
+      [
+        at('no-progress', 1),
+        { ...at('no-recovery', 9), details: { condition: 'load', error: 'status 503, n2 is full' } },
+      ],
+      ['liveness: load: status 503, # is full'],
+    ],
+    ['name a loss as in containers', [at('premature-ack', 1), at('lost', 3, 9)], ['loss in set']],
+    ['name a stale read alike, whichever rule finds it', [at('current-leader', 1)], ['staleness in set']],
+    ['do so before clients notice it', [at('premature-ack', 1)], ['loss in set']],
+    [
+      'tell the violations of one rule apart',
+      [at('premature-ack', 1), at('failed-but-delivered', 3)],
+      ['failed-but-delivered in set'],
+    ],
     ['name a check that failed without an anomaly', [], ['check: mine in set']],
   ])('%s', (_, anomalies, ids) => {
     expect(idsOf(anomalies)).toEqual(ids);

@@ -5,7 +5,7 @@ import { simulateRun } from '../../src/controller/simulation.ts';
 import { readTestRecord } from '../../src/controller/store/run-folder.ts';
 import { raft } from '../../src/node/raft.ts';
 import { run } from '../cli/command-line.ts';
-import { withService } from '../support/tiny-service.ts';
+import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
 
 const signatures = [{ severity: 'crash', sentence: expect.stringContaining('no shards') }];
 
@@ -25,5 +25,27 @@ it("that of a user's system is bad usage with a signature, also in a swarm", { t
     const result = JSON.parse(single.stdout);
     expect(result).toMatchObject({ valid: 'unknown', signatures });
     expect(JSON.parse(swarm.stdout).notValid[0].signatures).toMatchObject([{ id: result.signatures[0].id }]);
+  });
+});
+
+const noLeader = [{ id: 'liveness: no-leader' }];
+
+it('built-in nodes that elect no leader make the run invalid', async () => {
+  const { options } = readTestRecord(join(import.meta.dirname, 'stored-runs/stale-read'));
+  // No election timer fires that soon.
+  const { results, operations } = await simulateRun({ ...options, recoveryTimeoutMs: 1 }, { system: raft });
+  expect(results.valid).toBe(false);
+  expect(signaturesOf(options, results, operations)).toMatchObject(noLeader);
+});
+
+it("those of a user's system make it unknown, with their output", { tags: 'integration' }, async () => {
+  const files = {
+    'system.ts': moduleOf('status: async () => ({ isLeader: false })'),
+    'server.cjs': serverOf('console.log("no peers");'),
+  };
+  await withService(files, async (args) => {
+    const { status, stdout } = await run([...args, '--json']);
+    expect(status).toBe(2);
+    expect(JSON.parse(stdout)).toMatchObject({ summary: expect.stringContaining('no peers'), signatures: noLeader });
   });
 });

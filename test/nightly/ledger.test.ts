@@ -146,12 +146,16 @@ describe('a failure', () => {
       expect(record(folder, 1, [{ runs }]).failures.map(({ example }) => example?.seed)).toEqual([0, 1]);
     }));
 
-  it('can be a crash at the start, once the system has started before', () =>
+  it.each([
+    ['a crash', { error: { code: 'any', message: 'n1 exited' } }],
+    ['no leader', { summary: 'No leader was elected.' }],
+  ])('can be %s at the start, once the system has started before', (_, result) =>
     withDirectory(async (folder) => {
-      const exit = summarizeBatch({ error: { code: 'any', message: 'n1 exited' }, signatures: [crash] }, swarm, '');
+      const exit = summarizeBatch({ ...result, signatures: [crash] }, swarm, '');
       const nights = [exit, passes(1), exit].map((outcome, index) => record(folder, index + 1, [outcome]));
       expect(nights.map(({ valid }) => valid)).toEqual(['unknown', true, false]);
-    }));
+    }),
+  );
 });
 
 describe('an issue', () => {

@@ -2,9 +2,12 @@
 // wait. The history adds since when, and after which fault.
 
 import { formatElapsed } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
+import type { HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { FailingOperation, Gap } from '../../history/settlement.ts';
+import { mask } from '../mask.ts';
 import type { Anomaly, FaultRecord } from '../verdict.ts';
 import { type Request, requestsOf } from './failed-requests.ts';
 import { extractFaults, mayHaveEffect } from './faults.ts';
@@ -18,7 +21,7 @@ import { noticedFaults } from './timeline.ts';
 export const declinedAdvice = "If this is a normal response, have the client throw `new Refused(reason, 'declined')`.";
 
 /** `event` is the `settle` event that has the gap. */
-export function toAnomaly(gap: Gap, event: Operation, history: readonly Operation[]): Anomaly {
+export function toAnomaly(gap: Gap, event: HarnessEvent<'settle'>, history: readonly Operation[]): Anomaly {
   const { kind = 'no-recovery', nodes, details, failing, silentMs } = gap;
   const sentences = [gap.sentence];
   const operations = [event.index];
@@ -33,7 +36,36 @@ export function toAnomaly(gap: Gap, event: Operation, history: readonly Operatio
     sentences.push(...describeOnset(failures[0], history), `The last error: ${failing.message}.`, ...advice);
     operations.unshift(...(last === undefined ? [] : [last.index]));
   }
-  return { kind, sentence: sentences.join(' '), operations, nodes, ...(details && { details }) };
+  const anomaly = { kind, sentence: sentences.join(' '), operations, nodes, ...(details && { details }) };
+  if (gap.kind !== undefined) {
+    return anomaly;
+  }
+  const error = commonestError(gap, event, history);
+  return { ...anomaly, details: { condition: event.value.condition, ...(error && { error }), ...details } };
+}
+
+/** The messages of these errors vary with the backend, the timeout or the nodes that were tried. */
+const selfExplainingCodes = ['timeout', 'connection-lost', 'connection-refused', 'no-leader'];
+
+/**
+ * Returns the error that the gap's nodes gave most often during the wait. It identifies the failure
+ * across runs, whereas the last error, and the request that got it, depend on the seed.
+ */
+function commonestError(
+  { nodes = [], failing }: Gap,
+  { index, time = 0, value }: HarnessEvent<'settle'>,
+  history: readonly Operation[],
+): string | undefined {
+  const errors = requestsOf(history.slice(0, index))
+    .filter(({ outcome, beginNs }) => !isServed(outcome) && beginNs >= time - value.durationNs)
+    .filter(({ invocation, node }) => nodes.includes(node) || nodes.includes(invocation.node ?? node))
+    .filter(({ invocation }) => failing === undefined || invocation.f === failing.f)
+    .flatMap(({ completion }) => completion.error ?? [])
+    .map(({ code, message, request = '' }) =>
+      selfExplainingCodes.includes(code) ? code : message.replace(request, '').replace(/^[:\s]+/, ''),
+    );
+  const groups = [...groupBy(errors, mask).values()];
+  return groups.sort((a, b) => b.length - a.length)[0]?.[0];
 }
 
 /**

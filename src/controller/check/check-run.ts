@@ -28,8 +28,9 @@ import { checkReplicas } from '../../checker/health/replicas.ts';
 import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from '../../checker/health/settle.ts';
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
+import { mask } from '../../checker/mask.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
-import { type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
+import { asSentence, type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -39,7 +40,6 @@ import type { Workload } from '../../workload/workload.ts';
 import { commonRules, rulesOf } from '../kinds.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
-import { mask } from '../signature.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
@@ -57,10 +57,32 @@ interface CheckRunOptions extends Pick<Definitions, 'workload'>, ResourceLimits 
 type Check = Checker | CheckerResult | false | null | undefined;
 
 /** Checks a run, and returns the contents of its `results.json`. */
-export function checkRun(
+export function checkRun(spec: RunSpec, history: readonly Operation[], options: CheckRunOptions = {}): Results {
+  return waitsOf('startup', history).length > 0
+    ? checkFailedStart(history, options)
+    : checkStartedRun(spec, history, options);
+}
+
+/** No client has sent anything, so only the nodes' own evidence can add to the verdict. */
+function checkFailedStart(history: readonly Operation[], { crashOrigins }: CheckRunOptions): Results {
+  const startup = checkSettled('startup', history);
+  const logs = lastEvent(history, 'node-logs')?.value;
+  const checkers = applicable({
+    protocol: lastEvent(history, 'broken-rule') && checkProtocol,
+    crashes: checkCrashes(history, crashOrigins),
+    logs: logs && checkLogMatches(logs),
+    startup,
+  });
+  const results = analyzeHistory(history, checkers);
+  return results.valid === false
+    ? results
+    : { ...results, summary: asSentence(startup.reason), quotedCheckers: ['startup'] };
+}
+
+function checkStartedRun(
   spec: RunSpec,
   history: readonly Operation[],
-  { crashOrigins, serverErrors, workload, ...limits }: CheckRunOptions = {},
+  { crashOrigins, serverErrors, workload, ...limits }: CheckRunOptions,
 ): Results {
   const machine = new MachineLoad(history, delayToleranceOf(spec));
   const requests = requestsOf(history);

@@ -21,9 +21,12 @@ import { StatusRules } from '../monitors/status-rules.ts';
 import type { RunContext } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
 import { requireWorkingClients } from '../settle/nodes-serve.ts';
+import { settle } from '../settle/settle.ts';
 import { crashSignaturesOf } from '../signature.ts';
 import { StartupCrashError } from '../startup-crash.ts';
-import { electionTimesOut, measureClockOffsets, noLeaderError, requireProbes } from './startup-checks.ts';
+import { collectEvidence } from './evidence.ts';
+import { electionFailed, electionTimesOut, measureClockOffsets, requireProbes } from './startup-checks.ts';
+
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
   options,
@@ -45,7 +48,8 @@ export function requireInjectable({
 
 /**
  * Starts the nodes, waits for a leader, and begins the history. Resolves to false if the run is
- * already over, because a node crashed at its start or the user interrupted it.
+ * already over, because a node crashed at its start, none became the leader, or the user
+ * interrupted it.
  */
 export async function startCluster(run: Run): Promise<boolean> {
   const { cluster, options, interrupt, machine } = run;
@@ -67,14 +71,12 @@ export async function startCluster(run: Run): Promise<boolean> {
     // Wait for the probe (src/probe) in each node, which reports the node's status.
     await requireProbes(run);
   }
-  if (cluster.system.status !== undefined) {
-    const isLeaderless = await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt);
-    // If a node has already crashed or violated an invariant, continue, so that the verdict reports
-    // it.
-    if (isLeaderless && !run.hasEarlyEvents) {
-      throw await noLeaderError(cluster);
-    }
-  }
+  // If a node has already crashed or violated an invariant, continue, so that the verdict reports
+  // it.
+  const isLeaderless =
+    cluster.system.status !== undefined &&
+    (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt)) &&
+    !run.hasEarlyEvents;
   if (interrupt.requested) {
     return false;
   }
@@ -82,7 +84,11 @@ export async function startCluster(run: Run): Promise<boolean> {
   // Traces use the nodes' clocks, so measure how far each is from the run's clock.
   const offsets = await measureClockOffsets(cluster);
   run.beginHistory({ metadata, ...offsets });
-  return true;
+  if (isLeaderless) {
+    await settle(run, [electionFailed(run)]);
+    await collectEvidence(run);
+  }
+  return !isLeaderless;
 }
 
 /**

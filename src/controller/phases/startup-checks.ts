@@ -1,14 +1,17 @@
 // The requests that a run sends to its nodes before its history begins.
 
-import { asChaosError, ChaosError } from '../../base/errors.ts';
+import { asChaosError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
+import { redact } from '../../base/secrets/secrets.ts';
+import { asSentence, lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { fetchSetup, requireProbeable } from '../../system/raft-library.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { LoadMonitor } from '../monitors/load-monitor.ts';
 import type { ClockOffsets } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
+import type { Condition, Poll } from '../settle/settle.ts';
 
 /** Generous enough for a busy machine. It matters only if a probe does not respond. */
 const probeTimeoutMs = 5000;
@@ -52,17 +55,32 @@ export async function electionTimesOut(
   return leader === null && !interrupt.requested && !machine.wasOverloaded;
 }
 
-export async function noLeaderError(cluster: Cluster): Promise<ChaosError> {
-  const responses = servingNodes(cluster).map((node) =>
-    cluster.view.request(node).then(
-      () => `${node} is not the leader`,
-      (thrown: unknown) => asChaosError(thrown, node).message,
-    ),
+/**
+ * The result of a wait for the first leader that has timed out. As with a crash at the start, only
+ * the built-in system is blamed, because a user's may just be misconfigured.
+ */
+export function electionFailed({ cluster, options }: Run): Condition {
+  const timeoutMs = options.recoveryTimeoutMs;
+  const poll = async (): Promise<Poll> => {
+    const nodes = servingNodes(cluster);
+    const states = await Promise.all(nodes.map((node) => describeNode(cluster, node)));
+    const summary = `no leader was elected within ${timeoutMs / 1000} s of the start`;
+    const gaps = [{ kind: 'no-leader', sentence: `${asSentence(summary)} ${states.join('. ')}.`, nodes }];
+    const advice =
+      "the setup may be wrong: check the system's `status` and the peers' addresses, or raise --recovery-timeout";
+    const doubt = options.system.module === null ? undefined : [advice, ...states].join('. ');
+    return { gaps, summary, doubt, evidence: 'certain', isLast: true };
+  };
+  return { name: 'first-leader', check: 'startup', timeoutMs, poll };
+}
+
+async function describeNode(cluster: Cluster, node: string): Promise<string> {
+  const state = await cluster.view.request(node).then(
+    () => `${node} did not lead`,
+    (thrown: unknown) => asChaosError(thrown, node).message,
   );
-  const statuses = (await Promise.all(responses)).join('; ');
-  return new ChaosError('no-leader', `timed out waiting for a leader: ${statuses}`, {
-    remedy: 'No fault had been injected yet. Check the node logs in the run folder.',
-  });
+  const line = lastOutputLine(await cluster.lastOutput(node).catch(() => ''));
+  return redact(`${state}; ${line === null ? 'it printed nothing' : `its last output: ${line}`}`);
 }
 
 /**

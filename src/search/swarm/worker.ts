@@ -60,7 +60,7 @@ export interface SwarmRun {
   readonly anomalies: readonly { readonly kind: string; readonly sentence: string }[];
   /**
    * The signatures that identify the run's failures across runs, the most severe first. Empty
-   * unless the run is invalid or a node crashed at startup.
+   * unless the run is invalid or its start failed.
    */
   readonly signatures: readonly Signature[];
   /** The hash of the run's history. Empty if the harness failed. */

@@ -35,7 +35,13 @@ it('stops at a stuck condition, whose gaps become anomalies', async () => {
   const { run, clock, history } = fakeRun();
   await clock.drive(settle(run, [reachesNine(() => 1), reachesNine(() => expect.unreachable())]));
   expect(checkSettled('replicas', history).anomalies).toEqual([
-    { kind: 'no-recovery', sentence: 'n2 is at 1.', nodes: ['n2'], operations: [1] },
+    {
+      kind: 'no-recovery',
+      sentence: 'n2 is at 1.',
+      nodes: ['n2'],
+      operations: [1],
+      details: { condition: reachesNine(() => 1).name },
+    },
   ]);
 });
 
