@@ -8,14 +8,18 @@
 //   oooooooooo             oooooooooxxoxxx   so it may be here, where a queue takes time to fill
 //   oo                     oxxoxxxoxxoxxxx   the baseline is too short to tell
 //
-// Failures that no load explains need no baseline.
+// The system is blamed only if it fails again after a rest, in which queues drain and rate limits
+// refill. That takes the same load if the baseline has shown a loss, and otherwise single
+// operations, which no load explains. Passing either retest leaves the verdict unknown.
 
 import { formatCount, plural } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
+import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import type { FailedRequest } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
+import { rulesOf } from '../kinds.ts';
 import type { Call } from '../monitors/call-monitor.ts';
-import { routesOf } from './streak.ts';
+import type { Run } from '../run-state.ts';
+import { classify } from './classify.ts';
 
 /** An operation that was either served or has failed. Tolerated errors are neither. */
 export interface Attempt {
@@ -26,83 +30,111 @@ export interface Attempt {
 /** What chance alone produces more often than this proves nothing. A swarm has many runs. */
 const maxChance = 1e-5;
 const tooManyRequests = 429;
-const serviceUnavailable = 503;
+const minRestMs = 5000;
+const retestPauseMs = 100;
+/** A system that fails one operation in ten passes this many once in 500 tries. */
+const singleCount = 100;
 
 const lowerLoad = 'lower --rate or --concurrency, or declare normal errors in `expectedErrors`';
 
 /**
- * Says why the load may have caused the failures of the closing phase, and what to do. Returns
- * undefined if the system is to blame. Both lists are in the order of completion. Failures before
- * `lastingFromNs` prove nothing, since the system may still have been recovering.
+ * Says why the load may have caused the failures among the closing phase's `calls`, and what to do.
+ * Resolves to undefined if the system is to blame. Failures before `lastingFromNs` prove nothing,
+ * since the system may still have been recovering.
  */
-export function doubtAboutLoad(
-  baseline: readonly Attempt[],
-  closing: readonly Attempt[],
+export async function doubtAboutLoad(
+  run: Run,
+  calls: readonly Call[],
   lastingFromNs: number,
-  mayComeFromLoad: (failure: FailedRequest) => boolean,
-): string | undefined {
+): Promise<string | undefined> {
+  const baseline = attemptsOf(run, run.calls.baseline);
+  const closing = attemptsOf(run, calls);
   const recent = closing.filter(({ call }) => call.beginNs > lastingFromNs);
   const failures = recent.flatMap(({ failure }) => failure ?? []);
-  const unexplained = failures.filter((failure) => !mayComeFromLoad(failure) || hasFailedAlone(failure, closing));
-  if (unexplained.length >= minLateFailures) {
+  const { mayComeFromLoad } = rulesOf(run.options.system.kind);
+  if (failures.filter((failure) => !mayComeFromLoad(failure)).length >= minLateFailures) {
     return undefined;
   }
-  // A quota may last for longer than any baseline.
+  // A quota may last for longer than any baseline or rest.
   if (failures.every(({ status }) => status === tooManyRequests)) {
     return `the system says that it gets too many requests: ${lowerLoad}`;
   }
 
-  // A system may fail while it warms up, so only the end of the baseline must be clean.
+  // A system may fail while it warms up, so only the second half of the baseline must be clean.
   const cleanCount = streakSizes(baseline).at(-1)!;
-  const chance = chanceOfSeries(1 - failures.length / recent.length, cleanCount);
-  const longestSince = streakSizes(closing).reduce((a, b) => Math.max(a, b));
-  if ((chance < maxChance && cleanCount > 2 * longestSince) || hasDeadRoute(baseline, closing)) {
-    return undefined;
+  if (cleanCount < baseline.length / 2 && !isAnyKindDead(closing)) {
+    const share = `${formatCount(countFailures(baseline))} of ${plural(baseline.length, 'operation')}`;
+    return `${share} had failed even before any fault: ${lowerLoad}`;
   }
 
-  const failedCount = countFailures(baseline);
-  return failedCount > 0
-    ? `${formatCount(failedCount)} of ${plural(baseline.length, 'operation')} had failed even before any fault: ${lowerLoad}`
-    : `with ${plural(cleanCount, 'operation')} before any fault, it is not known whether the system can bear this load: start the faults later (from=), ${lowerLoad}`;
+  await rest(run);
+  const failingNodes = [...new Set(recent.flatMap(({ call, failure }) => (failure === null ? [] : call.node)))];
+  const hasLoss = showsLoss(cleanCount, closing) && (await failsUnderLoad(run, cleanCount / 2));
+  return hasLoss || (await failsOneByOne(run, failingNodes))
+    ? undefined
+    : `with ${plural(cleanCount, 'operation')} before any fault, it is not known whether the system can bear this load: start the faults later (at= or from=), ${lowerLoad}`;
 }
 
-/**
- * Whether no other operation was in flight, so that there was no conflict and no queue. A timeout,
- * a 503 or an unknown error may still come from a slow kind of request or a rate limit. But those
- * let some operations of the same kind through.
- */
-function hasFailedAlone(failure: FailedRequest, attempts: readonly Attempt[]): boolean {
-  const { kind, status, beginNs, endNs, invocation } = failure;
-  const inFlight = attempts.filter(({ call }) => call.beginNs <= endNs && beginNs <= call.endNs);
-  if (inFlight.length > 1 || status === tooManyRequests) {
-    return false;
+/** Whether a streak of `cleanCount` operations is beyond a system that behaves as in `closing`. */
+export function showsLoss(cleanCount: number, closing: readonly Attempt[]): boolean {
+  const chance = chanceOfSeries(1 - countFailures(closing) / closing.length, cleanCount);
+  // Failures may come in bursts, which makes long streaks likelier than that.
+  return chance < maxChance && streakSizes(closing).every((size) => 2 * size < cleanCount);
+}
+
+/** Whether a node has served no operation of some kind. An overload would let a few through. */
+function isAnyKindDead(attempts: readonly Attempt[]): boolean {
+  const routeOf = ({ call }: Attempt) => `${call.f} on ${call.node}`;
+  const served = new Set(attempts.filter(({ failure }) => failure === null).map(routeOf));
+  return attempts.filter((attempt) => !served.has(routeOf(attempt))).length >= minLateFailures;
+}
+
+/** Sends nothing for as long as the baseline lasted, but at most for the recovery timeout. */
+async function rest({ cluster, calls, options, interrupt }: Run): Promise<void> {
+  const baselineMs = ((calls.baseline.at(-1)?.endNs ?? 0) - (calls.baseline[0]?.beginNs ?? 0)) / 1e6;
+  const end = deadlineAfter(cluster.clock, Math.min(options.recoveryTimeoutMs, Math.max(minRestMs, baselineMs)));
+  while (!end.isExpired() && !interrupt.requested) {
+    await sleep(cluster.clock, retestPauseMs);
   }
-  const alike = attempts.filter(({ call }) => call.f === invocation.f && call.node === invocation.node);
-  const isPlainError = kind === 'connection' || (kind === 'status' && status !== serviceUnavailable);
-  return isPlainError || countFailures(alike) === alike.length;
 }
 
-/**
- * Whether a route, or the whole system, had no failure in the baseline and has served nothing
- * since, far more often than the other routes' share of failures explains.
- */
-function hasDeadRoute(baseline: readonly Attempt[], closing: readonly Attempt[]): boolean {
-  const routesWithAll = ({ call }: Attempt) => ['all', `all on ${call.node}`, ...routesOf(call)];
-  const failedBefore = new Set(baseline.filter(({ failure }) => failure !== null).flatMap(routesWithAll));
-  const attemptsByRoute = new Map<string, Attempt[]>();
-  for (const attempt of closing) {
-    for (const route of new Set(routesWithAll(attempt))) {
-      addToList(attemptsByRoute, route, attempt);
+async function failsUnderLoad(run: Run, count: number): Promise<boolean> {
+  run.clients.resume({ nodes: run.requiredNodes, eagerCount: 0 });
+  const hasFailed = await failsWithin(run, count);
+  await run.clients.stop();
+  return hasFailed;
+}
+
+function failsOneByOne(run: Run, nodes: readonly string[]): Promise<boolean> {
+  let sentCount = 0;
+  return failsWithin(run, singleCount, () => {
+    run.clients.resume({ nodes: [nodes[sentCount++ % nodes.length]!], eagerCount: 1 });
+    return run.clients.stop();
+  });
+}
+
+/** Whether `minLateFailures` of the next `count` operations fail. Calls `send` while it waits. */
+async function failsWithin(run: Run, count: number, send?: () => Promise<void>): Promise<boolean> {
+  const { recoveryTimeoutMs, opTimeoutMs } = run.options;
+  const deadline = run.machine.deadline(recoveryTimeoutMs + minLateFailures * opTimeoutMs[1]);
+  const attempts: Attempt[] = [];
+  const unsubscribe = run.calls.subscribe((call) => attempts.push(...attemptsOf(run, [call])));
+  const hasFailed = () => countFailures(attempts.slice(0, count)) >= minLateFailures;
+  while (!hasFailed() && attempts.length < count && !deadline.isExpired() && !run.interrupt.requested) {
+    await send?.();
+    await sleep(run.cluster.clock, retestPauseMs);
+  }
+  unsubscribe();
+  return hasFailed();
+}
+
+function attemptsOf(run: Run, calls: readonly Call[]): Attempt[] {
+  return calls.flatMap<Attempt>((call) => {
+    const result = classify(run, call);
+    if (result.kind === 'failed') {
+      return { call, failure: result.failure };
     }
-  }
-
-  const failedCount = countFailures(closing);
-  return [...attemptsByRoute].some(([route, attempts]) => {
-    const count = attempts.length;
-    // Laplace's rule of succession, which gives one half if there are no other attempts.
-    const shareElsewhere = (failedCount - count + 1) / (closing.length - count + 2);
-    const isDead = countFailures(attempts) === count && !failedBefore.has(route);
-    return isDead && chanceOfSeries(shareElsewhere, count) < maxChance;
+    return result.kind === 'served' ? { call, failure: null } : [];
   });
 }
 

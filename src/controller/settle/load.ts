@@ -10,14 +10,14 @@
 
 import { plural } from '../../base/format.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
-import { redact } from '../../base/secrets/secrets.ts';
-import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
+import type { FailedRequest } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
 import type { ClosingLoad } from '../clients/clients.ts';
 import { rulesOf } from '../kinds.ts';
 import type { Call } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { type Attempt, doubtAboutLoad } from './baseline.ts';
+import { doubtAboutLoad } from './baseline.ts';
+import { classify } from './classify.ts';
 import { describeFailures } from './failures.ts';
 import { requireWorkingHarness } from './harness.ts';
 import { type Condition, inDoubt, type Poll } from './settle.ts';
@@ -218,10 +218,10 @@ class StreakSearch implements ClosingLoad {
       const run = this.#run;
       const recentNs = this.#beginNs + (run.options.recoveryTimeoutMs / 2) * 1e6;
       const isRecent = ({ beginNs }: Call) => beginNs > recentNs;
-      const { mayComeFromLoad } = rulesOf(run.options.system.kind);
-      const baseline = attemptsOf(run, run.calls.baseline);
-      const doubt = doubtAboutLoad(baseline, attemptsOf(run, this.#calls), recentNs, mayComeFromLoad);
-      return { ...(await this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent))), doubt };
+      const failed = await this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
+      const doubt = await doubtAboutLoad(run, this.#calls, recentNs);
+      // A doubt leaves no gap, so that the later phases can still find a lost write.
+      return doubt === undefined ? failed : { gaps: [], doubt: `${failed.summary}, but ${doubt}` };
     }
     const unserved = this.#streak.unservedCalls(this.#nowNs);
     if (unserved.length > 0) {
@@ -246,59 +246,4 @@ class StreakSearch implements ClosingLoad {
     await requireWorkingHarness(this.#run);
     return describeFailures(failures, calls, durationNs, 'load without faults');
   }
-}
-
-type CallResult =
-  | { readonly kind: 'served' | 'unsent' }
-  | { readonly kind: 'failed'; readonly failure: FailedRequest }
-  | { readonly kind: 'tolerated'; readonly isDeclared: boolean; readonly dependsOnOthers: boolean };
-
-/**
- * A *tolerated* error neither adds to a streak nor restarts it. Errors are tolerated if the system
- * declares them in `expectedErrors`, if other clients may have caused them, for example by holding
- * a lock, or if the server closed an idle connection.
- */
-function classify(run: Run, call: Call): CallResult {
-  const { completion, outcome } = call;
-  if (outcome !== 'failed') {
-    return { kind: outcome === 'unsent' ? outcome : 'served' };
-  }
-  const failure = toFailedRequest(run, call);
-  const isDeclared = isExpected(failure, run.options.system.expectedErrors);
-  // Some normal refusals, such as "session expired", are recorded as `info`. To recognize them,
-  // classify the error as if it were a `fail`.
-  const isRefusal = run.traits.outcomeOf({ ...completion, type: 'fail' }) === 'declined';
-  const dependsOnOthers = isRefusal || (failure.kind === 'timeout' && failure.mayBlock);
-
-  // A declared error counts as served, unless it is a timeout, a connection error or has an HTTP
-  // status.
-  if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
-    return { kind: 'served' };
-  }
-  const isTolerated = isDeclared || dependsOnOthers || completion.error?.idleConnection;
-  return isTolerated ? { kind: 'tolerated', isDeclared, dependsOnOthers } : { kind: 'failed', failure };
-}
-
-function attemptsOf(run: Run, calls: readonly Call[]): Attempt[] {
-  return calls.flatMap<Attempt>((call) => {
-    const result = classify(run, call);
-    if (result.kind === 'failed') {
-      return { call, failure: result.failure };
-    }
-    return result.kind === 'served' ? { call, failure: null } : [];
-  });
-}
-
-function toFailedRequest({ cluster, options, traits }: Run, call: Call): FailedRequest {
-  const { invocation, completion, node } = call;
-  const request = {
-    ...call,
-    invocation: { ...invocation, index: 0 },
-    completion: { ...completion, index: 0 },
-    node: completion.node ?? node,
-    mayBlock: traits.mayBlock(invocation),
-  };
-  // `expectedErrors` may also match the server's side of an error, such as what it logged.
-  const serverErrors = options.system.expectedErrors.length > 0 ? cluster.inspector?.serverErrors(0) : undefined;
-  return failedRequests([request], serverErrors, redact)[0]!;
 }

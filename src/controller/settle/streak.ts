@@ -138,6 +138,6 @@ export class Streak {
   }
 }
 
-export function routesOf({ f, node, keys }: Call): string[] {
+function routesOf({ f, node, keys }: Call): string[] {
   return [f, `${f} on ${node}`, ...keys.map((key) => `${f} of ${key}`)];
 }

@@ -118,7 +118,13 @@ describe('a correct store', () => {
   });
 
   it('gets no verdict if it could not bear the load even before the fault', async () => {
-    const { valid, checkers } = await runStore('ok-conflicts', { workload: 'unique-ids' });
+    const { valid, checkers, operations } = await runStore('ok-conflicts', { workload: 'unique-ids' });
     expect([valid, checkers['recovery']?.reason]).toEqual(['unknown', expect.stringContaining('lower --rate')]);
+    expect(operations.map(({ f }) => f)).toContain('final-restart');
+  });
+
+  it('is not blamed for a rate limit that it reached only after the fault', async () => {
+    const request = { workload: 'unique-ids', timeLimitMs: 14_000, nemeses: ['pause:at=8:for=0.5'] };
+    expect((await runStore('ok-rate-limit', request, { kind: 'replicated' })).valid).toBe('unknown');
   });
 });

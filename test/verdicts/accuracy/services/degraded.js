@@ -92,7 +92,27 @@ async function query(poolSize) {
   busyConnections--;
 }
 
+const bucketSize = 80;
+let tokens = bucketSize;
+
+/** Allows a long burst, and then 12 requests a second. */
+function takeToken() {
+  if (tokens === 0) {
+    throw httpError(503);
+  }
+  tokens--;
+}
+
+if (style === 'ok-rate-limit') {
+  setInterval(() => {
+    tokens = Math.min(bucketSize, tokens + 3);
+  }, 250);
+}
+
 async function handle(name, args) {
+  if (style === 'ok-rate-limit') {
+    takeToken();
+  }
   if (style === 'ok-conflicts') {
     await lockBriefly();
   }
