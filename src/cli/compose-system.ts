@@ -6,6 +6,7 @@ import { basename, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { UsageError } from '../base/errors.ts';
 import { type Fields, isRecord, isTexts } from '../base/value-checks.ts';
+import type { SystemKind } from '../system/kind.ts';
 
 /** The standard Compose file names, in docker-compose's lookup order. */
 export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'] as const;
@@ -16,7 +17,12 @@ export const composeFiles = ['compose.yaml', 'compose.yml', 'docker-compose.yml'
  * also marks the services that clients do not talk to, such as a database, as dependencies.
  * Services with a profile and one-shot services are skipped.
  */
-export function generateSystemSource(path: string, source: string, environment: NodeJS.ProcessEnv): string {
+export function generateSystemSource(
+  path: string,
+  source: string,
+  environment: NodeJS.ProcessEnv,
+  kind: SystemKind,
+): string {
   const { name, services } = parseCompose(path, source, environment);
   const frontends = guessFrontends(services);
   const dependencies = services.filter((service) => !frontends.includes(service));
@@ -32,6 +38,7 @@ export function generateSystemSource(path: string, source: string, environment: 
 /** The services of ${basename(path)}. Start them first: docker-compose up -d */
 export default defineSystem({
   name: ${quote(systemName)},
+  kind: ${quote(kind)},
   image: { compose: ${quote(name)}, services: ${nodeList} },
 ${dependenciesField(dependencies)}
   // The port inside the containers${portCaveat}.

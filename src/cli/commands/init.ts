@@ -1,32 +1,45 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { UsageError, writeError } from '../../base/errors.ts';
 import { configFiles } from '../../base/options.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
+import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import { composeFiles, generateSystemSource } from '../compose-system.ts';
 import { Terminal } from '../terminal.ts';
 
 const systemFile = 'system.ts';
 const configFile = 'raft-chaos.config.ts';
 
+/** What each kind's starter defines, and the files that it needs besides its module. */
+const starters = {
+  service: { example: 'a small shop', files: ['example-service.mjs'] },
+  replicated: { example: 'etcd', files: [] },
+} as const;
+
+const kindHelp = 'a service, such as a web application, or a replicated system, such as etcd';
+
 export function configure(command: Command): void {
-  command.action(() => {
+  // A service gets more checks, so a user who does not choose loses none.
+  command.addOption(new Option('--kind <kind>', kindHelp).choices(systemKinds).default('service'));
+  command.action(({ kind }: { readonly kind: SystemKind }) => {
     const terminal = new Terminal();
-    const existing = [...configFiles, systemFile].filter((name) => existsSync(name));
+    // In a Compose project, the system is its services. Elsewhere it is an example to adapt.
+    const compose = composeFiles.find((name) => existsSync(name));
+    const examples = compose === undefined ? starters[kind].files : [];
+    const existing = [...configFiles, systemFile, ...examples].filter((name) => existsSync(name));
     if (existing.length > 0) {
       throw new UsageError('file-exists', `refusing to overwrite ${existing.join(', ')}`, {
         remedy: 'Rename the existing files, or run init in another directory. No files were written.',
       });
     }
 
-    // In a Compose project, the system is its services. Elsewhere it is an example to adapt.
-    const compose = composeFiles.find((name) => existsSync(name));
     const system =
       compose === undefined
-        ? readTemplate(systemFile)
-        : generateSystemSource(compose, readFileSync(compose, 'utf8'), process.env);
-    const files = { [configFile]: readTemplate(configFile), [systemFile]: system };
+        ? readTemplate(`${kind}.ts`)
+        : generateSystemSource(compose, readFileSync(compose, 'utf8'), process.env, kind);
+    const copies = [configFile, ...examples].map((name) => [name, readTemplate(name)] as const);
+    const files = { ...Object.fromEntries(copies), [systemFile]: system };
 
     for (const [name, text] of Object.entries(files)) {
       try {
@@ -38,9 +51,14 @@ export function configure(command: Command): void {
     }
     terminal.print(
       compose === undefined
-        ? 'system.ts defines etcd as an example. Adapt it to your system, then test it with `raft-chaos run`.'
+        ? `system.ts defines ${starters[kind].example} as an example. Adapt it to your system, then test it with \`raft-chaos run\`.`
         : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, start the project, then test it with \`raft-chaos run\`.`,
     );
+    if (command.getOptionValueSource('kind') === 'default') {
+      terminal.print(
+        'It is tested as a service. For a cluster of replicas, such as etcd, delete these files and run `raft-chaos init --kind replicated`.',
+      );
+    }
   });
 }
 

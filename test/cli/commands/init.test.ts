@@ -9,7 +9,7 @@ const packageDirectory = join(import.meta.dirname, '../../..');
 
 it('writes a configuration and a system, and never overwrites files', { tags: 'integration' }, async () => {
   await withDirectory(async (directory) => {
-    const first = await run(['init'], {}, directory);
+    const first = await run(['init', '--kind', 'replicated'], {}, directory);
     expect(first).toMatchObject({ status: 0, stderr: '' });
     expect(first.stdout).toContain('wrote system.ts');
     expect(readdirSync(directory).sort()).toEqual(['raft-chaos.config.ts', 'system.ts']);
@@ -18,6 +18,15 @@ it('writes a configuration and a system, and never overwrites files', { tags: 'i
     expect(second.status).toBe(254);
     expect(second.stderr).toContain('refusing to overwrite raft-chaos.config.ts, system.ts');
     expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toBe('mine');
+  });
+});
+
+it('by default writes a service that passes its checks', { tags: 'integration' }, async () => {
+  await withDirectory(async (directory) => {
+    expect((await run(['init'], {}, directory)).stdout).toContain('--kind replicated');
+    const { status, stdout, stderr } = await run('run --backend sim --seed 1 --rate 10'.split(' '), {}, directory);
+    expect(status, stdout + stderr).toBe(0);
+    expect(readFileSync(join(directory, 'runs/latest/test.json'), 'utf8')).toContain('"kind": "service"');
   });
 });
 
@@ -44,6 +53,7 @@ it('generates a system definition from a Compose file', async () => {
     const { definition: system } = await loadSystem(join(directory, 'system.ts'));
     expect(system).toMatchObject({
       name: 'shop',
+      kind: 'service',
       image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'] },
       dependencies: { db: { survives: ['kill'] } },
       port: 3000,
@@ -66,7 +76,7 @@ it.each([
   ],
   ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
 ])('without depends_on, detects a dependency by %s', (_by, services, written) => {
-  expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {})).toContain(written);
+  expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {}, 'service')).toContain(written);
 });
 
 it.each([
@@ -74,9 +84,9 @@ it.each([
   ['has custom settings', 'image: postgres, command: -c fsync=off'],
   ['is not durable by default', 'image: redis'],
 ])('does not let faults kill a database that %s', (_why, fields) => {
-  expect(generateSystemSource('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {})).toContain(
-    "'db': {},",
-  );
+  expect(
+    generateSystemSource('compose.yaml', `services: { api: { build: . }, db: { ${fields} } }`, {}, 'service'),
+  ).toContain("'db': {},");
 });
 
 it('reports an invalid Compose file, and writes nothing', async () => {

@@ -6,7 +6,8 @@ import { defineSystem, type TestedNode } from 'raft-chaos';
  */
 export default defineSystem({
   name: 'my-system',
-  // Or 'service', if the nodes are no replicas of each other and must never fail without a fault.
+  // Replicas may fail requests without a fault, as during an election. For an application that must
+  // not, start from `raft-chaos init --kind service`, which gets more checks.
   kind: 'replicated',
   nodes: 3,
 
