@@ -41,7 +41,7 @@ export interface ClusterChanges<Options extends string = string> {
   /**
    * Removes `member` by a request to `node`, which is the leader if the system's `status` function
    * reports a leader. With this action, the `membership` nemesis replaces nodes: it removes a
-   * member, wipes its disk, calls `addMember`, and starts the member with `NodeDescriptor.joins`
+   * member, calls `addMember`, wipes its disk, and starts the member with `NodeDescriptor.joins`
    * set, which tells it to join the existing cluster.
    *
    * The member may be running or down. Each call has 3 seconds and may be retried, so the function
@@ -50,8 +50,9 @@ export interface ClusterChanges<Options extends string = string> {
    */
   readonly removeMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
   /**
-   * Adds a wiped `member`, which starts afterwards. Calls may be retried, so the function must also
-   * resolve if the member has already been added. Omit this action if new nodes join by themselves.
+   * Adds a removed `member`, which starts afterwards. Calls may be retried, so the function must
+   * also resolve if the member has already been added. Omit this action if new nodes join by
+   * themselves.
    */
   readonly addMember?: (node: TestedNode, member: NodeDescriptor, cluster: ClusterInfo<Options>) => Promise<unknown>;
   readonly transferLeadership?: (

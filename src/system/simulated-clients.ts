@@ -18,7 +18,10 @@ export interface SimulatedSystem extends SystemDefinition {
 
 /** The clients of a simulated system. Their code runs in virtual time. */
 export interface SimulatedClients {
-  /** These fields replace those of the definition. Their functions run on the clients' machine. */
+  /**
+   * These fields replace those of the definition. Their functions, except `simulate`, run on the
+   * clients' machine.
+   */
   readonly system: Partial<SystemDefinition>;
   /**
    * Sends the clients' HTTP requests to the nodes. Null if the nodes do not serve HTTP, but receive

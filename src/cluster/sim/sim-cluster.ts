@@ -434,7 +434,7 @@ export class SimCluster implements Cluster {
     const { system } = this.#options;
     const program: SimulatedProgram = {
       node: name,
-      system: programOf(system, name),
+      system: this.#options.nodes.includes(name) ? this.system : programOf(system, name),
       plan: () => this.plan,
       random: this.#random,
       serverKind: this.#options.servers?.[name],

@@ -1,11 +1,11 @@
 // The fault `membership:shape=wipe` replaces a node as operators do. Injecting the fault removes
-// the node from the cluster and erases its data. Healing adds the node again, and starts it with
+// the node from the cluster. Healing adds the node again, erases its data, and starts it with
 // the instruction to join the running cluster instead of bootstrapping a new one.
 //
 // Requests may be refused or time out, so each step is repeated until it succeeds. The invariants:
 //
 // - A node is wiped only after its removal has been confirmed while it was down.
-// - It then stays down until it has been added again, even if another fault tries to restart it.
+// - It stays down from its removal until it has been added again, even if another fault tries to restart it.
 // - One node is replaced at a time. If other faults keep a replacement from finishing, it is
 //   continued before the next replacement, or in the recovery phase.
 
@@ -166,9 +166,10 @@ class Replacement {
   async #attemptStep(): Promise<void> {
     const { node, step } = this;
     if (step === 'remove' && (await this.#request('removeMember'))) {
-      await this.#maintenance.wipe(node);
-      this.#enter('add', 'removed and wiped');
+      this.#enter('add', 'removed');
     } else if (step === 'add' && (await this.#request('addMember'))) {
+      // A wipe creates the new container, whose command may need an id that `addMember` has got.
+      await this.#maintenance.wipe(node);
       this.#maintenance.heldDown.delete(node);
       await this.#cluster.restart(node);
       this.#enter('join', 'started on an empty disk');

@@ -92,6 +92,10 @@ function start(system: SystemDefinition, module: SystemModule | null, machine: S
   return program === undefined ? startFunction(system, module, machine) : startProgram(system, program, machine);
 }
 
+function isJoining({ node, cluster }: SimulatedMachine): boolean {
+  return cluster.nodes.some(({ name, joins }) => name === node && joins);
+}
+
 /** How long a dependency without a TCP port must stay up to count as started, in milliseconds. */
 const portlessStartMs = 500;
 
@@ -101,7 +105,7 @@ const portlessStartMs = 500;
  */
 async function startProgram(system: ReturnType<typeof programOf>, file: string, machine: HookedMachine): Promise<void> {
   const { node: name, cluster, incarnation } = machine;
-  const joins = cluster.nodes.some((each) => each.name === name && each.joins);
+  const joins = isJoining(machine);
   const node = { name, host: name, ...(joins && { joins }) };
   const environment = programEnvironment(system, node, cluster);
   validateEnvironment(machine, environment);
@@ -214,8 +218,19 @@ async function startClients(
   staysConnected: () => boolean,
 ): Promise<SimulatedClients> {
   const { program, loadedSystem } = await loadSystemModule(machine, definition, module);
+  // `addMember` runs in this copy of the module, so only this copy knows a replacement's id.
+  const { command, environment, files } = loadedSystem;
+  const joining = {
+    ...definition,
+    ...(command && { command }),
+    ...(environment && { environment }),
+    ...(files && { files }),
+  };
   return {
-    system: bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)),
+    system: {
+      ...bindSystemFunctions(loadedSystem, createProcessRunner(program.process, clock)),
+      simulate: (node) => start(isJoining(node) ? joining : definition, module, node),
+    },
     http: definition.program === undefined ? null : createHttpClient(program, clock, staysConnected),
     callerClock: () => (isCurrentProcess(program.process) ? machine.clock : clock),
   };

@@ -5,7 +5,7 @@ import { runMirrors } from './mirrors.ts';
 
 const replaceN3 = 'membership:nodes=n3:at=1:for=1';
 
-it('keeps a wiped node down until it is added, although another fault restarts it', async () => {
+it('starts a replacement only when it has been added, with its new id, although another fault restarts it', async () => {
   const { valid, evidence } = await runMirrors('replaced', 'ok-plain', `${replaceN3},kill:nodes=n3:at=1.3:for=0.2`);
   expect([valid, evidence]).toEqual([true, expect.stringContaining('has joined')]);
 });

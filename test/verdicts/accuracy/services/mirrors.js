@@ -6,7 +6,7 @@ import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serve } from './serve.js';
 
-const { STYLE, NODE_NAME, NODES, PORT, JOINS } = process.env;
+const { STYLE, NODE_NAME, NODES, PORT, JOINS, ID } = process.env;
 const peers = NODES.split(',').filter((node) => node !== NODE_NAME);
 const records = new Set();
 const readText = (path) => (existsSync(path) ? readFileSync(path, 'utf8') : '');
@@ -40,7 +40,7 @@ if (existsSync('/data/quarantine')) {
 const skipped = new Set();
 if (JOINS === 'true' && !existsSync('/data/joined')) {
   for (const peer of peers) {
-    if (records.size > 0 || !(await call(peer, 'membership', NODE_NAME)).isMember) {
+    if (!ID || records.size > 0 || !(await call(peer, 'membership', NODE_NAME)).isMember) {
       process.stdout.write('joined out of turn\n');
     }
   }
