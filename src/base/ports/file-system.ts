@@ -113,12 +113,18 @@ export interface FileSystem {
    * path exists, or if it was provided earlier and has since been removed.
    */
   provide(path: string, image: DiskImage): void;
+  /**
+   * Returns a file's contents, without delay or faults. Returns null if there is no such file, or
+   * if it is an unchanged copy of the real file at the same path.
+   */
+  ownContent(path: string): Uint8Array | null;
 }
 
 /**
  * A file or directory that exists on a simulated disk from the start. Its contents are loaded
- * lazily.
+ * lazily. `origin` is its path on the real disk, if it is a copy.
  */
-export type DiskImage =
+export type DiskImage = { readonly origin?: string | undefined } & (
   | { readonly kind: 'file'; readonly size: () => number; readonly read: () => Uint8Array }
-  | { readonly kind: 'directory'; readonly list: () => readonly (readonly [name: string, image: DiskImage])[] };
+  | { readonly kind: 'directory'; readonly list: () => readonly (readonly [name: string, image: DiskImage])[] }
+);

@@ -4,19 +4,29 @@
 // evaluates its own copy, with its own globals and built-in modules. Only resolved paths and
 // compiled code (program-source.ts) are shared. An ES module has been translated to a function that
 // fills `exports`: an asynchronous one for `import`, and a synchronous one for `require`.
+//
+// Modules come from the real disk, except those that were written to the machine's simulated disk.
 
 import { realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
-import { basename, dirname, join, sep } from 'node:path';
+import { basename, dirname, join, resolve as resolvePath, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { errorCode } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
+import type { FileSystem } from '../../base/ports/file-system.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { type BuiltinChanges, findAssignedBuiltins } from './builtin-changes.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames, type SimGlobals } from './globals.ts';
 import type { Preloads } from './node-options.ts';
-import { getCompiledCode, getSource, loadJson } from './program-source.ts';
+import {
+  compileWritten,
+  getCompiledCode,
+  getSource,
+  loadJson,
+  type ProgramSource,
+  parseSource,
+} from './program-source.ts';
 import { typeScriptLine } from './source-maps.ts';
 import { transpiler } from './transpile.ts';
 
@@ -41,6 +51,7 @@ interface AsyncLoad {
 
 export interface ModuleLoaderOptions {
   readonly globals: SimGlobals;
+  readonly files: Pick<FileSystem, 'ownContent'>;
   /** Hides this process's changes to built-in objects, such as prototypes, from other processes. */
   readonly builtinChanges: BuiltinChanges;
   /**
@@ -130,6 +141,13 @@ function resolveFile(id: string, importer: string, condition: Condition): string
   }
 }
 
+/** The files that a path may mean, in Node's order. The name of a package has none. */
+function candidateFiles(id: string, importer: string): readonly string[] {
+  const path = id.startsWith('file:') ? fileURLToPath(id) : id;
+  const suffixes = /^\.{0,2}(\/|$)/.test(path) ? ['', '.js', '.json', '/index.js', '/index.json'] : [];
+  return suffixes.map((suffix) => resolvePath(dirname(importer), path) + suffix);
+}
+
 /** Returns undefined if `import` would find no file. */
 function resolveByImportRules(id: string, importer: string): string | undefined {
   const parentURL = pathToFileURL(importer).href;
@@ -143,6 +161,8 @@ export class ModuleLoader {
   readonly #modules: Record<string, ProgramModule> = Object.create(null);
   /** The modules whose asynchronous loading has begun. They stay here after it has finished. */
   readonly #asyncLoads = new Map<string, AsyncLoad>();
+  /** What each module was loaded from. The program may have changed or removed the file since. */
+  readonly #sources = new Map<string, ProgramSource>();
   readonly #namespaces = new WeakMap<object, object>();
   /**
    * A copy of `require.extensions`, so that a program's hooks do not reach the real `require`. The
@@ -192,7 +212,7 @@ export class ModuleLoader {
 
     const file = realpathSync(path);
     this.#mainFile = file;
-    if (!getSource(file).isAsync) {
+    if (!this.#sourceOf(file).isAsync) {
       return this.#loadSync(file, null);
     }
     await this.#startLoading(file).done;
@@ -217,7 +237,7 @@ export class ModuleLoader {
     const file = this.#resolve(id, importer, 'import');
     const exports = this.#loadSync(file, null);
     // The exports of an ES module or TypeScript file are a namespace already.
-    const hasNamespace = this.#modules[file] !== undefined && !isJsonOrAddOn(file) && getSource(file).hasNamespace;
+    const hasNamespace = this.#modules[file] !== undefined && !isJsonOrAddOn(file) && this.#sourceOf(file).hasNamespace;
     return hasNamespace ? exports : this.#namespaceOf(exports, importer);
   }
 
@@ -230,7 +250,7 @@ export class ModuleLoader {
       return this.#importSync(id, importer);
     }
     const file = this.#resolve(id, importer, 'import');
-    const isAsync = !this.#options.providedModules?.has(file) && !isJsonOrAddOn(file) && getSource(file).isAsync;
+    const isAsync = !this.#options.providedModules?.has(file) && !isJsonOrAddOn(file) && this.#sourceOf(file).isAsync;
     const wasLoadedSync = file in this.#modules && !this.#asyncLoads.has(file);
     if (!isAsync || wasLoadedSync) {
       return this.#importSync(id, importer);
@@ -299,9 +319,34 @@ export class ModuleLoader {
   }
 
   #resolve(id: string, importer: string, condition: Condition): string {
-    return getOrCreate(getModuleInfo(importer).resolvedImports[condition], id, () =>
-      runAsHarness(() => resolveFile(id, importer, condition)),
-    );
+    try {
+      return getOrCreate(getModuleInfo(importer).resolvedImports[condition], id, () =>
+        runAsHarness(() => resolveFile(id, importer, condition)),
+      );
+    } catch (error) {
+      const written = candidateFiles(id, importer).find(
+        (file) => file in this.#modules || this.#writtenText(file) !== null,
+      );
+      if (written === undefined) {
+        throw error;
+      }
+      return written;
+    }
+  }
+
+  /** Returns null unless the simulated disk has its own version of the file. */
+  #writtenText(file: string): string | null {
+    const content = this.#options.files.ownContent(file);
+    return content && new TextDecoder().decode(content);
+  }
+
+  #sourceOf(file: string): ProgramSource {
+    const loaded = this.#modules[file] && this.#sources.get(file);
+    if (loaded !== undefined) {
+      return loaded;
+    }
+    const written = this.#writtenText(file);
+    return written === null ? getSource(file) : parseSource(file, written);
   }
 
   #loadSync(file: string, parent: ProgramModule | null): unknown {
@@ -341,7 +386,8 @@ export class ModuleLoader {
     try {
       let result: unknown;
       if (file.endsWith('.json')) {
-        module.exports = loadJson(file);
+        const written = this.#writtenText(file);
+        module.exports = written === null ? loadJson(file) : JSON.parse(written);
       } else {
         result = this.#runCode(module, require, mustBeSync);
       }
@@ -354,18 +400,29 @@ export class ModuleLoader {
     }
   }
 
-  #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
-    const { filename, path, exports } = module;
-    const { globals, reached, builtinChanges } = this.#options;
-    const info = getModuleInfo(filename);
+  #compile(file: string, mustBeSync: boolean): ReturnType<typeof getCompiledCode> {
+    const { builtinChanges } = this.#options;
+    const written = this.#writtenText(file);
+    const source = written === null ? getSource(file) : parseSource(file, written);
+    this.#sources.set(file, source);
+    if (written !== null) {
+      builtinChanges.watchModule(findAssignedBuiltins(source.text));
+      return compileWritten(file, source, mustBeSync);
+    }
+
+    const info = getModuleInfo(file);
     // The user's code is instrumented for coverage even if `reached` is null. A seed then executes
     // exactly the same code when it is run alone as it does in a swarm, which measures coverage.
-    const factory = getCompiledCode(filename, { mustBeSync, isInstrumented: info.isUserCode });
-    const code = factory(...globalNames.map((name) => globals[name]));
-
-    info.assignedBuiltins ??= info.isUserCode ? findAssignedBuiltins(getSource(filename).text) : [];
+    const factory = getCompiledCode(file, { mustBeSync, isInstrumented: info.isUserCode });
+    info.assignedBuiltins ??= info.isUserCode ? findAssignedBuiltins(source.text) : [];
     builtinChanges.watchModule(info.assignedBuiltins);
+    return factory;
+  }
 
+  #runCode(module: ProgramModule, require: NodeJS.Require, mustBeSync: boolean): unknown {
+    const { filename, path, exports } = module;
+    const { globals, reached } = this.#options;
+    const code = this.#compile(filename, mustBeSync)(...globalNames.map((name) => globals[name]));
     const report = createCoverageReporter(filename, reached);
 
     const importModule = staggerImports((id, names) => this.import(id, filename, Array.isArray(names) ? names : []));
@@ -397,7 +454,7 @@ export class ModuleLoader {
   #namespaceOf(exports: unknown, importer: string): unknown {
     const isTranspiled = (exports as { readonly __esModule?: unknown } | null | undefined)?.__esModule === true;
     // Under TypeScript's `esModuleInterop`, a module compiled from an ES module is not wrapped.
-    if (isTranspiled && importer in this.#modules && getSource(importer).usesEsModuleInterop) {
+    if (isTranspiled && importer in this.#modules && this.#sourceOf(importer).usesEsModuleInterop) {
       return exports;
     }
     const isObject = (typeof exports === 'object' && exports !== null) || typeof exports === 'function';

@@ -44,12 +44,12 @@ function createDiskImage(folder: string): DiskImage {
       // directory are skipped to avoid infinite recursion.
       const stats = statSync(path, { throwIfNoEntry: false });
       if (stats?.isFile() === true) {
-        images.push([name, { kind: 'file', size: () => stats.size, read: () => readFileSync(path) }]);
+        images.push([name, { kind: 'file', origin: path, size: () => stats.size, read: () => readFileSync(path) }]);
       } else if (stats?.isDirectory() === true && !path.startsWith(realpathSync(path) + sep)) {
         images.push([name, createDiskImage(path)]);
       }
     }
     return images;
   };
-  return { kind: 'directory', list };
+  return { kind: 'directory', origin: folder, list };
 }

@@ -32,8 +32,8 @@ export function validateEnvironment(
 /**
  * Puts the `files` of a system's definition on a node's simulated disk, unless an earlier start has
  * done so. `folder` is the folder of the program's package, whose path in a container is /app. A
- * file under either path is an obstacle, because modules are loaded from the real disk, where the
- * file does not exist.
+ * file under either path is an obstacle, because the simulated package is a copy of the real
+ * folder, which lacks the file.
  */
 export function provideFiles(machine: HookedMachine, files: Readonly<Record<string, string>>, folder: string): void {
   for (const [path, text] of Object.entries(files)) {

@@ -69,7 +69,7 @@ const sourceCache = new Map<string, ProgramSource>();
 const codeCache = new Map<number, Map<string, ProgramCode>>();
 
 export function getSource(file: string): ProgramSource {
-  return getOrCreate(sourceCache, file, () => readSource(file));
+  return getOrCreate(sourceCache, file, () => parseSource(file, readFileSync(file, 'utf8')));
 }
 
 export function getCompiledCode(file: string, options: CompileOptions): ProgramCode {
@@ -77,7 +77,17 @@ export function getCompiledCode(file: string, options: CompileOptions): ProgramC
   const kind = 2 * Number(options.mustBeSync) + Number(options.isInstrumented);
   const cache = getOrCreate(codeCache, kind, () => new Map());
   // The compiler is harness code, so it must not run as part of the simulated process.
-  return getOrCreate(cache, file, () => runAsHarness(() => compile(file, options)));
+  return getOrCreate(cache, file, () =>
+    runAsHarness(() => compile(file, getSource(file), typeScript.compile(file), options)),
+  );
+}
+
+/**
+ * Compiles a file that exists only on a simulated disk. Its text may differ between machines and
+ * over time, so the result is not cached, and its lines do not count as coverage.
+ */
+export function compileWritten(file: string, source: ProgramSource, mustBeSync: boolean): ProgramCode {
+  return runAsHarness(() => compile(file, source, null, { mustBeSync, isInstrumented: false }));
 }
 
 const jsonFactories = new Map<string, () => unknown>();
@@ -176,8 +186,8 @@ function declaredType(file: string): ReturnType<typeof packageType> {
   return /\.c[jt]s$/.test(file) ? 'commonjs' : packageType(file);
 }
 
-function readSource(file: string): ProgramSource {
-  const text = readFileSync(file, 'utf8').replace(/^#!.*/, '');
+export function parseSource(file: string, content: string): ProgramSource {
+  const text = content.replace(/^#!.*/, '');
   const type = declaredType(file);
   const isEsModule = type === 'module' || (type === null && usesModuleSyntax.test(text));
   return {
@@ -188,9 +198,14 @@ function readSource(file: string): ProgramSource {
   };
 }
 
-function compile(filename: string, { mustBeSync, isInstrumented }: CompileOptions): ProgramCode {
-  const { text: original, hasNamespace, isAsync: allowsAwait } = getSource(filename);
-  const compiled = typeScript.compile(filename)?.replace(/^#!.*/, '');
+function compile(
+  filename: string,
+  source: ProgramSource,
+  typeScriptOutput: string | null,
+  { mustBeSync, isInstrumented }: CompileOptions,
+): ProgramCode {
+  const { text: original, hasNamespace, isAsync: allowsAwait } = source;
+  const compiled = typeScriptOutput?.replace(/^#!.*/, '');
   const text = compiled ?? original;
   const isAsync = allowsAwait && !mustBeSync;
   const isTranspiled = hasNamespace || (isInstrumented && text.length <= maxInstrumentedChars);
@@ -212,7 +227,10 @@ function compile(filename: string, { mustBeSync, isInstrumented }: CompileOption
   };
   const output = isTranspiled ? transpile(file, isInstrumented) : text;
   const { code, positions } = isTranspiled && isInstrumented ? splitPositions(output) : { code: output };
-  registerSourceMaps(filename, text, positions ?? '[]');
+  // Source maps are shared by path, so a simulated disk's version must not replace them.
+  if (source === sourceCache.get(filename)) {
+    registerSourceMaps(filename, text, positions ?? '[]');
+  }
 
   return wrapInFunction(rewriteDynamicImports(code, file), { filename, isAsync });
 }

@@ -86,6 +86,7 @@ export class Program {
     const modules: ModuleLoader = new ModuleLoader({
       globals,
       builtin,
+      files: machine.files,
       builtinChanges: simProcess.builtinChanges,
       // Code coverage for swarms: each executed block of the program is reported through the hook
       // that counts rarely reached states, under a name such as `server.ts:12`.

@@ -52,6 +52,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
 
   return {
     provide: files.provide,
+    ownContent: files.ownContent,
     callSync: (name, ...args) => {
       const call = { name, args };
       pendingCalls.add(call);

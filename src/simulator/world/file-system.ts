@@ -84,6 +84,20 @@ export class FileStore {
     });
   }
 
+  ownContent(path: string): Uint8Array | null {
+    let current: Inode | undefined = this.root;
+    let currentPath = '';
+    for (const name of splitPath(path)) {
+      current = current instanceof StoredDirectory ? current.get(name) : undefined;
+      currentPath += `/${name}`;
+      // Stopping at an untouched directory avoids listing all of node_modules.
+      if (current === undefined || current.origin === currentPath) {
+        return null;
+      }
+    }
+    return current instanceof StoredFile ? current.content() : null;
+  }
+
   /** Adds initial contents at a path, with any missing parents. Existing entries are kept. */
   provide(path: string, image: DiskImage): void {
     if (this.#preloadedPaths.has(path)) {
@@ -146,6 +160,7 @@ export function memoryFileSystem({
     callSync: (name, ...args) => runSync(operations[name](...args)),
     callAsync: (name, args, done) => runAsync(operations[name](...args), done),
     provide: (path, image) => store.provide(path, image),
+    ownContent: (path) => store.ownContent(path),
   };
 }
 

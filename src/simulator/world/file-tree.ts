@@ -42,9 +42,12 @@ export class StoredFile {
   isClean: boolean;
   /** Whether a power loss keeps a prefix of the unsynced sectors instead of a random subset. */
   preservesOrder = false;
+  /** The real file of which this is an unchanged copy. */
+  origin: string | undefined;
 
   constructor(image: FileImage | null = null) {
     this.#image = image;
+    this.origin = image?.origin;
     this.#isUnmodified = image !== null;
     this.isClean = this.#isUnmodified;
   }
@@ -77,12 +80,13 @@ export class StoredFile {
       return this.#image;
     }
     const bytes = this.content();
-    return { kind: 'file', size: () => bytes.length, read: () => bytes };
+    return { kind: 'file', origin: this.origin, size: () => bytes.length, read: () => bytes };
   }
 
   applyChange(change: FileChange): void {
     this.#loadImage();
     this.#isUnmodified = false;
+    this.origin = undefined;
     this.#cached.apply(change);
     this.#unsynced.push(change);
     this.isClean = false;
@@ -330,6 +334,11 @@ export class StoredDirectory {
 
   get changeCount(): number {
     return this.#flushedCount + this.#unsynced.length;
+  }
+
+  /** The real directory of which this is a copy, as long as nothing in it has been accessed. */
+  get origin(): string | undefined {
+    return this.#image?.origin;
   }
 
   list(): readonly string[] {

@@ -191,6 +191,31 @@ it.each([
   expect(process.cwd()).toBe(folderBefore);
 });
 
+it('loads the modules that a program has written, on its machine only', async () => {
+  const writer = `const fs = require('fs');
+    fs.writeFileSync('/data/settings.js', 'module.exports = require("./port") + 1;');
+    fs.writeFileSync('/data/port.json', '79');
+    fs.writeFileSync('/data/plugin.mjs', 'import port from "./settings.js"; export default await port;');
+    fs.renameSync('template.js', 'moved.js');
+    const before = require('./shipped');
+    fs.writeFileSync('shipped.js', 'module.exports = "new";');
+    delete require.cache[require.resolve('./shipped')];
+    const loaded = [require('/data/settings'), require('./moved'), before, require('./shipped')];
+    import('file:///data/plugin.mjs').then((plugin) => console.log(...loaded, plugin.default));`;
+  const files = {
+    'package.json': '{}',
+    'shipped.js': 'module.exports = "old";',
+    'template.js': 'module.exports = "template";',
+    'writer.js': writer,
+    'other.js': "try { require('/data/settings'); } catch ({ code }) { console.log(code, require('./shipped')); }",
+  };
+  await withProgramFiles(files, async (folder) => {
+    const output = (await runSimulated({ n1: join(folder, 'writer.js'), n2: join(folder, 'other.js') })).join('\n');
+    expect(output).toContain('80 template old new 80');
+    expect(output).toContain('MODULE_NOT_FOUND old');
+  });
+});
+
 it("keeps a program's working directory if a package replaces process.cwd between two runs", async () => {
   const main = "process.chdir('/data'); console.log(require('path').resolve('x'));";
   await withProgramFiles({ 'package.json': '{}', 'main.js': main }, async (folder) => {
