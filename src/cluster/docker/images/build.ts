@@ -78,20 +78,25 @@ function hasDockerCli(): Promise<boolean> {
   );
 }
 
+/** The variables that decide which `docker` command runs, and which engine and builder it uses. */
+const cliVariables =
+  /^(PATH|HOME|USERPROFILE|TMPDIR|SSH_AUTH_SOCK|(LD|DYLD|XDG|BUILDX|BUILDKIT)_.*|DOCKER_(HOST|CONTEXT|CONFIG|BUILDKIT|CERT_PATH|TLS|TLS_VERIFY|API_VERSION|DEFAULT_PLATFORM))$/i;
+
 async function buildWithCli({ reference, context, dockerfile, buildArgs, platform }: Build): Promise<void> {
+  // Every user of the machine can read a command line. For a build argument without a value,
+  // `docker` takes the value from its environment.
+  const hidden = Object.fromEntries(Object.entries(buildArgs).filter(([name]) => !cliVariables.test(name)));
   const args = [
     ...['build', '--force-rm', `--tag=${reference}`],
     ...(platform ? [`--platform=${platform}`] : []),
-    ...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name}=${value}`),
+    ...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name in hidden ? name : `${name}=${value}`}`),
     ...(typeof context === 'string' ? [`--file=${dockerfile}`, context] : ['-']),
   ];
   // Use the engine's own builder. Other builders can neither read nor store the engine's images.
-  const env = { ...process.env, BUILDX_BUILDER: 'default', BUILDKIT_PROGRESS: 'plain' };
+  const env = { ...process.env, ...hidden, BUILDX_BUILDER: 'default', BUILDKIT_PROGRESS: 'plain' };
   const running = run('docker', args, { env, maxBuffer: 2 ** 28 });
 
   await new Promise((resolve, reject) => {
-    // Report only the output. The error's own message includes the build arguments, which may be
-    // secret.
     running.then(resolve, ({ stdout, stderr }) => reject(new Error(failedStep(`${stdout}${stderr}`))));
     const input = running.child.stdin?.on('error', () => undefined);
     if (input && typeof context !== 'string') {
