@@ -101,11 +101,11 @@ export function isModule(name: string): boolean {
 }
 
 /**
- * Whether a cluster of this size is large enough for a built-in nemesis. A partition, for example,
+ * Whether a cluster of this size is large enough for a nemesis. A partition, for example,
  * needs at least two nodes.
  */
 export function fitsClusterSize({ name }: NemesisSpec, nodeCount: number): boolean {
-  return nodeCount > 1 || getNemesisKind(name).needsMultipleNodes !== true;
+  return nodeCount > 1 || isModule(name) || getNemesisKind(name).needsMultipleNodes !== true;
 }
 
 /** Throws a UsageError if the spec is invalid or the run is too short to fit a fault. */
