@@ -78,7 +78,12 @@ export const storedCodeOptions = {
   nemeses: {
     name: 'nemesis',
     type: codeOptions.nemeses.type,
-    description: "the modules of the run's user-defined nemeses",
+    description: "the modules of the run's user-defined nemeses, with any free text among their options",
+  },
+  systemOptions: {
+    name: 'option',
+    type: runOptions.systemOptions.type,
+    description: "confirm free text among the run's system options, or supply a secret; can be repeated",
   },
 } as const satisfies OptionTable;
 

@@ -37,7 +37,7 @@ import {
 import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { exitStatus, mergeStatuses } from './status.ts';
-import { loadStoredCode, requireNamedCode, resolveSymlinks } from './stored-code.ts';
+import { commandWith, loadStoredCode, requireNamedCode, resolveSymlinks, restoreSpec } from './stored-code.ts';
 
 /** `original` is the folder or report of the original run, and `runs` are the replays. */
 export type ReplayResult = {
@@ -76,13 +76,16 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;
   const source = resolveSymlinks(path);
-  const test = readTestToReplay(source);
-  const { spec, code } = await loadStoredCode(withKubernetes(test, values.kubernetes), values, context);
+  const test = withKubernetes(readTestToReplay(source), values.kubernetes);
+  const code = await loadStoredCode(test, values, context);
   const definitions = definitionsOf(code);
   const original = readRunToReplay(source, definitions);
+  const commandOf = commandWith('replay', source, replayOptions, values);
+  const repetition = { commandOf, values, code, faults: 'history' in original ? [] : original.faults };
+  const spec = restoreSpec(test.options, repetition, context);
 
   // Only a simulated original has the field `history`. It is an error if the file is damaged.
-  const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, spec);
+  const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, test.options);
   for (const warning of [...caveatsOf(test), ...method.warnings]) {
     context.emit({ type: 'warning', message: warning });
   }
@@ -108,10 +111,10 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const first = attemptOf('replay', replayed, replays[0]!.run);
   let search: SearchResult = { attempts: [first], stored: [] };
   if (divergedRun(original, replays) !== undefined) {
-    // `loadStoredCode` logs the environment variables that it restores. Do not log them twice.
+    // Do not warn of missing secrets twice.
     const quiet = { ...context, emit: () => {} };
     const beforeShrinking = shrunkFrom && {
-      options: (await loadStoredCode({ ...test, options: shrunkFrom.options }, values, quiet)).spec,
+      options: restoreSpec(shrunkFrom.options, repetition, quiet),
       failure: shrunkFrom.failure,
     };
     const request = { isReplay: true, runsDirectory, ...definitions };

@@ -208,6 +208,14 @@ export function formatPairs(values: Readonly<Record<string, string | number | un
   return Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : `${name}=${value}`));
 }
 
+/**
+ * Whether a value could name a program, a file or a host. Only booleans, numbers, durations and
+ * ranges such as `50ms..100ms` cannot.
+ */
+export function isFreeText(value: string): boolean {
+  return !/^(|true|false|\d+(\.\d+)?(ms|s)?(\.\.\d+(\.\d+)?(ms|s)?)?)$/.test(value);
+}
+
 export const numberOrString = v.union([v.number(), v.string()]);
 
 export function numberType(min: number, max: number): OptionType<number | string, number> {

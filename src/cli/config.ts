@@ -4,7 +4,7 @@
 import { existsSync, statSync } from 'node:fs';
 import type { Command, Option } from 'commander';
 import { UsageError, unknownNameError } from '../base/errors.ts';
-import { configFiles, envNameOf, givenTwice } from '../base/options.ts';
+import { configFiles, envNameOf, givenTwice, parseOption } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 
 /**
@@ -51,15 +51,16 @@ export function addConfigHook(program: Command): void {
 /**
  * Copies the options of the system under test (`option` in the configuration file) to environment
  * variables. Stored runs and printed commands omit the values of secret options, so repeating such
- * a run takes them from these variables.
+ * a run takes them from these variables. They also confirm a stored run's free text.
  */
 async function exportSystemOptions(configured: unknown): Promise<void> {
-  if (!isRecord(configured)) {
+  if (configured === undefined) {
     return;
   }
+  const { systemOptionsType } = await import('../controller/spec/run-options.ts');
   const { variableOfOption } = await import('../controller/spec/secret-options.ts');
-  for (const [name, value] of Object.entries(configured)) {
-    process.env[variableOfOption(name)] ||= String(value ?? '');
+  for (const [name, value] of Object.entries(parseOption('--option', systemOptionsType, configured))) {
+    process.env[variableOfOption(name)] ||= value;
   }
 }
 
@@ -96,7 +97,8 @@ function sharedConfig(config: Fields, command: string, input = ''): Fields {
 
   const applies = (name: string, value: unknown): boolean => {
     const describesTest = ['system', 'workload', 'nemesis'].includes(name);
-    return !describesTest || (isRun && [value].flat().some(isUserCode));
+    // The run has its own system options too. `exportSystemOptions` confirms the configured ones.
+    return describesTest ? isRun && [value].flat().some(isUserCode) : name !== 'option';
   };
   return Object.fromEntries(Object.entries(config).filter(([name, value]) => applies(name, value)));
 }

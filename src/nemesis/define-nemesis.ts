@@ -121,16 +121,14 @@ export function toNemesisKind(definition: NemesisDefinition): NemesisKind {
     name,
     summary,
     options: { ...targetOption, ...Object.fromEntries(summaries) },
+    userOptions,
     usesBreakpoints: () => definition.usesBreakpoints === true,
     isInjectable: ({ breakpoints }) => breakpoints !== null || !definition.usesBreakpoints,
     create: (options, context) => {
       const targets = new NodeTargets(options, name, context);
       const chosen = Object.entries(userOptions).map(([option, declared]) => {
         const value = options.get(option) ?? declared.default;
-        if (declared.values?.includes(value) === false) {
-          const remedy = `Valid values: ${declared.values.join(', ')}.`;
-          throw new UsageError('bad-nemesis', `nemesis ${name}: invalid ${option}=${value}`, { remedy });
-        }
+        validateUserOption(name, option, declared, value);
         return [option, value];
       });
       return async (cluster, first) => ({
@@ -142,10 +140,32 @@ export function toNemesisKind(definition: NemesisDefinition): NemesisKind {
   };
 }
 
+/** Throws a UsageError if an option of a user-defined nemesis does not allow the value. */
+export function validateUserOption(nemesis: string, option: string, { values }: SystemOption, value: string): void {
+  if (values?.includes(value) === false) {
+    const remedy = `Valid values: ${values.join(', ')}.`;
+    throw new UsageError('bad-nemesis', `nemesis ${nemesis}: invalid ${option}=${value}`, { remedy });
+  }
+}
+
+/** The options in the target of a user-defined fault, which may come from a stored run. */
+export function optionsOfTarget(target: FaultTarget): InjectionContext['options'] {
+  const result = v.safeParse(v.record(v.string(), v.string()), target['options'] ?? {});
+  if (result.success) {
+    return result.output;
+  }
+  throw new UsageError('bad-plan', "the options in a fault's target are not strings", {
+    remedy: 'Replay a run that was recorded by this version of raft-chaos.',
+  });
+}
+
 /** Creates a fault that calls the user's `inject` and `heal`, and observes its nodes in between. */
 function createFault(definition: NemesisDefinition, target: FaultTarget, cluster: Cluster): Fault {
   const hitNodes = targetedNodes(target, cluster);
-  const options = (target['options'] ?? {}) as InjectionContext['options'];
+  const chosen = optionsOfTarget(target);
+  const options = Object.fromEntries(
+    Object.entries(definition.options ?? {}).map(([name, declared]) => [name, chosen[name] ?? declared.default]),
+  );
   /** The effects of the user's calls of `fault.cluster`, which healing undoes. */
   const effects: FaultEffect[] = [];
   /** How many of `effects` come from `inject`. The rest come from `heal`. */

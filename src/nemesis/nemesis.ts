@@ -17,7 +17,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { Feature } from '../cluster/features.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
-import type { SystemDefinition } from '../system/definition.ts';
+import type { SystemDefinition, SystemOption } from '../system/definition.ts';
 import type { TriggerKind } from '../system/observer.ts';
 
 /** A nemesis (the part of a test that injects faults), configured with its options and schedule. */
@@ -210,6 +210,8 @@ export interface NemesisKind {
    * name, separated by colons.
    */
   readonly options: Readonly<Record<string, string>>;
+  /** The options that a user-defined nemesis declares. Its module receives their values. */
+  readonly userOptions?: Readonly<Record<string, SystemOption>>;
   /** Whether the nemesis needs more than one node. */
   readonly needsMultipleNodes?: true;
   /** Whether only a simulation can inject its faults. */

@@ -7,7 +7,9 @@
 import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import * as v from 'valibot';
 import { asChaosError, type Outcome, UsageError, writeError } from '../base/errors.ts';
+import { shellQuote, shellSplit } from '../base/escape.ts';
 import type { DirectoryLock } from '../base/ports/disk.ts';
 import { lockDirectory } from '../base/real/directory-lock.ts';
 import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folder-files.ts';
@@ -136,20 +138,49 @@ function toJsonLine(batch: BatchRecord): string {
   return `${JSON.stringify(batch)}\n`;
 }
 
+export const innerPath = v.pipe(
+  v.string(),
+  v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
+);
+
+/**
+ * The command that reproduces a run. Its first two words are replaced with `raft-chaos run`, and
+ * every argument is quoted again, so that the shell cannot be made to run anything else.
+ */
+const command = v.pipe(
+  v.string(),
+  v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
+);
+
+/** The fields of a stored `RunSummary` that users follow as links, or paste into a shell. */
+export const runReferences = {
+  shrunk: v.exactOptional(v.record(v.string(), v.nullable(innerPath))),
+  command,
+  folder: v.nullable(innerPath),
+};
+
+/** The fields of a folder that become part of paths and commands. The folder is untrusted. */
+const guardedFields = v.looseObject({
+  manifest: v.looseObject({
+    id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
+    commit: v.nullish(v.pipe(v.string(), v.hexadecimal())),
+    shard: v.looseObject({ number: v.pipe(v.number(), v.integer()) }),
+  }),
+  batches: v.array(v.looseObject({ runs: v.array(v.looseObject(runReferences)) })),
+});
+
 export function readNightly(folder: string): StoredNightly {
-  const manifest = readJsonFile<NightlyManifest>(folder, nightlyFiles.manifest);
-  // The id and the shard number are untrusted, and become part of paths that are written and
-  // removed.
-  if (!/^\w[\w.-]*$/.test(manifest.id) || !Number.isInteger(manifest.shard?.number)) {
-    throw new UsageError('not-a-nightly-run', `${join(folder, nightlyFiles.manifest)} has an invalid id or shard`, {
-      remedy: 'Restore the file, or remove its folder.',
+  const result = v.safeParse(guardedFields, {
+    manifest: readJsonFile(folder, nightlyFiles.manifest),
+    batches: readJsonLines(resolveFile(folder, nightlyFiles.batches)),
+  });
+  if (!result.success) {
+    throw new UsageError('not-a-nightly-run', `${folder} has an invalid ${v.getDotPath(result.issues[0])}`, {
+      remedy: 'Restore its files, or remove the folder.',
     });
   }
-  return {
-    folder,
-    manifest,
-    batches: dedupeBatches(readJsonLines<BatchRecord>(resolveFile(folder, nightlyFiles.batches))),
-  };
+  const { manifest, batches } = result.output as unknown as StoredNightly;
+  return { folder, manifest, batches: dedupeBatches(batches) };
 }
 
 /**

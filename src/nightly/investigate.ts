@@ -6,7 +6,7 @@ import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { readEmbeddedRun } from '../controller/store/report-data.ts';
-import { modulesOf, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
+import { modulesOf, optionsToConfirm, readTestRecord, runFiles } from '../controller/store/run-folder.ts';
 import { callInSubprocess } from './batch-process.ts';
 import type { BatchRecord } from './batch-record.ts';
 import { sightingsOf } from './failures.ts';
@@ -87,9 +87,15 @@ async function shrink(
 
   // A run's folder may be untrusted, so the API's `shrink` does not load the user modules that the
   // folder names unless they are also passed as options. We wrote this folder, so pass them.
-  const modules = Object.entries(modulesOf(readTestRecord(path).options)).filter(([, module]) => module !== null);
+  const spec = readTestRecord(path).options;
+  const modules = Object.entries(modulesOf(spec)).filter(([, module]) => module !== null);
   const runsDir = join(nightly.folder, 'runs');
-  const options = { ...Object.fromEntries(modules), budget: Math.floor(budgetMs / 1000), runsDir };
+  const options = {
+    ...Object.fromEntries(modules),
+    option: optionsToConfirm(spec),
+    budget: Math.floor(budgetMs / 1000),
+    runsDir,
+  };
 
   const result = await callInSubprocess<RunShrinkResult>({ name: 'shrink', path, options, signature }, { interrupt });
   if ('error' in result || result.run?.valid !== false) {

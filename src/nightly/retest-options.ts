@@ -1,29 +1,15 @@
 // Chooses the system options (`--option`) for a retest, which repeats a run that failed on an
 // earlier night. Options that the user sets take their values from today's configuration, because
 // the fix may be a change of configuration. The others come from the ledger, the file that records
-// failed runs. That file is untrusted, and an option can name a program or an image. So it may
-// supply only numbers, and values that the system declares, or that a scenario or a swarm would
-// choose.
+// failed runs. That file is untrusted, so its free text must be confirmed (api/stored-values.ts).
 
 import { loadRequest } from '../api/run.ts';
-import { UsageError } from '../base/errors.ts';
+import { requireConfirmedValues } from '../api/stored-values.ts';
 import { parseOptions } from '../base/options.ts';
-import { redacted } from '../base/secrets/shapes.ts';
-import { type RunRequest, resolveSpec } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { TestCase } from './scheduler.ts';
 import { systemOptionsOf } from './secret-options.ts';
-
-/** Matches numbers, durations and their ranges, such as `50ms..100ms`. */
-const numeric = /^\d+(\.\d+)?(ms|s)?(\.\.\d+(\.\d+)?(ms|s)?)?$/;
-
-/**
- * How many seeds `isDrawn` tries. One is not enough, because the stored options may have been
- * generated for a different seed.
- */
-const drawCount = 200;
 
 /**
  * Returns the options with which to repeat the failed run `stored`. This loads the modules that
@@ -39,7 +25,7 @@ export async function retestOptions(
 ): Promise<Required<Pick<TestCase, 'options' | 'configured'>>> {
   const { option, ...others } = stored;
   const values = parseOptions(runOptions, others);
-  const { module, definition } = (await loadRequest(values)).system;
+  const { definition } = (await loadRequest(values)).system;
   const test = closestTest(stored, tests, definition);
   const current = systemOptionsOf(test?.options.option);
   // Keep a stored value only if the user set that option neither then nor today. If the system has
@@ -48,22 +34,13 @@ export async function retestOptions(
     ([name]) => test === undefined || !(Object.hasOwn(current, name) || configured.includes(name)),
   );
 
-  const request = test && { ...(await loadRequest(parseOptions(runOptions, test.options))), backend: test.backend };
-  // Check that the values kept from the ledger are allowed. The built-in system, whose `module` is
-  // null, is exempt. None of its options selects code, and the values that it generates change
-  // between versions.
-  for (const [name, value] of module === null ? [] : kept) {
-    const declared = definition.options?.[name];
-    const isSafe = numeric.test(value) || [redacted, declared?.default, ...(declared?.values ?? [])].includes(value);
-    if (!isSafe && !(request && isDrawn(request, values.seed ?? 0, name, value))) {
-      throw new UsageError(
-        'bad-option',
-        `the ledger sets --option ${name} for this failure, but your nightly test does not set that option`,
-      );
-    }
-  }
   const merged = { ...Object.fromEntries(kept), ...current };
   const options = Object.keys(merged).length === 0 ? others : { ...others, option: merged };
+  await requireConfirmedValues(
+    options,
+    tests.map((each) => each.options),
+    'the ledger',
+  );
   return { options, configured: test === undefined ? configured : Object.keys(current) };
 }
 
@@ -84,11 +61,4 @@ function closestTest(stored: RunOptions, tests: readonly TestCase[], system: Sys
     ).length;
   };
   return tests.toSorted((a, b) => conflicts(a) - conflicts(b) || differences(a) - differences(b))[0];
-}
-
-/** Whether a scenario or the swarm gives an option this value. */
-function isDrawn(request: RunRequest, firstSeed: number, name: string, value: string): boolean {
-  const specOf = request.backend === 'sim' ? drawSpec : resolveSpec;
-  const seeds = Array.from({ length: drawCount }, (_, offset) => (firstSeed + offset) % 2 ** 32);
-  return seeds.some((seed) => specOf(request, seed).system.options[name] === value);
 }

@@ -12,6 +12,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { loggerOf } from '../api/progress.ts';
 import { requireNamedCode } from '../api/stored-code.ts';
+import { requireConfirmedValues } from '../api/stored-values.ts';
 import { UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { argsOf, parseOptions, withDefaults } from '../base/options.ts';
@@ -36,7 +37,7 @@ import {
 import { investigate } from './investigate.ts';
 import { checkWritable } from './ledger.ts';
 import { createManifest } from './manifest.ts';
-import { type NightlyOptions, nightlyOptions } from './options.ts';
+import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 import type { NightlyContext } from './progress.ts';
 import { BatchScheduler } from './scheduler.ts';
 import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
@@ -62,11 +63,7 @@ export async function runNightly(
   const unfinished = resume ? findUnfinished(nightlyDir) : null;
   if (unfinished !== null) {
     requireSameOptions(unfinished, options);
-    // Refuse to load a module that only the stored manifest names, and the user's options do not. A
-    // test's `queue` holds the variants of its options that its batches cycle through.
-    for (const stored of unfinished.manifest.tests.flatMap((test) => [test.options, ...(test.queue ?? [])])) {
-      requireNamedCode(stored, [defaults, options, ...(values.tests ?? [])], unfinished.folder);
-    }
+    await requireOwnTests(unfinished, [defaults, options, ...(values.tests ?? [])]);
     // Secret values were not stored, so they must come from environment variables. Throw now if one
     // is missing, because otherwise every batch would fail.
     revealOptions(withheldOptionsOf(unfinished.manifest.tests));
@@ -103,6 +100,20 @@ export async function runNightly(
     return result;
   } finally {
     unlock();
+  }
+}
+
+/** Throws a UsageError if a stored test has a module or free text that the user's options lack. */
+async function requireOwnTests(
+  { folder, manifest }: StoredNightly,
+  named: readonly (NightlyOptions | Matrix)[],
+): Promise<void> {
+  for (const { options, workload, queue = [] } of manifest.tests) {
+    // A test without a workload of its own takes those of its queue in turn.
+    for (const stored of [options, ...(workload === null ? queue : [])]) {
+      requireNamedCode(stored, named, folder);
+    }
+    await requireConfirmedValues(options, named, folder);
   }
 }
 

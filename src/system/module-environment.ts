@@ -1,10 +1,11 @@
 // A system's module may read environment variables, which then determine a simulated run as much as
 // its options do. So the variables that user code reads are recorded and stored with the run,
-// except for likely secrets, and a replay shows the module the stored values. The state is global,
-// like `process.env` itself.
+// except for likely secrets, and a replay shows the module the stored values, unless they are free
+// text. The state is global, like `process.env` itself.
 
 import process from 'node:process';
 import { UsageError } from '../base/errors.ts';
+import { isFreeText } from '../base/options.ts';
 import { isDeclaredSecret, noteSettings, redact } from '../base/secrets/secrets.ts';
 import { callStack, isUserCode } from '../base/subprocess/call-stack.ts';
 
@@ -161,14 +162,28 @@ export function recordedEnvironment(): StoredEnvironment {
   return Object.fromEntries(entries);
 }
 
+function portableVariables(stored: StoredEnvironment) {
+  // A name with `=` would set another variable in a child process.
+  return Object.entries(stored).filter(([name]) => /^\w[\w.-]*$/.test(name) && !hostVariablePattern.test(name));
+}
+
+function needsConfirmation(value: StoredEnvironment[string]): boolean {
+  return typeof value === 'string' && isFreeText(value);
+}
+
+/** Lists, as `NAME=VALUE`, the stored free text that this process's environment does not have. */
+export function unconfirmedVariables(stored: StoredEnvironment): readonly string[] {
+  return portableVariables(stored)
+    .filter(([name, value]) => needsConfirmation(value) && realEnv[name] !== value)
+    .map(([name, value]) => `${name}=${value}`);
+}
+
 /**
- * Makes the modules that are loaded from now on see the variables of a stored run. Returns a
- * message for each that differs from this process's.
+ * Makes the modules that are loaded from now on see the variables of a stored run, except for free
+ * text. Returns a message for each that differs from this process's.
  */
 export function restoreEnvironment(stored: StoredEnvironment): readonly string[] {
-  // A name with `=` would set another variable in a child process.
-  const isSafe = (name: string): boolean => !hostVariablePattern.test(name) && !name.includes('=');
-  restored = Object.fromEntries(Object.entries(stored).filter(([name]) => isSafe(name)));
+  restored = Object.fromEntries(portableVariables(stored).filter(([, value]) => !needsConfirmation(value)));
   return Object.entries(restored).flatMap(([name, value]) => {
     if (value === withheld) {
       const warning = `warning: the run read the variable ${name}, which may be a secret and was not stored. Set it again`;

@@ -22,7 +22,7 @@ function section(title: string, table: OptionTable, intro = ''): string {
 }
 
 it('docs/reference/options.md is generated from the option tables (update it with `vitest -u`)', async () => {
-  const { budgetMs, runsDir, system, workload, nemeses } = shrinkOptions;
+  const { budgetMs, runsDir, system, workload, nemeses, systemOptions } = shrinkOptions;
   const ofRaft = Object.entries(raftOptions).map(([name, option]) =>
     row(`\`${name}\``, option.summary, option.default),
   );
@@ -42,7 +42,7 @@ it('docs/reference/options.md is generated from the option tables (update it wit
     section('replay', replayOptions),
     section(
       'shrink',
-      { budgetMs, system, workload, nemeses, runsDir },
+      { budgetMs, system, workload, nemeses, systemOptions, runsDir },
       'A history file also takes the options of `check`.',
     ),
   ];

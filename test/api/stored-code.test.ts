@@ -24,6 +24,7 @@ describe('stored options', () => {
     { system: './load.ts' },
     { system: { name: 'inline', program: './other.js' } },
     { workload: './other.ts:keys=2' },
+    { workload: 'an alias' },
     { nemesis: 'kill,./other.ts' },
     { nemesis: [{ nemesis: './other.ts' }] },
     { kubernetes: 'production/b' },
@@ -36,8 +37,8 @@ it.each(['NODE_OPTIONS', 'node_options', 'NODE_OPTIONS=--title', 'NPM_CONFIG_SCR
   'the stored variable %s is not restored',
   (name) => {
     onTestFinished(() => void restoreEnvironment({}));
-    expect(restoreEnvironment({ [name]: './planted' })).toEqual([]);
-    expect(moduleEnvironment()[name]).not.toBe('./planted');
+    expect(restoreEnvironment({ [name]: '42' })).toEqual([]);
+    expect(moduleEnvironment()[name]).not.toBe('42');
   },
 );
 
@@ -94,7 +95,7 @@ describe('a module that only stored data names', { tags: 'slow' }, () => {
       expect((await runSafely(folder, `nightly merge ${night} --nightly-dir merged`)).status).toBe(1);
 
       edit(manifest, /"id": "/g, '"id": "../');
-      expect((await runSafely(folder, `nightly merge ${night}`)).stderr).toMatch(/invalid\s+id/);
+      expect((await runSafely(folder, `nightly merge ${night}`)).stderr).toMatch(/invalid\s+manifest\.id/);
 
       edit(join(folder, 'nightly-runs/ledger.json'), 'system.ts', 'planted.mjs');
       expect((await runSafely(folder, nightly)).stderr).toMatch(refusal);

@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import { expect, it } from 'vitest';
-import { loadStoredCode } from '../../src/api/stored-code.ts';
+import { loadStoredCode, restoreSpec } from '../../src/api/stored-code.ts';
 import type { UsageError } from '../../src/base/errors.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
@@ -52,7 +52,8 @@ it('replays with the default of an option that was added to the module later', a
   const stored = specOf({ ...request, systemOptions: { isolation: 'serializable' } }, 1);
   const newer = { ...database, options: { ...database.options, version: { summary: 'of the server', default: '2' } } };
   const context = { interrupt: new Interrupt(), emit: () => {} };
-  const { spec } = await loadStoredCode({ options: stored } as TestRecord, { system: newer }, context);
+  const code = await loadStoredCode({ options: stored } as TestRecord, { system: newer }, context);
+  const spec = restoreSpec(stored, { code, values: {}, commandOf: () => [] }, context);
   expect(spec.system.options).toEqual({ isolation: 'serializable', version: '2' });
 });
 

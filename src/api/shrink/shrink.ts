@@ -3,7 +3,7 @@
 // cannot be repeated, so it is shrunk by removing operations from its history (history.ts).
 
 import { statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
@@ -33,7 +33,7 @@ import {
 } from '../check/options.ts';
 import { type ShrinkOptions, shrinkOptions, storedCodeOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
-import { loadStoredCode, resolveSymlinks } from '../stored-code.ts';
+import { commandWith, loadStoredCode, resolveSymlinks, restoreSpec } from '../stored-code.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
 import { type RunShrinkResult, shrinkRun } from './run.ts';
 
@@ -163,7 +163,9 @@ async function shrinkSimulated(
 ): Promise<RunShrinkResult> {
   const { budgetMs, runsDir: runsDirectory, signature } = values;
   rejectOptions(limitOptions, values, 'a history that cannot be replayed');
-  const { spec, code } = await loadStoredCode(test, values, context);
+  const code = await loadStoredCode(test, values, context);
+  const commandOf = commandWith('shrink', stored === null ? report : dirname(report), shrinkOptions, values);
+  const spec = restoreSpec(test.options, { commandOf, values, code }, context);
   const { results, operations } = stored ?? (await simulateRun(spec, definitionsOf(code)));
   requireInvalid(`the replay of ${report}`, results);
 

@@ -32,16 +32,24 @@ function findSystem({ system }: RunSpec, loaded?: SystemDefinition): SystemDefin
 
 /**
  * Returns the definition of a run's system, without its observer if the run's options turn traces
- * off. Throws a UsageError if the run tested a user's system that has not been loaded, or if the
- * loaded system is not the one that the run tested.
+ * off. Throws like `requireSystem`.
  */
-export function systemOf(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
+export function systemOf(spec: RunSpec, definitions: Definitions): SystemDefinition {
+  const system = requireSystem(spec, definitions);
+  const { observer, ...unobserved } = system;
+  const when = observer?.traceFile?.when;
+  return when === undefined || when(spec.system.options) ? system : unobserved;
+}
+
+/**
+ * Returns a run's system without calling its module. Throws a UsageError if the run tested a user's
+ * system that has not been loaded, or if the loaded system is not the one that the run tested.
+ */
+export function requireSystem(spec: RunSpec, { system: loaded }: Definitions): SystemDefinition {
   const { name, module } = spec.system;
   const system = findSystem(spec, loaded);
   if (system?.name === name) {
-    const { observer, ...unobserved } = system;
-    const when = observer?.traceFile?.when;
-    return when === undefined || when(spec.system.options) ? system : unobserved;
+    return system;
   }
   throw new UsageError('bad-option', `the run tested ${name}${loaded === undefined ? '' : `, not ${loaded.name}`}`, {
     remedy:

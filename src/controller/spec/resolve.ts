@@ -225,7 +225,7 @@ function systemOverrides(request: RunRequest): { bug: BugPreset | undefined; ove
 }
 
 /** Returns all of a system's options. Throws a UsageError if an override is invalid. */
-function resolveSystemOptions(system: LoadedSystem, overrides: SystemOptions): SystemOptions {
+export function resolveSystemOptions(system: LoadedSystem, overrides: SystemOptions): SystemOptions {
   const { options: known = {} } = system.definition;
   for (const [name, value] of Object.entries(overrides)) {
     const option = Object.hasOwn(known, name) ? known[name] : undefined;

@@ -7,11 +7,13 @@ import { basename, dirname, join, resolve } from 'node:path';
 import type { GenericSchema, InferOutput } from 'valibot';
 import { errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
+import { formatPairs, isFreeText } from '../../base/options.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
+import { redacted } from '../../base/secrets/shapes.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
-import { isModule } from '../../nemesis/spec.ts';
+import { formatNemesis, isModule } from '../../nemesis/spec.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
@@ -161,9 +163,21 @@ export function withSafeCommand(test: TestRecord, path: string): TestRecord {
   return { ...test, traceOffsetsNs, command: command.startsWith('raft-chaos ') ? command : `# ${command}` };
 }
 
+function freeTextOf(options: Readonly<Record<string, string>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== redacted && isFreeText(value)));
+}
+
+/** The system options that a user may have to give again to repeat a run, as `NAME=VALUE`. */
+export function optionsToConfirm({ system: { module, options, overridden } }: RunSpec): string[] {
+  const chosen = Object.entries(options).filter(([name]) => module !== null && overridden.includes(name));
+  return formatPairs(freeTextOf(Object.fromEntries(chosen)));
+}
+
 /** The user's modules that a run needs, by the name of their option. */
 export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Record<string, string | null>> {
-  const nemesisModules = nemeses.map(({ name }) => name).filter(isModule);
+  const nemesisModules = nemeses
+    .filter(({ name }) => isModule(name))
+    .map(({ name, options }) => formatNemesis({ name, options: freeTextOf(options) }));
   return {
     system: system.module,
     workload: workload.module,
@@ -172,17 +186,21 @@ export function modulesOf({ system, workload, nemeses }: RunSpec): Readonly<Reco
 }
 
 /**
- * Returns the command that replays a run. If a system, workload or nemesis was passed to the API as
- * an object (*inline*), it has no path to put in a flag, so this returns an API call instead.
+ * Returns the command that replays a run, whose `spec` must be redacted. If a system, workload or
+ * nemesis was passed to the API as an object (*inline*), it has no path to put in a flag, so this
+ * returns an API call instead.
  */
 export function replayCommandOf(folder: string, spec: RunSpec): string {
   const modules = Object.entries(modulesOf(spec)).flatMap(([option, path]) => (path === null ? [] : { option, path }));
+  const pairs = optionsToConfirm(spec);
   if (modules.some(({ path }) => isInline(path))) {
-    const options = modules.map(({ option }) => option).join(', ');
+    const confirmed = pairs.length > 0 ? [`option: ${JSON.stringify(pairs)}`] : [];
+    const options = [...modules.map(({ option }) => option), ...confirmed].join(', ');
     return `replay(${JSON.stringify(folder)}, { ${options} })`;
   }
 
   const flags = modules.map(({ option, path }) => `--${option} ${shellQuote(path)}`);
+  flags.push(...pairs.map((pair) => `--option ${shellQuote(pair)}`));
   if (spec.kubernetes !== undefined) {
     flags.push(`--kubernetes ${shellQuote(spec.kubernetes)}`);
   }

@@ -372,17 +372,18 @@ class Recorder {
     this.originNs = cluster.clock.nowNs();
 
     const { options, shrunkFrom } = request;
+    const stored = redactSpec(options, systemOf(options, request));
     // `script` fixes the run's operations and faults. It cannot be passed on the command line, so
     // such a run is replayed from its folder.
     const command =
-      options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), options);
+      options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), stored);
     const startedAt = new Date().toISOString();
     this.test = {
       name: testName(request),
       runId,
       startedAt,
       command,
-      options: redactSpec(options, systemOf(options, request)),
+      options: stored,
       versions: versions(),
       cluster: {},
       traceOffsetsNs: {},

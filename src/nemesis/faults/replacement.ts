@@ -5,7 +5,7 @@
 // Requests may be refused or time out, so each step is repeated until it succeeds. The invariants:
 //
 // - A node is wiped only after its removal has been confirmed while it was down.
-// - It stays down from its removal until it has been added again, even if another fault tries to restart it.
+// - Once removed, it stays down until it is added, even if another fault tries to restart it.
 // - One node is replaced at a time. If other faults keep a replacement from finishing, it is
 //   continued before the next replacement, or in the recovery phase.
 

@@ -3,8 +3,8 @@
 // folder, and commands must be safe to paste into a shell.
 
 import * as v from 'valibot';
-import { shellQuote, shellSplit } from '../../base/escape.ts';
 import { situationKinds } from '../../search/swarm/situations.ts';
+import { innerPath, runReferences } from '../folder.ts';
 import { signatureSchema } from '../ledger.ts';
 
 const string = v.string();
@@ -12,18 +12,6 @@ const strings = v.array(string);
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const duration = v.pipe(v.number(), v.minValue(0), v.maxValue(2 ** 32));
 const timestamp = v.pipe(string, v.isoTimestamp());
-const path = v.pipe(
-  string,
-  v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
-);
-/**
- * The command that reproduces a run. Its first two words are replaced with `raft-chaos run`, and
- * every argument is quoted again, so that the shell cannot be made to run anything else.
- */
-const command = v.pipe(
-  string,
-  v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
-);
 
 /** Something that runs can cover, such as a workload, a kind of fault or a hard case. */
 const situation = v.object({ kind: v.picklist(situationKinds), name: string });
@@ -77,9 +65,7 @@ const run = v.object({
   signatures: v.array(signatureSchema),
   faults: strings,
   cause: v.exactOptional(string),
-  shrunk: v.exactOptional(v.record(v.string(), v.nullable(path))),
-  command,
-  folder: v.nullable(path),
+  ...runReferences,
 });
 
 /** The results of a group of runs of one test. `BatchRecord` documents the fields. */
@@ -104,4 +90,4 @@ const batch = v.object({
 });
 
 export const shardSchema = v.object({ manifest, batches: v.array(batch) });
-export const runFilesSchema = v.object({ path, files: v.array(v.tuple([path, string])) });
+export const runFilesSchema = v.object({ path: innerPath, files: v.array(v.tuple([innerPath, string])) });

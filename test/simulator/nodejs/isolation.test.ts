@@ -105,13 +105,12 @@ it('shows both copies of the module the same variables, and stores them for repl
   };
   return withService(files, async (args, folder) => {
     const secrets = { API_TOKEN: 'hunter2', DATABASE: 'postgres://me:hunter2@db' };
-    await runInProcess(args, { MODE: 'strict', LATE: 'late', ...secrets });
-    expect(stored(folder, 'history.jsonl')).toContain('"1 late,strict,7"');
+    await runInProcess(args, { MODE: 'strict', LATE: '42', ...secrets });
+    expect(stored(folder, 'history.jsonl')).toContain('"1 42,strict,7"');
     expect(stored(folder, 'test.json') + stored(folder, 'report.html')).not.toContain('hunter2');
-    const replayed = await run(['replay', join(folder, 'runs/latest'), ...args.slice(-4)], {
-      MODE: 'lax',
-      API_TOKEN: 'hunter2',
-    });
+    const replay = ['replay', join(folder, 'runs/latest'), ...args.slice(-4)];
+    expect((await run(replay, { MODE: 'lax' })).stderr).toContain('export MODE=strict');
+    const replayed = await run(replay, { MODE: 'strict', API_TOKEN: 'hunter2' });
     expect(replayed.stdout).toContain('1 of 1 had the same history');
     expect(replayed.stderr).toMatch(/variable DATABASE\b.*secret/);
   });

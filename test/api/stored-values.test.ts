@@ -1,0 +1,260 @@
+// @module-tag integration
+
+// Forges the fields of stored files, one at a time. The project's modules create the file `ran` if
+// they receive forged text, and so does a forged command or module if it is executed.
+
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { brotliCompressSync } from 'node:zlib';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { ChaosError } from '../../src/base/errors.ts';
+import { shellSplit } from '../../src/base/escape.ts';
+import { Interrupt } from '../../src/base/interrupt.ts';
+import { flagOf, parseOptions, withDefaults } from '../../src/base/options.ts';
+import { seededRandom } from '../../src/base/random.ts';
+import { embeddedRunTag, readEmbeddedRun } from '../../src/controller/store/report-data.ts';
+import { mergeShards } from '../../src/nightly/finalize.ts';
+import { readNightly, type StoredNightly } from '../../src/nightly/folder.ts';
+import { decodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
+import { createManifest } from '../../src/nightly/manifest.ts';
+import { nightlyOptions } from '../../src/nightly/options.ts';
+import { runInProcess, writeFiles } from '../cli/command-line.ts';
+import { scaled, testSeed } from '../support/scale.ts';
+import { moduleOf } from '../support/tiny-service.ts';
+
+const root = realpathSync(mkdtempSync(join(tmpdir(), 'raft-chaos-test-')));
+const marker = join(root, 'ran');
+/** The only folder that commands may write to. It is deep, so that an escape stays in `root`. */
+const runs = join(root, 'a/b/c/d/e/runs');
+const seed = testSeed();
+const random = seededRandom(seed);
+
+const command = `FORGED; touch ${marker}`;
+const payloads = [
+  command,
+  '../../../../FORGED',
+  join(root, 'FORGED.mjs'),
+  `--output=${root}/FORGED`,
+  'FORGED',
+  [command],
+];
+
+const tripwire = `import { writeFileSync } from 'node:fs';
+const see = (...args) => { if (JSON.stringify(args).includes('FORGED')) writeFileSync(${JSON.stringify(marker)}, ''); };`;
+const fields = `options: {
+    version: { summary: 'a choice', default: 'a', values: ['a', 'b'] },
+    label: { summary: 'free text', default: 'usual' },
+  },
+  image: (options) => { see(options); throw new Error('no image is needed'); },
+  environment: (...args) => see(args, process.env.FLAVOUR) ?? {},
+  scenarios: (options) => see(options) ?? [],
+  tuning: { validate: (options) => see(options), resolveWorkload: (name) => see(name) ?? name },`;
+const files = {
+  'package.json': '{}',
+  // Every id is the same, so every run fails.
+  'server.cjs': "require('node:http').createServer((_, response) => response.end('1')).listen(80);",
+  'system.mjs': moduleOf(fields, tripwire),
+  'fault.mjs': `${tripwire} export default { name: 'mine', options: { file: { summary: 'free text', default: 'usual' } },
+    inject: async ({ options, plan }) => see(options, plan), observe: async () => 0, hasEffect: () => true };`,
+  'FORGED.mjs': `${tripwire} see('FORGED');`,
+};
+
+const system = join(root, 'system.mjs');
+const fault = join(root, 'fault.mjs');
+const code = { system, nemesis: `${fault}:file=mine:at=0.1:for=0.1`, option: 'label=mine' };
+const nightly = {
+  ...code,
+  workload: 'unique-ids',
+  backend: 'sim',
+  timeLimit: 1,
+  rate: 10,
+  seeds: 1,
+  seed: 1,
+  budget: 600,
+} as const;
+const flagsOf = (options: object) => Object.entries(options).flatMap(([name, value]) => [flagOf(name), String(value)]);
+const readJson = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
+
+let night: StoredNightly;
+let original: string;
+let shrunk: string;
+
+beforeAll(async () => {
+  writeFiles(root, files);
+  const nightlyDir = join(root, 'nights');
+  const { status, stderr } = await runInProcess(['nightly', ...flagsOf({ ...nightly, nightlyDir })]);
+  expect(status, stderr).toBe(1);
+  night = readNightly(join(nightlyDir, readdirSync(nightlyDir).sort()[0]!));
+  const run = night.batches[0]!.runs[0]!;
+  original = join(night.folder, run.folder!);
+  shrunk = join(night.folder, Object.values(run.shrunk!)[0]!);
+}, 180_000);
+beforeEach(() => rmSync(marker, { force: true }));
+afterAll(() => rmSync(root, { recursive: true }));
+
+type Path = readonly string[];
+
+function leavesOf(value: unknown, path: Path = []): Path[] {
+  const entries = typeof value === 'object' && value !== null ? Object.entries(value) : [];
+  return entries.length === 0 ? [path] : entries.flatMap(([key, child]) => leavesOf(child, [...path, key]));
+}
+
+function forge<Document extends object>(document: Document, path: Path, payload: unknown): Document {
+  const copy = structuredClone(document);
+  const parent = path.slice(0, -1).reduce((value: object, key) => Reflect.get(value, key), copy);
+  const old = Reflect.get(parent, path.at(-1)!);
+  // In `label=mine`, forge only the value, or the parser would reject every attempt.
+  Reflect.set(parent, path.at(-1)!, /=mine/.test(old) ? old.replace('=mine', `=${payload}`) : payload);
+  return copy;
+}
+
+function outsideRuns(): string[] {
+  const paths = readdirSync(root, { recursive: true, encoding: 'utf8' }).map((name) => join(root, name));
+  return paths
+    .filter((path) => !path.startsWith(runs) && !runs.startsWith(path))
+    .map((path) => `${path} ${statSync(path).mtimeMs}`);
+}
+
+/** Tries each payload in the `risky` fields, and a sample of the other combinations. */
+async function fuzz<Document extends object>(
+  document: Document,
+  risky: RegExp,
+  use: (forged: Document, field: string) => Promise<unknown>,
+): Promise<void> {
+  const all = leavesOf(document).flatMap((path) =>
+    payloads.map((payload) => ({ path, payload, field: path.join('.') })),
+  );
+  const certain = all.filter(({ field }) => risky.test(field));
+  expect(certain).not.toEqual([]);
+  const before = outsideRuns();
+  for (const { path, payload, field } of [...certain, ...random.shuffle(all).slice(0, scaled(20))]) {
+    rmSync(runs, { recursive: true, force: true });
+    await use(forge(document, path, payload), field);
+    expect(outsideRuns(), `${field} = ${payload}, seed ${seed}`).toEqual(before);
+  }
+}
+
+function storeRun(test: object): string {
+  const folder = join(runs, 'sent');
+  cpSync(original, folder, { recursive: true });
+  writeFileSync(join(folder, 'test.json'), JSON.stringify(test));
+  return folder;
+}
+
+function storeReport(run: object): string {
+  writeFiles(runs, { 'report.html': `${embeddedRunTag}${JSON.stringify(run)}</script>` });
+  return join(runs, 'report.html');
+}
+
+const replay = (path: string, options: object = code) =>
+  runInProcess(['replay', path, ...flagsOf({ ...options, runsDir: runs })]);
+
+const plannedFault = {
+  name: 'mine-1',
+  nemesis: 'mine',
+  target: { nodes: ['n1'], options: { file: 'mine' } },
+  startNs: 0,
+  stopNs: 1,
+};
+
+it('refuses free text, and prints the command that passes it on', async () => {
+  const test = forge(readJson(original, 'test.json'), ['options', 'system', 'options', 'label'], command);
+  const { status, stderr } = await replay(storeRun(test), { system, nemesis: fault });
+  expect([status, existsSync(marker)]).toEqual([254, false]);
+  const confirmed = await runInProcess(shellSplit(/`raft-chaos (.*)`/.exec(stderr)![1]!));
+  expect([confirmed.status, existsSync(marker)]).toEqual([1, true]);
+});
+
+it("replays with a shrunk run's own command, and refuses another value", async () => {
+  const args = shellSplit(readJson(shrunk, 'test.json').command).slice(1);
+  expect((await runInProcess([...args, '--runs-dir', runs])).status).toBe(1);
+  expect((await replay(original, { ...code, option: ['version=b'] })).stderr).toContain('--option version');
+});
+
+it.each([
+  ['test.options.system.options.version', command],
+  ['test.options.nodes.0', 'FORGED'],
+  ['faults.0.target.options.file', command],
+])('refuses a Docker run with a forged %s', async (field, payload) => {
+  const run = { ...readEmbeddedRun(join(original, 'report.html')), faults: [plannedFault] };
+  Object.assign(run.test.options, { backend: 'docker', latencyUs: null });
+  const { status, stderr } = await replay(storeReport(forge(run, field.split('.'), payload)));
+  expect([status, stderr, existsSync(marker)]).toEqual([254, expect.stringContaining('FORGED'), false]);
+});
+
+it('a forged run executes nothing, and writes only runs', () =>
+  fuzz(readJson(original, 'test.json'), /^environment|\.(version|label|file|name|bug|guarantee)$/, async (test) => {
+    const folder = storeRun(test);
+    if ((await replay(folder)).status === 254) {
+      await runInProcess(['shrink', folder, ...flagsOf({ ...code, runsDir: runs, budget: 0 })]);
+    }
+  }));
+
+it('so does the forged report of a shrunk run', () => {
+  const run = forge(
+    readEmbeddedRun(join(shrunk, 'report.html')),
+    ['test', 'options', 'script', 'faults'],
+    [plannedFault],
+  );
+  return fuzz(run, /\.label$|target\.options/, (forged) => replay(storeReport(forged)));
+});
+
+it('so does a forged ledger', async () => {
+  const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...nightly, nightlyDir: runs }));
+  const planRetests = async (ledger: object) => {
+    writeFiles(runs, { 'ledger.json': JSON.stringify(ledger) });
+    const { tests } = await createManifest(
+      { options: nightly, defaults: {}, values },
+      { interrupt: new Interrupt(), emit: () => {} },
+    );
+    return tests.filter(({ failure }) => failure).map(({ options }) => options);
+  };
+  const ledger = readJson(root, 'nights/ledger.json');
+  expect(await planRetests(ledger)).not.toEqual([]);
+  await fuzz(ledger, /retests\.0\.(system|option|nemesis)|proof\.workload/, async (forged, field) =>
+    expect(JSON.stringify(await planRetests(forged)), field).not.toContain('FORGED'),
+  );
+});
+
+it('so does a forged nightly folder, when it is merged or resumed', () => {
+  const stored = { manifest: { ...night.manifest, isFinished: false }, batch: night.batches[0] };
+  return fuzz(stored, /^manifest\.(id|commit|shard\.number|tests\.0\.options)/, async ({ manifest, batch }, field) => {
+    // Without its batch, the test has yet to run.
+    const isTest = field.startsWith('manifest.tests.0.options');
+    writeFiles(runs, {
+      'sent/manifest.json': JSON.stringify(manifest),
+      'sent/batches.jsonl': isTest ? '' : `${JSON.stringify(batch)}\n`,
+    });
+    await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
+    await runInProcess(['nightly', 'merge', join(runs, 'sent'), '--nightly-dir', runs]);
+  });
+});
+
+it("so does a shard's forged log", async () => {
+  const log = {
+    run: { path: 'runs/a', files: [['test.json', '']] },
+    shard: { manifest: night.manifest, batches: night.batches },
+  };
+  const collect = async (documents: object) => {
+    const lines = Object.entries(documents).map(
+      ([name, document]) => `raft-chaos-${name} ${brotliCompressSync(JSON.stringify(document)).toString('base64')}`,
+    );
+    const shard = decodeShard(lines.join('\n'), night.manifest.shard, join(runs, 'shard'));
+    return mergeShards([shard], withDefaults(nightlyOptions, { nightlyDir: runs }));
+  };
+  expect((await collect(log)).status).toBe(1);
+  await fuzz(log, /^run\.|manifest\.(id|commit)|\.folder$/, (forged) =>
+    collect(forged).catch((error) => expect(error).toBeInstanceOf(ChaosError)),
+  );
+});
