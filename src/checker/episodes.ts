@@ -227,10 +227,10 @@ function describeOutcome(
   // A hard case stalls clients on purpose, and its `outcome` already describes the elections, so
   // neither is added. `reached` says whether it produced the situation that it aims at.
   if (hardCase !== undefined) {
-    const { reached, outcome } = hardCase;
+    const { reached, isTried, outcome } = hardCase;
     const withRepairs = [outcome, ...describeRepairs(group, during)].join('; ');
     const account = withRepairs.length <= maxOutcomeChars ? withRepairs : outcome;
-    return reached ? account : `not reached, because ${outcome}`;
+    return reached ? account : `${isTried ? 'only tried:' : 'not reached, because'} ${outcome}`;
   }
 
   const reactions = [...elections, ...describeRepairs(group, during)];

@@ -178,6 +178,8 @@ export interface HardCaseRecord {
   readonly title: string;
   /** Whether the nodes' status showed the situation. */
   readonly reached: boolean;
+  /** Set if the faults were injected, but nothing showed whether the situation arose. */
+  readonly isTried?: true | undefined;
   /** The cluster's reaction, such as `rejected`, or else why the situation was not reached. */
   readonly outcome: string;
   /** Set if the run ended during the attempt. */

@@ -92,6 +92,7 @@ export function printDigest(terminal: Terminal, run: CheckedRun): void {
     ...errorNotes(digest.errors),
     ...servers.map((server): Note => ['server', server]),
     ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
+    ...(valid === false ? [] : digest.triedCases).map((text): Note => ['only tried', text]),
     ...(valid === false ? [] : digest.missedCases).map((text): Note => ['not tested', text]),
     ...digest.warnings.map((warning): Note => ['warning', warning]),
   ]);

@@ -91,6 +91,8 @@ export interface SimulationOptions extends Definitions {
   readonly scriptedFaults?: readonly PlannedFault[];
   /** Called with the new cluster before the run starts. */
   readonly prepare?: (cluster: SimCluster) => void;
+  /** Called after the run, before the cluster stops. `originNs` is when the history began. */
+  readonly inspect?: (cluster: SimCluster, originNs: number) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener;
 }
@@ -118,7 +120,7 @@ export async function simulateUnchecked(
 
 async function simulate(
   options: RunSpec,
-  { scriptedFaults, prepare, onNextOperation, ...definitions }: SimulationOptions,
+  { scriptedFaults, prepare, inspect, onNextOperation, ...definitions }: SimulationOptions,
 ) {
   const cluster = createSimulation(options, { ...definitions, traced: false });
   const { clock } = cluster;
@@ -151,6 +153,7 @@ async function simulate(
       executeRun(context).then(resolve, reject);
     });
     await driveRun(cluster, run);
+    inspect?.(cluster, originNs);
     const output = {
       operations: writer?.written ?? [],
       historySha256: hash.digest('hex'),

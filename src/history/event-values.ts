@@ -113,6 +113,8 @@ export const hardCase = v.object({
   title: v.string(),
   /** Whether the nodes' status or the clients showed the situation. */
   reached: v.boolean(),
+  /** Set if the faults were injected, but nothing showed whether the situation arose. */
+  isTried: v.optional(v.literal(true)),
   /** Says how the cluster reacted, or else why the situation was not reached. */
   outcome: v.string(),
   /** Set if the run ended during the attempt. */

@@ -15,7 +15,7 @@ export interface Variant extends VariantName {
   readonly timeLimitMs: number;
   /** The time from the start of the load until the final reads. */
   readonly durationMs: number;
-  /** A run that goes on until its hard cases are reached may take this much longer. */
+  /** A run that goes on until its hard cases are played may take this much longer. */
   readonly maxExtensionMs: number;
 }
 

@@ -2,7 +2,7 @@
 // up. `results.json` has the full reason of every check.
 //
 // A *hard case* is a scripted sequence of faults that aims at one difficult situation, and is
-// *reached* if that situation came about. A *gap* is something that the run did not test.
+// *reached* if that situation was seen. A *gap* is something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
@@ -50,8 +50,10 @@ export interface RunDigest {
    * sums up.
    */
   readonly warnings: readonly string[];
-  /** The hard cases that were not reached, each with the reason. */
+  /** The hard cases whose situation did not arise, each with the reason. */
   readonly missedCases: readonly string[];
+  /** The hard cases whose situation may have arisen unseen, each with the reason. */
+  readonly triedCases: readonly string[];
   /** The other situations that the run left out, in a few words each. */
   readonly notTested: readonly string[];
   /** The kinds of faults that it left out. */
@@ -74,7 +76,8 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
     checks: checkLines(run),
     errors: describeErrors(results.errors, rulesOf(test.options.system.kind)),
     warnings: warningsOf(results, 'behaviour', 'unavailable-fault', 'restarts', 'coverage'),
-    missedCases: describeMissedCases(results),
+    missedCases: describeUnreached(results, 'missed'),
+    triedCases: describeUnreached(results, 'tried'),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
     notTested: test.options.script === null ? [...untestedSituations(run), ...unlistedGap] : [],
@@ -90,14 +93,16 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
 function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
+  const tried = unreachedCases(hardCases).filter(({ isTried }) => isTried).length;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
   const singleFaults = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
   const attempts = episodes.length - singleFaults.length;
   const actions = faults.filter(isPlainAction).length;
+  const retries = attempts > reached + tried ? ` in ${plural(attempts, 'attempt')}` : '';
   const parts = [
     planned > 0 &&
-      `${reached} of ${plural(planned, 'hard case')} reached${attempts > reached ? ` in ${plural(attempts, 'try', 'tries')}` : ''}`,
+      `${reached} of ${plural(planned, 'hard case')} reached${tried > 0 ? ` and ${tried} only tried` : ''}${retries}`,
     (attempts === 0 || singleFaults.length > 0) && describeFaults(singleFaults, attempts > 0 ? 'other ' : ''),
     actions > 0 && plural(actions, 'operator action'),
     elections > 0 && plural(elections, 'election'),
@@ -251,27 +256,29 @@ function countDeposedReads(operations: readonly Operation[]): number {
 }
 
 /**
- * Says why each unreached hard case was missed. It quotes the last attempt, preferring attempts
- * that did not run out of time. Cases with the same reason share a line.
+ * Returns one attempt at each case that was never reached: the last that was tried, or else the
+ * last that did not run out of time.
  */
-function describeMissedCases({ hardCases = [] }: Results): string[] {
-  const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name));
-  const attempts = new Map<string, HardCaseRecord>();
-  for (const attempt of hardCases) {
-    if (!reached.has(attempt.name) && (!attempt.isOutOfTime || !attempts.has(attempt.name))) {
-      attempts.set(attempt.name, attempt);
-    }
-  }
+function unreachedCases(hardCases: readonly HardCaseRecord[]): readonly HardCaseRecord[] {
+  return [...new Set(hardCases.map(({ name }) => name))].flatMap((name) => {
+    const attempts = hardCases.filter((attempt) => attempt.name === name);
+    const best = attempts.findLast(({ isTried }) => isTried) ?? attempts.findLast(({ isOutOfTime }) => !isOutOfTime);
+    return attempts.some(({ reached }) => reached) ? [] : (best ?? attempts[0]!);
+  });
+}
 
+/** Says why hard cases were missed, or only tried. Cases with the same reason share a line. */
+function describeUnreached({ hardCases = [] }: Results, kind: 'missed' | 'tried'): string[] {
+  const attempts = unreachedCases(hardCases).filter(({ isTried }) => kind === (isTried ? 'tried' : 'missed'));
   const titlesByReason = new Map<string, string[]>();
-  for (const { title, outcome } of attempts.values()) {
+  for (const { title, outcome } of attempts) {
     addToList(titlesByReason, outcome, `"${title}"`);
   }
   return [...titlesByReason].map(([reason, titles]) => {
     if (titles.length === 1) {
       return `the hard case ${titles[0]}, because ${reason}`;
     }
-    const isAll = reached.size === 0 && titles.length === attempts.size;
+    const isAll = titles.length === new Set(hardCases.map(({ name }) => name)).size;
     return isAll
       ? `all hard cases, because ${reason}`
       : `${titles.length} hard cases, because ${reason}: ${formatList(titles)}`;

@@ -1,6 +1,11 @@
 /** A node's self-reported status. */
 export interface NodeStatus {
   readonly isLeader: boolean;
+  /**
+   * Whether the node is asking for votes or pre-votes. Without it, most hard cases about elections
+   * count only as tried.
+   */
+  readonly isCandidate?: boolean;
   /** The leader that the node follows, if it knows one. */
   readonly leader?: string | null;
   /**

@@ -45,7 +45,11 @@ export function withRaftLibrary(system: SystemDefinition): SystemDefinition {
 
 export async function probedStatus(probe: Pick<TestedNode, 'get'>): Promise<NodeStatus> {
   const status = await probe.get<Omit<NodeStatus, 'isLeader'> & { readonly role: string }>('/status');
-  return { ...status, isLeader: status.role === 'leader' };
+  return {
+    ...status,
+    isLeader: status.role === 'leader',
+    isCandidate: ['pre-candidate', 'candidate'].includes(status.role),
+  };
 }
 
 type AddressOf = (member: NodeDescriptor) => string;

@@ -90,6 +90,7 @@ export class Raft {
   status() {
     return {
       isLeader: this.#role === 'leader',
+      isCandidate: this.#role === 'candidate',
       term: this.#term,
       commitIndex: this.#commitIndex,
       lastIndex: this.#storage.lastIndex,

@@ -81,10 +81,14 @@ export function mayResize(context: ScenarioContext): boolean {
 /**
  * Plans hard cases on five nodes instead of three, or the reverse. The size matters: with three
  * nodes, an entry on the leader and one follower is already on a majority, but with five it is not.
+ * And only with five can partitions keep the voters from winning before an unfit candidate asks.
  * Random network delays make the followers lag by different amounts.
  */
 export function otherSize(run: ScenarioRun): Plan {
-  const cases = nemesisSpec('partition', { case: 'rival-logs+deposed-leader+bare-majority+inherited-entries' });
+  const campaigns = otherNodeCount(run) > run.nodeCount ? '+lagging-candidate+outdated-candidate' : '';
+  const cases = nemesisSpec('partition', {
+    case: `rival-logs+deposed-leader+bare-majority+inherited-entries${campaigns}`,
+  });
   const delays = nemesisSpec('network', { fault: 'delay', target: 'all', delay: '20ms', every: 10, for: 8 });
   return {
     nemeses: allows(run, 'network') ? [cases, delays] : [cases],

@@ -292,7 +292,7 @@ export const plainOptions = {
     group: 'Load',
     type: durationType(1),
     description:
-      'how long clients and nemeses run; if omitted, a replicated system is tested until its hard cases are reached, for five minutes at most',
+      'how long clients and nemeses run; if omitted, a replicated system is tested until its hard cases are played, for five minutes at most',
     default: 30_000,
   },
   rate: {

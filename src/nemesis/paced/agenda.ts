@@ -5,7 +5,7 @@
 // reach their situation, and then injects some plain faults. The seed shuffles the turns and the
 // cases. A run without a time limit lasts until every nemesis has played its first pass's cases.
 
-import { getOrCreate } from '../../base/multimap.ts';
+import { addToList, getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
 import { ShuffledCycle } from '../options.ts';
 import type { ScheduledNemesis } from '../ports.ts';
@@ -32,7 +32,7 @@ const actionTurns = 4;
 /**
  * Limits the attempts at a case in one pass. Two counts are limited separately: attempts in which
  * the situation did not arise (`missed`), and attempts that were inconclusive, because chance
- * decided the outcome (`raced`) or the cluster recovered too slowly (`stalled`).
+ * decided the outcome (`isRaced`) or the cluster recovered too slowly (`stalled`).
  */
 const maxAttempts = 3;
 
@@ -57,7 +57,10 @@ export class Agenda {
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
   readonly #passes = new Map<PacedNemesis, Pass>();
-  readonly #played = new Map<HardCase, CaseResult['kind']>();
+  readonly #played = new Set<HardCase>();
+  readonly #reached = new Set<HardCase>();
+  /** The cases that each nemesis has found unreachable, and does not play again. */
+  readonly #dropped = new Map<PacedNemesis, HardCase[]>();
 
   constructor(nemeses: readonly PacedNemesis[], random: Random) {
     this.#lenders = nemeses.filter(({ schedule }) => schedule.cases.length > 0);
@@ -100,13 +103,9 @@ export class Agenda {
     return [...planned].filter((hardCase) => !this.#played.has(hardCase));
   }
 
-  /**
-   * Whether a nemesis has nothing useful left to do: it plays only *repairs*, the cases in which a
-   * deposed leader's log is replaced, and none of them can be brought about on this system.
-   */
-  isOutOfRepairs(paced: PacedNemesis): boolean {
-    const isRuledOut = (hardCase: HardCase) => hardCase.isRepair && this.#played.get(hardCase) === 'unreachable';
-    return paced.schedule.playsOnlyCases && this.#casesOf(paced).every(isRuledOut);
+  /** Whether a nemesis plays only named cases, and all of them have proved unreachable. */
+  isOutOfCases(paced: PacedNemesis): boolean {
+    return paced.schedule.playsOnlyCases && this.#casesOf(paced).length === 0;
   }
 
   /** Returns the next of `candidates` to have a turn. The list must not be empty. */
@@ -136,11 +135,20 @@ export class Agenda {
    * `suspectCount` is the number of nodes that may be the leader, which is 1 unless the leader has
    * to be guessed. A missed case gets `maxAttempts` for each of these nodes.
    */
-  recordResult(paced: PacedNemesis, { kind }: CaseResult, suspectCount: number): void {
+  recordResult(paced: PacedNemesis, { kind, isRaced }: CaseResult, suspectCount: number): void {
     const { queue } = this.#passOf(paced);
     const entry = queue.shift()!;
-    this.#played.set(entry.hardCase, kind);
-    if ((kind === 'raced' || kind === 'stalled') && ++entry.raced < maxAttempts) {
+    const { hardCase } = entry;
+    this.#played.add(hardCase);
+    if (kind === 'reached') {
+      this.#reached.add(hardCase);
+    }
+
+    // There is no need to gamble for a situation that the run has already seen.
+    const isWorthRace = isRaced && (kind === 'reached' || !this.#reached.has(hardCase));
+    if (kind === 'unreachable') {
+      addToList(this.#dropped, paced, hardCase);
+    } else if ((isWorthRace || kind === 'stalled') && ++entry.raced < maxAttempts) {
       queue.push(entry);
     } else if (kind === 'missed' && ++entry.missed < maxAttempts * suspectCount) {
       // A wrong guess leaves the leader in place, so retry at once with the next guess. When all
@@ -158,8 +166,10 @@ export class Agenda {
     return { isFirst, queue, plainFaultsLeft: paced.schedule.playsOnlyCases ? 0 : plainFaultsPerPass };
   }
 
-  #casesOf({ nemesis, schedule }: PacedNemesis): readonly HardCase[] {
-    return hardCases.filter(
+  #casesOf(paced: PacedNemesis): readonly HardCase[] {
+    const { nemesis, schedule } = paced;
+    const remaining = hardCases.filter((hardCase) => !this.#dropped.get(paced)?.includes(hardCase));
+    return remaining.filter(
       ({ name, nemeses, needs = [] }) =>
         schedule.cases.includes(name) &&
         nemeses.some((kind) => kind === nemesis.name) &&

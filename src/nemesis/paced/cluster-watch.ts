@@ -137,10 +137,6 @@ export class ClusterWatch {
     return (await present(this.#cluster.network, 'links can be degraded').traffic({ from, to })).bulkBytes;
   }
 
-  nameOf(leader: ReportedStatus): string {
-    return this.knowsLeader ? leader.node : 'a leader';
-  }
-
   except(...excluded: readonly string[]): readonly string[] {
     return this.nodes.filter((node) => !excluded.includes(node));
   }
@@ -159,6 +155,11 @@ export class ClusterWatch {
   async statuses(nodes: readonly string[]): Promise<readonly ReportedStatus[]> {
     const statuses = await Promise.all(nodes.map((node) => this.status(node)));
     return statuses.filter((status) => status !== null);
+  }
+
+  /** Resolves to the index at which the longest log of these nodes ends, or to 0 if unknown. */
+  async longestLog(nodes: readonly string[]): Promise<number> {
+    return Math.max(0, ...(await this.statuses(nodes)).map((status) => logEndOf(status) ?? 0));
   }
 
   /** Resolves to a matching status of one of `nodes`, with the highest term, or null on timeout. */

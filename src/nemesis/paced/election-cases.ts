@@ -1,8 +1,8 @@
 // The hard cases of leadership: who may be elected, and who may still act as the leader. Section
 // numbers refer to the Raft paper.
 //
-// Each case's `play` builds a situation, and returns `reached` if it arose, `missed` if it did not,
-// `raced` if chance decided which node acted first, or `unreachable` if a retry cannot help.
+// Each case's `play` builds a situation, and returns a `CaseResult`, which is `reached` only with
+// evidence. docs/reference/faults.md lists the evidence of each case.
 // Whether the system behaved correctly is left to the checkers. The cases use these tools:
 //
 // - `disable` cuts nodes off, pauses them or kills them, depending on the nemesis.
@@ -17,17 +17,20 @@ import { present } from '../../base/assert.ts';
 import { plural } from '../../base/format.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
+import { Campaign, unseenCampaign } from './campaign.ts';
 import { fewWrites } from './cluster-watch.ts';
 import {
   type CaseContext,
-  type CaseFault,
   type CaseResult,
   faultVerbs,
+  guessedLeader,
   type HardCase,
   missed,
   noSuccessor,
   noWrites,
+  raced,
   reached,
+  unobservable,
 } from './hard-case.ts';
 
 const backlogWrites = 100;
@@ -41,9 +44,7 @@ const needsFullRestart: CaseResult = {
  * Lets a follower campaign whose log ends in the right term, but is too short (section 5.4.1).
  *
  * 1. Keep one follower, the candidate, away from the leader while the other nodes commit writes.
- * 2. Take the leader away from the other followers, the voters.
- * 3. Let the candidate ask for votes. With more than three nodes, a partition forms a star around
- *    the candidate, so that no other node reaches a majority. Otherwise it races the voters.
+ * 2. Let the candidate ask the other followers, the voters, for their votes.
  *
  * This exposes voters that do not compare log lengths. Electing the candidate loses the writes.
  */
@@ -52,26 +53,20 @@ const laggingCandidate: HardCase = {
   nemeses: ['partition', 'kill'],
   title: 'a follower that lacks committed entries campaigns',
   play: async (context) => {
-    const { nemesis, leader, followers, watch } = context;
+    const { nemesis, leader, followers, initial, watch } = context;
     const [candidate, ...voters] = followers;
     if (nemesis === 'kill' && !context.mayKillAll) {
       return needsFullRestart;
     }
-    const formsStar = nemesis === 'partition' && voters.length > 1;
-    const lag = await (formsStar ? context.separate(candidate, leader) : context.disable(candidate));
-    if (!(await watch.forWrites(fewWrites, watch.except(candidate)))) {
+    const lag = await (nemesis === 'partition' ? context.separate(candidate, leader) : context.disable(candidate));
+    if (!(await watch.forWrites(1, watch.except(candidate)))) {
       return noWrites;
     }
 
-    if (formsStar) {
-      await context.separate(leader, ...voters);
-      return awaitSoleCandidate(context, candidate, voters);
-    }
+    const campaign = new Campaign(context, candidate, initial);
     if (nemesis === 'partition') {
-      // Give the candidate's election timer a head start over the voter's.
-      await watch.sleep(0.5);
-      await context.disable(leader);
-      return raceVoters(context, candidate, voters, lag);
+      const isEarly = (await watch.status(candidate))?.isLeader;
+      return isEarly ? missed(`${candidate} was elected before it was seen to lag`) : campaign.play();
     }
 
     // Build a backlog that takes several messages to replicate. The next leader has to send it just
@@ -81,7 +76,7 @@ const laggingCandidate: HardCase = {
     // they campaign, which gives the candidate time to ask first.
     const [outage] = await Promise.all([context.disable(...voters), context.disable(leader)]);
     await lag.heal();
-    return raceVoters(context, candidate, voters, outage);
+    return campaign.race(outage);
   },
 };
 
@@ -90,7 +85,7 @@ const laggingCandidate: HardCase = {
  *
  * 1. Cut off the leader, and let clients fill its log with entries that it cannot commit.
  * 2. Let the other nodes elect a successor, but limit the load so that their logs stay shorter.
- * 3. Take the successor away, and reconnect the old leader to the remaining nodes, the voters.
+ * 3. Reconnect the old leader to all nodes but the successor, and let it ask for their votes.
  *
  * This exposes voters that compare the lengths of logs but not their last terms. Electing the old
  * leader loses the entries that the successor has committed.
@@ -100,7 +95,7 @@ const outdatedCandidate: HardCase = {
   nemeses: ['partition'],
   title: 'an old leader campaigns with a log that is longer, but from an older term',
   play: async (context) => {
-    const { leader, followers, watch, load } = context;
+    const { leader, followers, initial, watch, load } = context;
     // If several nodes have acknowledged writes, followers evidently forward them. In that case,
     // stop the followers' clients. A follower could hold a write until the successor is elected,
     // and so lengthen the successor's log.
@@ -125,104 +120,36 @@ const outdatedCandidate: HardCase = {
     // log indexes, estimate it as the old leader's unanswered writes, minus one for the empty entry
     // with which the successor probably began its term.
     await watch.sleep(0.05);
-    let lead = (await logLead(context, leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 1;
-    if (!watch.hasStatus) {
+    let lead = (await indexLead(context, 'lastIndex', leader, successor.node)) ?? watch.openWrites(leader, cutNs) - 1;
+    let hasWritten = !watch.hasStatus;
+    if (hasWritten) {
       // The write that revealed the successor has added an entry to its log.
       lead--;
     } else if (lead > 1) {
       // Commit one write on the successor, so that clients would notice the loss of its entries.
       load.restrict({ nodes: [successor.node], maxWrites: 1 });
-      await watch.forWrites(1, followers);
-      lead = (await logLead(context, leader, successor.node)) ?? lead - 1;
+      hasWritten = await watch.forWrites(1, followers);
+      lead = (await indexLead(context, 'lastIndex', leader, successor.node)) ?? lead - 1;
     }
     if (lead <= 0) {
       return missed(`the log of ${leader} was not longer than the new leader's`);
     }
-
-    const voters = watch.except(leader, successor.node);
-    if (voters.length === 1) {
-      await context.disable(successor.node);
-      return raceVoters(context, leader, voters, isolation);
+    if (!hasWritten && ((await indexLead(context, 'commitIndex', successor.node, leader)) ?? 0) <= 0) {
+      return missed(`${successor.node} was not seen to commit an entry of its term`);
     }
 
-    // Reconnect the old leader to the voters only. Its connections need a while to recover, so wait
-    // until it learns the new term. If the system reports no terms (term 0), wait a fixed time.
-    await Promise.all([context.separate(leader, successor.node), context.separate(...followers)]);
+    await context.separate(leader, successor.node);
     await isolation.heal();
-    if (successor.term === 0) {
-      await watch.sleep(2);
-    } else if ((await watch.forStatus([leader], ({ term }) => term >= successor.term)) === null) {
-      return missed(`${leader} reached no voter`);
-    }
-    return awaitSoleCandidate(context, leader, voters);
+    const result = await new Campaign(context, leader, successor).play();
+    const isEstimated = result.kind === 'reached' && initial.lastIndex === undefined;
+    return isEstimated ? unobservable('lastIndex', 'the longer log') : result;
   },
 };
 
-/** Returns how many entries more `node` has than `other`, or null if the status does not tell. */
-async function logLead({ watch }: CaseContext, node: string, other: string): Promise<number | null> {
-  const [own, others] = await Promise.all([watch.status(node), watch.status(other)]);
-  return own?.lastIndex === undefined || others?.lastIndex === undefined ? null : own.lastIndex - others.lastIndex;
-}
-
-/**
- * Waits to see whether `candidate`, the only node that can reach a majority, is elected. The wait
- * allows for the voters to give up on their leader, and for the candidate's election timeout.
- */
-async function awaitSoleCandidate(
-  { watch, load }: CaseContext,
-  candidate: string,
-  voters: readonly string[],
-): Promise<CaseResult> {
-  if ((await watch.forLeader([candidate], 1.6 * watch.electionMs)) !== null) {
-    load.restrict(null);
-    await watch.forWrites(fewWrites, [candidate]);
-    // A guess is no proof of an election: the candidate may only appear to lead, because it
-    // forwards writes to the real leader.
-    return watch.knowsLeader ? reached(`${candidate} was elected`) : missed('the leader was not found');
-  }
-  const status = await watch.status(candidate);
-  if (status === null && watch.hasStatus) {
-    return missed(`${candidate} did not respond`);
-  }
-  const leader = status?.leader;
-  if (!leader) {
-    return reached(`only ${candidate} could reach a majority, and it was not elected`);
-  }
-  return missed(voters.includes(leader) ? `${leader} was elected first` : `${candidate} did not campaign`);
-}
-
-/**
- * Heals the `separation` between the candidate and the voters, and reports who is elected. This is
- * used when a voter can win too, as is always so with three nodes.
- *
- * In many systems, a voter ignores candidates until its own election timeout, and so would always
- * campaign first. The separation therefore lasts one more timeout, until neither side has a leader.
- * That gives the candidate about an even chance.
- */
-async function raceVoters(
-  { watch, load }: CaseContext,
-  candidate: string,
-  voters: readonly string[],
-  separation: CaseFault,
-): Promise<CaseResult> {
-  await watch.sleep(1);
-  await separation.heal();
-  load.restrict(null);
-
-  const rivals = [candidate, ...voters];
-  const winner = await watch.forLeaderThatCommits(rivals);
-  if (winner === null) {
-    return noSuccessor;
-  }
-  if (!watch.knowsLeader) {
-    return { kind: 'raced', outcome: `${candidate} or a rival was elected, and committed new writes` };
-  }
-  return winner.node === candidate
-    ? reached(`${candidate} was elected`)
-    : {
-        kind: 'raced',
-        outcome: `${winner.node} was elected instead of ${candidate}, perhaps before ${candidate} asked for votes`,
-      };
+/** Returns how far `node` is ahead of `other`, or null if the status does not tell. */
+async function indexLead({ watch }: CaseContext, field: 'lastIndex' | 'commitIndex', node: string, other: string) {
+  const [own, others] = (await watch.statuses([node, other])).map((status) => status[field]);
+  return own === undefined || others === undefined ? null : own - others;
 }
 
 /**
@@ -258,11 +185,11 @@ const deposedLeader: HardCase = {
     load.restrict({ nodes: [leader] });
     await watch.sleep(0.25);
     const count = load.requestCount(leader) - before;
-    return count === 0
-      ? missed(`all clients of ${leader} were still waiting for earlier requests`)
-      : reached(
-          `${leader} was ${faultVerbs[nemesis]}, and was sent ${plural(count, 'request')} after the new leader ${successor.node} had committed writes`,
-        );
+    if (count === 0) {
+      return missed(`all clients of ${leader} were still waiting for earlier requests`);
+    }
+    const outcome = `${leader} was ${faultVerbs[nemesis]}, and was sent ${plural(count, 'request')} after the new leader ${successor.node} had committed writes`;
+    return watch.knowsLeader ? reached(outcome) : guessedLeader;
   },
 };
 
@@ -298,8 +225,10 @@ const rivalCandidates: HardCase = {
       return term > initial.term && others.length === 0;
     };
     await watch.until(haveCampaigned, 1.5 * watch.electionMs);
-    const leaderless = (await watch.statuses(candidates)).filter(({ leader }) => !leader);
-    if (watch.hasStatus && leaderless.length < candidates.length) {
+    // Neither can hear from any node, so a new term must be from its own campaign.
+    const statuses = await watch.statuses(candidates);
+    const areSeen = statuses.filter((status) => showsCampaign(status, initial)).length === candidates.length;
+    if (!areSeen && (initial.isCandidate !== undefined || statuses.some(({ leader }) => leader))) {
       return missed(`${formatList(candidates)} were not both seen to campaign`);
     }
     const terms = await readTerms();
@@ -310,8 +239,10 @@ const rivalCandidates: HardCase = {
     await pause.heal();
     load.restrict(null);
     await watch.sleep(1);
-    const outcome = `the other nodes were paused long enough for both ${formatList(candidates)} to campaign`;
-    return { kind: watch.knowsLeader ? 'reached' : 'raced', outcome };
+    if (!areSeen) {
+      return watch.knowsLeader ? unseenCampaign : raced(guessedLeader);
+    }
+    return reached(`both ${formatList(candidates)} campaigned while the other nodes were paused`);
   },
 };
 
@@ -329,7 +260,7 @@ const interruptedElection: HardCase = {
   nemeses: ['pause', 'kill'],
   title: 'a node stops in the middle of an election',
   play: async (context) => {
-    const { nemesis, leader, followers, watch, random } = context;
+    const { nemesis, leader, followers, initial, watch, random } = context;
     // Polling is too slow to catch an election in progress. If the harness has to poll, it also
     // disables enough followers that the election cannot finish.
     const absent = watch.seesTriggers ? [leader] : [leader, ...followers.slice(0, context.minorityCount)];
@@ -346,7 +277,8 @@ const interruptedElection: HardCase = {
     await watch.sleep(0.01 * random.fraction());
     const [voter = candidate] = random.shuffle(watch.except(...absent, candidate));
     const victim = nemesis === 'kill' ? voter : candidate;
-    const [, statuses] = await Promise.all([context.disable(victim), watch.statuses(watch.except(...absent, victim))]);
+    const statuses = await watch.statuses(watch.except(...absent));
+    await context.disable(victim);
     if (nemesis === 'pause') {
       await outage.heal();
       await watch.forLeader(watch.except(leader, victim), 2 * watch.electionMs);
@@ -355,22 +287,29 @@ const interruptedElection: HardCase = {
     if (statuses.some((status) => status.isLeader || followers.includes(status.leader ?? leader))) {
       return missed(`the election was over before ${victim} was ${faultVerbs[nemesis]}`);
     }
-    const hasNewTerm = statuses.some(({ term }) => term > context.initial.term);
-    const role = victim === candidate ? 'candidate' : 'voter';
+    if (!statuses.some((status) => showsCampaign(status, initial))) {
+      return initial.isCandidate === undefined ? unseenCampaign : missed(`${candidate} had given up its campaign`);
+    }
+    const hasNewTerm = statuses.some(({ node, term }) => node !== candidate && term > initial.term);
     return reached(
-      `the ${role} ${victim} was ${faultVerbs[nemesis]} ${hasNewTerm ? 'during the vote' : 'before any vote was seen'}`,
+      `${victim} was ${faultVerbs[nemesis]} ${hasNewTerm ? 'during the vote' : 'before any vote was seen'}`,
     );
   },
 };
 
+/** Whether this node, or one that it hears from, has campaigned since the case began. */
+function showsCampaign({ isCandidate, term }: ReportedStatus, initial: ReportedStatus): boolean {
+  return isCandidate === true || term > initial.term;
+}
+
 /**
- * Resolves to one of `nodes` when it campaigns, or to null on timeout. If the system's status does
- * not say which leader a node follows, this looks for a new term instead. Failing that, it assumes
- * that the first node is campaigning once an election timeout has passed.
+ * Resolves to one of `nodes` when it probably campaigns, or to null on timeout. Without
+ * `isCandidate`, this looks for a node that has no leader, or else for a new term. Failing that, it
+ * picks the first node once an election timeout has passed.
  */
 async function awaitCandidate({ watch, initial }: CaseContext, nodes: readonly string[]): Promise<string | null> {
-  if (watch.seesTriggers || initial.leader !== undefined) {
-    return watch.forTrigger('candidacy', nodes, ({ leader }) => !leader);
+  if (initial.isCandidate !== undefined || initial.leader !== undefined) {
+    return watch.forTrigger('candidacy', nodes, ({ isCandidate, leader }) => isCandidate ?? !leader);
   }
   const hasNewTerm = ({ term }: ReportedStatus): boolean => term > initial.term;
   const candidate = await watch.forStatus(nodes, hasNewTerm, 1.25 * watch.electionMs);

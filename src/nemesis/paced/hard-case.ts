@@ -45,15 +45,18 @@ export function participantsOf({ nemeses, needs = [], isRepair }: HardCase): rea
  * Says whether a case built its situation. The checkers decide whether the system was correct.
  *
  * - `reached`: the nodes' status or the clients' results show that the situation arose.
- * - `raced`: it arose, but chance decided which node led or acted first. The case is repeated.
- * - `stalled`: the cluster did not recover in time. If it recovers later, the case is repeated.
+ * - `tried`: the script ran to its end, but nothing shows whether the situation arose.
+ * - `stalled`: the cluster did not recover in time, so the case counts as tried. If the cluster
+ *   recovers later, the case is repeated.
  * - `missed`: the situation did not arise, and the case is retried.
- * - `unreachable`: the situation did not arise, and a retry would fail for the same reason.
+ * - `unreachable`: the situation did not arise, and never will, so the run drops the case.
  */
 export interface CaseResult {
-  readonly kind: 'reached' | 'raced' | 'stalled' | 'missed' | 'unreachable';
+  readonly kind: 'reached' | 'tried' | 'stalled' | 'missed' | 'unreachable';
   /** The cluster's reaction, or else the reason why the situation was not reached. */
   readonly outcome: string;
+  /** Set if chance played a part, so that another attempt may test something else. */
+  readonly isRaced?: true;
 }
 
 export interface CaseFault {
@@ -75,6 +78,8 @@ export interface CaseContext {
   readonly followers: readonly [string, ...string[]];
   /** The number of nodes that the cluster can do without. */
   readonly minorityCount: number;
+  /** Whether the run has a `kill` nemesis that lends its faults. */
+  readonly mayKill: boolean;
   /** Whether the system claims to survive a kill of all nodes at once. */
   readonly mayKillAll: boolean;
   readonly random: Random;
@@ -86,7 +91,7 @@ export interface CaseContext {
   disable(...nodes: readonly string[]): Promise<CaseFault>;
   /** Cuts the links among these nodes, and no others. Requires a `partition` nemesis. */
   separate(...nodes: readonly string[]): Promise<CaseFault>;
-  /** Kills or pauses a node, through a nemesis that the case `needs`. */
+  /** Kills or pauses a node. The case `needs` that nemesis, or has checked `mayKill`. */
   stop(nemesis: 'kill' | 'pause', node: string): Promise<CaseFault>;
   /** Injects any fault of a nemesis that the case `needs`. */
   inject(nemesis: string, target: FaultTarget): Promise<CaseFault>;
@@ -107,13 +112,24 @@ export function missed(reason: string): CaseResult {
   return { kind: 'missed', outcome: reason };
 }
 
+export function raced(result: CaseResult): CaseResult {
+  return { ...result, isRaced: true };
+}
+
+/** The result of a case whose evidence would be in a field that the system does not report. */
+export function unobservable(field: keyof ReportedStatus, subject: string): CaseResult {
+  return { kind: 'tried', outcome: `\`status\` has no ${field} to show ${subject}` };
+}
+
 export function tookNoSnapshot(node: string): CaseResult {
   return { kind: 'unreachable', outcome: `${node} took no snapshot; lower the system's snapshot threshold` };
 }
 
-export const noSnapshotIndex: CaseResult = {
-  kind: 'unreachable',
-  outcome: '`status` has no snapshotIndex to show a snapshot',
+export const guessedLeader: CaseResult = { kind: 'tried', outcome: 'without `status`, the leader was only guessed' };
+export const unseenSnapshot = unobservable('snapshotIndex', 'a snapshot');
+export const unmatchedSnapshot: CaseResult = {
+  kind: 'tried',
+  outcome: "the old leader's snapshot matched no other node's, so it may have taken that snapshot itself",
 };
 export const noSuccessor = missed('no new leader was elected');
 export const noWrites = missed('no write was acknowledged');

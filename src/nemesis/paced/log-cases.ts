@@ -1,8 +1,8 @@
 // The hard cases of replication: logs that lag or diverge, and their repair. Section and figure
 // numbers refer to the Raft paper.
 //
-// Each case's `play` builds a situation, and returns `reached` if it arose, `missed` if it did not,
-// `raced` if chance decided which node acted first, or `unreachable` if a retry cannot help.
+// Each case's `play` builds a situation, and returns a `CaseResult`, which is `reached` only with
+// evidence. docs/reference/faults.md lists the evidence of each case.
 // Whether the system behaved correctly is left to the checkers. The cases use these tools:
 //
 // - `disable` cuts nodes off, pauses them or kills them, depending on the nemesis.
@@ -18,14 +18,19 @@ import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import {
   type CaseContext,
+  type CaseResult,
   faultVerbs,
+  guessedLeader,
   type HardCase,
   missed,
-  noSnapshotIndex,
   noSuccessor,
   noWrites,
+  raced,
   reached,
   tookNoSnapshot,
+  unmatchedSnapshot,
+  unobservable,
+  unseenSnapshot,
 } from './hard-case.ts';
 
 /**
@@ -50,15 +55,22 @@ const bareMajority: HardCase = {
       return noWrites;
     }
 
+    if (watch.hasStatus && !(await watch.status(leader))?.isLeader) {
+      return missed(`${leader} lost its leadership too early`);
+    }
+
     const current = [leader, ...followers.slice(minorityCount, 2 * minorityCount - 1)];
     await context.disable(...current);
     await lag.heal();
     const successor = await watch.forLeaderThatCommits(watch.except(...current));
     const recovery = { partition: '', pause: ' and resumed', kill: ' and restarted' }[nemesis];
     const situation = `${formatList(lagging.toSorted())} had been ${faultVerbs[nemesis]}${recovery}`;
-    return successor === null
-      ? noWrites
-      : reached(`${situation}; ${watch.nameOf(successor)} was elected, and committed new writes`);
+    if (successor === null) {
+      return noWrites;
+    }
+    return watch.knowsLeader
+      ? reached(`${situation}; ${successor.node} was elected, and committed new writes`)
+      : guessedLeader;
   },
 };
 
@@ -83,7 +95,7 @@ const rivalLogs: HardCase = {
     const majority = watch.except(...minority);
     const firstCutNs = watch.nowNs();
     const isolation = await context.disable(...minority);
-    const second = await watch.forElected(majority);
+    const [second, sharedEnd] = await Promise.all([watch.forElected(majority), watch.longestLog(majority)]);
     if (second === null) {
       return noSuccessor;
     }
@@ -96,7 +108,7 @@ const rivalLogs: HardCase = {
     }
     const secondCutNs = watch.nowNs();
     await context.disable(second);
-    const hasFirstDiverged = await hasUncommitted(context, leader, firstCutNs);
+    const hasFirstDiverged = await hasUncommitted(context, leader, firstCutNs, sharedEnd);
     await isolation.heal();
     const third = await watch.forLeaderThatCommits(watch.except(second));
     if (third === null) {
@@ -107,26 +119,36 @@ const rivalLogs: HardCase = {
       return missed(`${hasFirstDiverged ? second : leader} had no uncommitted entries`);
     }
     const situation = `${leader} was cut off, then ${second}`;
-    if (!watch.knowsLeader) {
-      return { kind: 'raced', outcome: `${situation}; the others committed new writes` };
-    }
-    return reached(
-      minority.includes(third.node)
-        ? `${situation}; ${third.node} was elected with the entries of ${leader} (Raft paper, figure 8)`
-        : `${situation}; ${third.node} was elected, and committed new writes`,
+    return (
+      explainUnseenEntries(context) ??
+      reached(
+        minority.includes(third.node)
+          ? `${situation}; ${third.node} was elected with the entries of ${leader} (Raft paper, figure 8)`
+          : `${situation}; ${third.node} was elected, and committed new writes`,
+      )
     );
   },
 };
 
+/** Returns the result of a case about uncommitted entries if no status shows them, or else null. */
+function explainUnseenEntries({ watch, initial }: CaseContext): CaseResult | null {
+  if (!watch.knowsLeader) {
+    return raced(guessedLeader);
+  }
+  const missing = (['lastIndex', 'commitIndex'] as const).find((field) => initial[field] === undefined);
+  return missing === undefined ? null : unobservable(missing, 'uncommitted entries');
+}
+
 /**
- * Whether a leader that was cut off at `sinceNs` has uncommitted entries. If its status reports no
- * log indexes, a write that it has neither acknowledged nor refused counts as such an entry.
+ * Whether a leader that was cut off at `sinceNs` has uncommitted entries after `sharedEnd`. If its
+ * status reports no log indexes, it may have some if it has left a write unanswered.
  */
-async function hasUncommitted({ watch }: CaseContext, node: string, sinceNs: number): Promise<boolean> {
-  const { lastIndex, commitIndex } = (await watch.status(node)) ?? {};
-  return lastIndex === undefined || commitIndex === undefined
-    ? watch.openWrites(node, sinceNs) > 0
-    : lastIndex > commitIndex;
+async function hasUncommitted({ watch, initial }: CaseContext, node: string, sinceNs: number, sharedEnd = 0) {
+  if (initial.lastIndex === undefined || initial.commitIndex === undefined) {
+    return watch.openWrites(node, sinceNs) > 0;
+  }
+  const { lastIndex = 0, commitIndex = 0 } = (await watch.status(node)) ?? {};
+  return lastIndex > Math.max(commitIndex, sharedEnd);
 }
 
 /**
@@ -149,7 +171,7 @@ const inheritedEntries: HardCase = {
     const cutNs = watch.nowNs();
     const [isolation] = await Promise.all([context.disable(leader), context.separate(...followers)]);
     // A leader that does not step down now should do so once it sees the followers' higher terms.
-    await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
+    const steppedDown = await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
     if (!(await hasUncommitted(context, leader, cutNs))) {
       return missed(`${leader} had no uncommitted entries`);
     }
@@ -159,16 +181,13 @@ const inheritedEntries: HardCase = {
     if (heir === null) {
       return noWrites;
     }
-    if (!watch.knowsLeader) {
-      return { kind: 'raced', outcome: `${leader} was cut off; the next leader committed new writes` };
-    }
     // The term is 0 if the system does not report terms.
     if (heir.term > 0 && heir.term === initial.term) {
-      return missed(`the term of ${leader} did not end`);
+      return { kind: 'unreachable', outcome: `the term of ${leader} does not end while no node has a majority` };
     }
-    return reached(
-      `the entries of ${leader} were committed ${heir.term === 0 ? `by ${heir.node}` : `later, in term ${heir.term}`}`,
-    );
+    const hasEnded = heir.term > 0 || heir.node !== leader || steppedDown !== null;
+    const outcome = `the entries of ${leader} were committed ${heir.term === 0 ? `by ${heir.node}` : `later, in term ${heir.term}`}`;
+    return explainUnseenEntries(context) ?? (hasEnded ? reached(outcome) : unobservable('term', 'a new election'));
   },
 };
 
@@ -197,7 +216,7 @@ const interruptedCatchUp: HardCase = {
     if (successor.snapshotIndex === undefined) {
       // Snapshots cannot be observed, but a long outage may still make the old leader need one.
       await watch.sleep(watch.longFaultMs / watch.electionMs);
-      return noSnapshotIndex;
+      return unseenSnapshot;
     }
 
     // Many systems keep some entries from before their snapshot, and would send those instead. So
@@ -212,20 +231,45 @@ const interruptedCatchUp: HardCase = {
       return tookNoSnapshot(successor.node);
     }
 
-    const arrival = watch.forTrigger('catch-up', [leader], ({ snapshotIndex = 0 }) => snapshotIndex > oldEnd);
-    const [receiver] = await Promise.all([arrival, outage.heal()]);
-    if (receiver === null) {
+    const [origin] = await Promise.all([awaitNewSnapshot(context, compacted, oldEnd), outage.heal()]);
+    if (origin === null) {
       return missed('no snapshot was seen to arrive');
     }
     await watch.sleep(0.01 * random.fraction());
     const victim = nemesis === 'kill' ? leader : successor.node;
     await context.disable(victim);
     await watch.forWrites(1, watch.except(victim));
+    if (origin === 'unknown') {
+      return unmatchedSnapshot;
+    }
     const moment = `${watch.seesTriggers ? 'as' : 'just after'} the snapshot reached`;
     return reached(
       victim === leader ? `${victim} was killed ${moment} it` : `the sender ${victim} was cut off ${moment} ${leader}`,
     );
   },
 };
+
+/**
+ * Waits for the old leader to have a snapshot beyond `oldEnd`, and resolves to its origin, or to
+ * null on timeout. A node that catches up by entries soon takes a snapshot of its own, so a polled
+ * one counts as `sent` only if the sender had one with the same index.
+ */
+async function awaitNewSnapshot({ watch, leader }: CaseContext, sender: ReportedStatus, oldEnd: number) {
+  const sendersIndexes = new Set([sender.snapshotIndex]);
+  let index = 0;
+  const polled = watch.seesTriggers ? [leader] : [leader, sender.node];
+  const receiver = await watch.forTrigger('catch-up', polled, ({ node, snapshotIndex = 0 }) => {
+    if (node !== leader) {
+      sendersIndexes.add(snapshotIndex);
+      return false;
+    }
+    index = snapshotIndex;
+    return index > oldEnd;
+  });
+  if (receiver === null) {
+    return null;
+  }
+  return watch.seesTriggers || sendersIndexes.has(index) ? 'sent' : 'unknown';
+}
 
 export const logCases: readonly HardCase[] = [bareMajority, rivalLogs, inheritedEntries, interruptedCatchUp];

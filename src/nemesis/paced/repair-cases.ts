@@ -2,9 +2,8 @@
 // by sending entries or a snapshot. Each case then makes the cluster depend on the repaired node
 // (`relyOnRepair`), so that clients notice a faulty repair.
 //
-// A case's result says only whether its situation arose. It is `reached` if so, and `raced` if
-// chance played a part, so that the case is worth repeating. It is `missed` if the situation did
-// not arise, `unreachable` if a retry would not help, and `stalled` if the cluster did not recover.
+// A `CaseResult` says only whether the situation was seen. A repair is `reached` once a majority
+// that needs the repaired node has committed writes.
 //
 // `context.leader` remains the old leader's name after it is deposed, and `context.disable` cuts a
 // node off. The `watch.for…` methods wait for a condition, and `watch.sleep` takes a number of
@@ -22,10 +21,12 @@ import {
   type CaseResult,
   type HardCase,
   missed,
-  noSnapshotIndex,
   noSuccessor,
   noWrites,
+  raced,
   tookNoSnapshot,
+  unmatchedSnapshot,
+  unseenSnapshot,
 } from './hard-case.ts';
 import {
   awaitRepair,
@@ -42,6 +43,8 @@ import {
 } from './repair-steps.ts';
 
 const shared = { nemeses: ['partition'], isRepair: true } as const;
+
+const noSnapshotIndex: CaseResult = { ...unseenSnapshot, kind: 'unreachable' };
 
 /** Cuts off the leader, and calls `step` before the leader can have noticed the partition. */
 function isolateAnd<Result>(context: CaseContext, step: () => Promise<Result>): Promise<[CaseFault, Result]> {
@@ -141,9 +144,7 @@ function pendingRequest(variant: RequestVariant): HardCase {
         return result;
       }
       // Repeat this variant, because timing decides what state the failed transfer leaves behind.
-      return request.isEffective
-        ? { ...result, kind: 'raced' }
-        : { kind: 'unreachable', outcome: `${leader} refused the ${kind}` };
+      return request.isEffective ? raced(result) : { kind: 'unreachable', outcome: `${leader} refused the ${kind}` };
     },
   };
 }
@@ -203,7 +204,7 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
       await postponeSnapshots(context);
       const isolation = await isolateWithTail(context);
       // The tail consists of the entries after `sharedEnd`, up to `staleEnd`.
-      const sharedEnd = Math.max(0, ...(await watch.statuses(followers)).map((status) => logEndOf(status) ?? 0));
+      const sharedEnd = await watch.longestLog(followers);
       const successor = await watch.forLeader(followers);
       if (successor === null) {
         return noSuccessor;
@@ -234,7 +235,11 @@ function staleTail(place: 'before' | 'inside' | 'beyond', restartsSender = false
         return missed(situation);
       }
       const isSent = place === 'before' || (await awaitSnapshot(context, index));
+      const isDoubtful = place !== 'before' && isSent && !(await sharesSnapshot(context));
       const result = await relyOnRepair(context, 'follower', situation);
+      if (isDoubtful && result.kind === 'reached') {
+        return unmatchedSnapshot;
+      }
       return isSent || result.kind === 'stalled'
         ? result
         : missed(`${leader} caught up without a snapshot; make the system keep fewer log entries`);
@@ -265,6 +270,12 @@ async function awaitSnapshot({ watch, leader }: CaseContext, index: number): Pro
   const hasSnapshot = ({ snapshotIndex = 0 }: ReportedStatus): boolean => snapshotIndex >= index;
   await watch.forStatus([leader], (status) => hasSnapshot(status) || (status.commitIndex ?? 0) >= index);
   return (await watch.forStatus([leader], hasSnapshot, watch.electionMs / 4)) !== null;
+}
+
+/** Whether the deposed leader's snapshot ends where another node's does, as one that was sent. */
+async function sharesSnapshot({ watch, leader, followers }: CaseContext): Promise<boolean> {
+  const [own, others] = await Promise.all([watch.status(leader), watch.statuses(followers)]);
+  return others.some(({ snapshotIndex }) => snapshotIndex === own?.snapshotIndex);
 }
 
 /** A snapshot transfer is slowed down to take this long, so that a fault can hit its middle. */

@@ -91,9 +91,7 @@ export class PacedScheduler {
       if (paced === undefined) {
         return this.#recordUnplayed();
       }
-      // Fall back to plain faults if the nemesis was to play only the cases of `repair-cases.ts`,
-      // and all of those have proved impossible on this system.
-      if (this.#agenda.isOutOfRepairs(paced)) {
+      if (this.#agenda.isOutOfCases(paced)) {
         await this.#playFault(paced);
         continue;
       }
@@ -275,11 +273,11 @@ export class PacedScheduler {
     context.load.restrict(null);
     await this.#healAll();
 
-    const reached = result.kind !== 'missed' && result.kind !== 'unreachable';
     endEvent(record, 'hard-case', {
       name,
       title,
-      reached,
+      reached: result.kind === 'reached',
+      isTried: result.kind === 'tried' || result.kind === 'stalled' || undefined,
       outcome: result.outcome,
       isOutOfTime: result === outOfTimeResult || undefined,
       faults,
@@ -322,6 +320,7 @@ export class PacedScheduler {
       initial,
       followers: [present(first, 'a follower'), ...others],
       minorityCount: Math.floor((watch.nodes.length - 1) / 2),
+      mayKill: this.#agenda.lender('kill') !== undefined,
       mayKillAll: this.#settings.mayKillAll,
       random,
       watch,

@@ -27,7 +27,7 @@ export function coverageSection({ coverage }: NightlyRecord, pastRuns: readonly 
 
   return html`<section id="coverage" aria-labelledby="coverage-title"><h2 id="coverage-title">What the runs tested</h2>
 <p class="note">A scenario is the plan of faults and load for one run. A hard case is a script of faults that aims at one corner of Raft.
-Faults that had no effect, hard cases that missed their aim, and runs without a verdict are not counted as tested.</p>
+Faults that had no effect, hard cases that were missed or only tried, and runs without a verdict are not counted as tested.</p>
 ${byKind(coverage).map(table)}
 ${gaps}</section>`;
 }

@@ -139,7 +139,8 @@ export class ProtocolMonitor {
     }
     const { role, term, log, commitIndex, snapshot } = state;
     const indexes = { lastIndex: log.last, commitIndex, snapshotIndex: snapshot?.index ?? 0 };
-    return { isLeader: role.name === 'leader', leader: leaderOf(state), term, ...indexes };
+    const isCandidate = role.name === 'pre-candidate' || role.name === 'candidate';
+    return { isLeader: role.name === 'leader', isCandidate, leader: leaderOf(state), term, ...indexes };
   }
 
   /**

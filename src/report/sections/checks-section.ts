@@ -42,6 +42,7 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
     noteList('Not tested', [
       ...warningsOf(results, 'unavailable-fault'),
       ...digest.missedCases,
+      ...digest.triedCases.map((text) => `only tried: ${text}`),
       ...notTried,
       ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
       ...warningsOf(results, 'missed-target'),

@@ -21,7 +21,8 @@ async function run(nemesis: string, overrides: Partial<TestRequest> = {}) {
   const { results } = await simulateRun(specOf(request, 1), definitionsOf(requestOf(request)));
   expect(results.valid, results.summary).toBe(true);
   const reached = results.hardCases?.filter((played) => played.reached).map(({ name }) => name);
-  return { ...results, reached: new Set(reached) };
+  const tried = results.hardCases?.filter(({ isTried }) => isTried).map(({ name }) => name);
+  return { ...results, reached: new Set(reached), tried: new Set(tried) };
 }
 
 const secondsOf = ({ startTime, endTime = 0 }: FaultRecord): number => (endTime - startTime) / 1e9;
@@ -32,9 +33,11 @@ it.each([
   ['partition', 22_000],
   ['pause', 10_000],
   ['kill', 14_000],
-] as const)('%s reaches all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
-  const { reached, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
-  expect(reached).toEqual(
+] as const)('%s plays all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
+  const { reached, tried, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
+  // After a restart, nothing shows whether a voter got a request for a pre-vote before it won.
+  expect(tried).toEqual(new Set(nemesis === 'kill' ? ['lagging-candidate'] : []));
+  expect(new Set([...reached, ...tried])).toEqual(
     new Set(
       hardCases
         .filter(({ nemeses, needs, isRepair }) => nemeses.includes(nemesis) && !needs && !isRepair)
@@ -89,9 +92,9 @@ describe('without a time limit, on three nodes', () => {
 
   // Some cases depend on who wins an election, so other seeds may miss one in all of its attempts.
   it.each([
-    ['only isLeader', onlyIsLeader, 2],
-    ['no status', withoutStatus, 1],
-  ])('goes on until the cases are reached, with %s', async (_, system, seed) => {
+    ['only isLeader', onlyIsLeader, 2, ['bare-majority', 'deposed-leader']],
+    ['no status', withoutStatus, 1, []],
+  ])('plays all cases, but claims only what it sees, with %s', async (_, system, seed, seen) => {
     const { timeLimitMs: _limit, ...open } = light;
     const request = {
       ...open,
@@ -105,9 +108,10 @@ describe('without a time limit, on three nodes', () => {
     const attempts = results.hardCases ?? [];
 
     expect(results.valid, results.summary).toBe(true);
-    expect(new Set(attempts.filter(({ reached }) => reached).map(({ name }) => name)).size).toBe(6);
+    expect(new Set(attempts.filter(({ reached }) => reached).map(({ name }) => name))).toEqual(new Set(seen));
+    expect(new Set(attempts.filter(({ isTried }) => isTried).map(({ name }) => name)).size).toBe(7 - seen.length);
     expect(attempts.findLast(({ name }) => name === 'interrupted-catch-up')?.outcome).toContain('no snapshotIndex');
-    expect(attempts.filter(({ name, reached }) => name === 'lagging-candidate' && reached)).toHaveLength(3);
+    expect(attempts.filter(({ name, isTried }) => name === 'lagging-candidate' && isTried)).toHaveLength(3);
     expect(results.faults.at(-1)!.startTime).toBeGreaterThan(30e9);
     expect(commandOf(spec)).not.toContain('timeLimit');
   });
@@ -120,11 +124,12 @@ it('keeps to a time limit, and names the cases for which it left no time', async
   expect(attempts.at(-1)).toMatchObject({ reached: false, outcome: 'the run ended first', faults: [] });
 });
 
-it('counts each case once in the verdict, and says why one was missed', async () => {
-  const args = `run --backend sim --seed 1 --nodes 3 --rate 40 --time-limit 10 --option snapshot-every=never
-    --nemesis partition:case=deposed-leader+interrupted-catch-up --runs-dir`;
+it('counts each case once in the verdict, and says why one was missed or only tried', async () => {
+  const args = `run --backend sim --seed 1 --nodes 3 --rate 40 --time-limit 15 --option snapshot-every=never
+    --nemesis partition:case=deposed-leader+interrupted-catch-up+lagging-candidate --runs-dir`;
   const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
-  expect(stdout).toMatch(/^VALID.* 1 of 2 hard cases/);
+  expect(stdout).toMatch(/^VALID.* 1 of 3 hard cases reached and 1 only tried/);
+  expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(/only tried: the hard case ".* campaigns", because .* --nodes 5/);
   expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(
     /not tested: the hard case ".* snapshot", because n\d took no snapshot/,
   );

@@ -93,12 +93,16 @@ it.for([
   expect(stdout).toContain('non-convergence in set');
 });
 
-it('credits the case that leaves a follower stuck beyond the time limit', { tags: 'slow' }, async () => {
+it('names the case that leaves a follower stuck beyond the time limit', { tags: 'slow' }, async () => {
   const args = `run --backend sim --seed 2 --system test/verdicts/accuracy/systems/snapshots.mjs --option style=bad-stale-tail
     --rate 60 --concurrency 18 --time-limit 40 --nemesis partition:case=snapshot-inside-tail --json --runs-dir`;
   const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
   expect(JSON.parse(stdout).hardCases).toContainEqual(
-    expect.objectContaining({ reached: true, outcome: expect.stringContaining('never agreed with a leader') }),
+    expect.objectContaining({
+      reached: false,
+      isTried: true,
+      outcome: expect.stringContaining('never agreed with a leader'),
+    }),
   );
 });
 

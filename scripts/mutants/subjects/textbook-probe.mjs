@@ -1,0 +1,152 @@
+// A probe inside the textbook Raft, which tells whether the situation of a hard case really arose.
+// It prints the nodes' private state, and uses neither `status` nor the traces.
+
+import { join } from 'node:path';
+import { edit } from '../planted.mjs';
+import { mistakes, plant } from './textbook.mjs';
+
+const probeMethod = `#probe(kind, fields) {
+    const { term, lastIndex, lastTerm } = this.#storage;
+    const state = { node: this.#self, role: this.#role, term, lastIndex, lastTerm };
+    console.log('probe', JSON.stringify({ kind, wallMs: Date.now(), ...state, ...fields }));
+  }`;
+
+/** Each pair has a text of raft.js, and the code to insert after it. */
+const insertions = [
+  ['export class Raft {', probeMethod],
+  ['#onRequestVote(candidate, request) {', "if (request.term === this.#term) this.#probe('asked', { request });"],
+  ["this.#become('leader');", "this.#probe('elected');"],
+  ['propose(command, done) {', "this.#probe('request');"],
+  ['read(query, done) {', "this.#probe('request');"],
+  ['this.#storage.saveEntries(index, entries);', "this.#probe('append');"],
+  ['this.#saveSnapshot(snapshot, { installed: true });', "this.#probe('install', { sender: this.#leader });"],
+  [
+    'this.#isReplicated(index)) {',
+    `this.#probe('commit', {
+      index,
+      firstTerm: this.#storage.termAt(this.#commitIndex + 1),
+      replicas: [this.#self, ...this.#peers.filter((peer) => this.#progress.get(peer).matchIndex >= index)],
+    });`,
+  ],
+];
+
+const classic = (name) => mistakes.find((mistake) => mistake.name === name);
+const inRaft = (name, from, to) => ({ name, file: 'raft.js', from, to });
+
+/**
+ * For each hard case of `partition`, the mistake that it aims at, and whether its situation arose
+ * in an attempt. `during(kind)` returns the probe's events within the attempt, `before(event,
+ * kind)` all those up to that event, and `faults` has the attempt's faults.
+ */
+export const probedCases = {
+  'lagging-candidate': {
+    mistake: classic('vote-ignores-index'),
+    arose: ({ during, before }) =>
+      during('asked').some(
+        (voter) =>
+          voter.request.lastTerm === voter.lastTerm &&
+          voter.request.lastIndex < voter.lastIndex &&
+          before(voter, 'commit').at(-1).index > voter.request.lastIndex,
+      ),
+  },
+  'outdated-candidate': {
+    mistake: inRaft(
+      'vote-prefers-length',
+      'const isUpToDate = ',
+      'const isUpToDate = request.lastIndex > lastIndex || ',
+    ),
+    arose: ({ during }) =>
+      during('asked').some(
+        ({ request, lastTerm, lastIndex }) => request.lastTerm < lastTerm && request.lastIndex > lastIndex,
+      ),
+  },
+  'deposed-leader': {
+    mistake: classic('reads-without-round'),
+    arose: ({ during, before }) =>
+      during('request').some((old) => old.role === 'leader' && before(old, 'commit').at(-1).term > old.term),
+  },
+  'bare-majority': {
+    mistake: inRaft('vote-ignores-log', ' && isUpToDate', ''),
+    arose: ({ during, before }) =>
+      during('elected').some((leader) => {
+        const committed = before(leader, 'commit').at(-1).index;
+        const lags = (node) =>
+          before(leader, 'append').findLast((append) => append.node === node).lastIndex < committed;
+        return during('commit').some(({ term, replicas }) => term === leader.term && replicas.some(lags));
+      }),
+  },
+  'rival-logs': {
+    mistake: inRaft('keeps-conflicts', 'offset) !== entry.term', 'offset) === undefined'),
+    arose: ({ during }) => {
+      const isCommitted = (entry) =>
+        during('commit').some(({ term, index }) => term === entry.term && index >= entry.lastIndex);
+      const stranded = during('append').filter((entry) => entry.role === 'leader' && !isCommitted(entry));
+      return during('elected').some(
+        (second) =>
+          stranded.some(({ term }) => term === second.term) &&
+          stranded.some(({ term, lastIndex }) => term < second.term && lastIndex > second.lastIndex),
+      );
+    },
+  },
+  'inherited-entries': {
+    mistake: inRaft('fails-pending-writes', 'done({ unknown: true });', 'done({ notLeader: null });'),
+    arose: ({ during }) => during('commit').some(({ firstTerm, term }) => firstTerm < term),
+  },
+  'interrupted-catch-up': {
+    mistake: inRaft(
+      'install-keeps-state',
+      'this.#restoreSnapshot();\n    }',
+      'this.#commitIndex = snapshot.index;\n    }',
+    ),
+    arose: ({ during, faults: [first, second] }) =>
+      during('install').some(
+        ({ node, sender, time }) => first.hit.includes(node) && second.hit.includes(sender) && time <= second.startTime,
+      ),
+  },
+};
+
+/**
+ * Like `plant`, but every copy has the probe. So that short runs suffice, nodes take snapshots more
+ * often, and the system states its election timeout.
+ */
+export function plantProbed(folder, variants) {
+  const system = plant(folder, variants);
+  const tuning = 'tuning: { timing: () => ({ electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 }) },';
+  edit(system, { from: '...example,', to: `...example, ${tuning}` });
+  for (const name of ['none', ...variants.map((variant) => variant.name)]) {
+    const file = join(folder, name, 'raft.js');
+    edit(file, { from: 'entriesPerSnapshot = 100', to: 'entriesPerSnapshot = 30' });
+    for (const [from, code] of insertions) {
+      edit(file, { from, to: `${from}\n${code}` });
+    }
+  }
+  return system;
+}
+
+/**
+ * Runs `simulate`, which passes its argument on to `simulateRun`. Resolves to the verdict, and to
+ * the attempts at hard cases. `isConfirmed` marks those that were reached, as the probe agrees.
+ */
+export async function probeRun(simulate) {
+  let events;
+  const inspect = ({ nodes, inspector, clock }, originNs) => {
+    const originMs = clock.wallMs() - (clock.nowNs() - originNs) / 1e6;
+    events = nodes
+      .flatMap((node) => inspector.output(node).match(/(?<=^probe ).*/gm))
+      .map((line) => JSON.parse(line))
+      .map((event) => ({ ...event, time: (event.wallMs - originMs) * 1e6 }))
+      .sort((a, b) => a.time - b.time);
+  };
+  const { results } = await simulate({ inspect });
+
+  const between = (fromNs, toNs, kind) =>
+    events.filter((event) => event.kind === kind && event.time >= fromNs && event.time <= toNs);
+  const before = ({ time }, kind) => between(Number.NEGATIVE_INFINITY, time, kind);
+
+  const attempts = results.hardCases.map((attempt) => {
+    const faults = attempt.faults.map((index) => results.faults[index]);
+    const during = (kind) => between(faults[0].startTime, Math.max(...faults.map(({ endTime }) => endTime)), kind);
+    return { ...attempt, isConfirmed: attempt.reached && probedCases[attempt.name].arose({ during, before, faults }) };
+  });
+  return { valid: results.valid, attempts };
+}

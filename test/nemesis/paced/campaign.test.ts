@@ -1,0 +1,49 @@
+// @module-tag integration
+
+import { expect, it } from 'vitest';
+import { type SimulationOptions, simulateRun } from '../../../src/controller/simulation.ts';
+import { definitionsOf, loadCode } from '../../../src/controller/spec/user-module.ts';
+import { withDirectory } from '../../cli/command-line.ts';
+import { specOf } from '../../support/spec.ts';
+
+const probeUrl = new URL('../../../scripts/mutants/subjects/textbook-probe.mjs', import.meta.url);
+const { plantProbed, probeRun } = await import(probeUrl.href);
+
+/** This is correct too, and what etcd's raftexample does. An old leader then goes on leading. */
+const ignoresOldTerms = {
+  name: 'ignores-old-terms',
+  file: 'raft.js',
+  from: 'switch (message.type) {',
+  to: 'if (message.term < this.#term) return;\nswitch (message.type) {',
+};
+
+/** Resolves to the attempts at `outdated-candidate` on three nodes of the textbook Raft. */
+function attemptsOn(variant: string, ...otherNemeses: string[]) {
+  return withDirectory(async (folder) => {
+    const { system } = await loadCode({ system: plantProbed(folder, [ignoresOldTerms]) });
+    const nemeses = ['partition:case=outdated-candidate', ...otherNemeses];
+    const load = { timeLimitMs: 12_000, rate: 40, concurrency: { perNode: 6 } };
+    const systemOptions = { mistake: variant, traces: 'no' };
+    const spec = specOf({ ...load, backend: 'sim', finalRestart: 'none', system, nemeses, systemOptions }, 1);
+    const run = await probeRun((hooks: SimulationOptions) =>
+      simulateRun(spec, { ...definitionsOf({ system }), ...hooks }),
+    );
+    expect(run.valid).toBe(true);
+    const attempts: { name: string; reached: boolean; isConfirmed: boolean }[] = run.attempts;
+    return attempts.filter(({ name }) => name === 'outdated-candidate');
+  });
+}
+
+it.each([
+  ['a voter deposes it', 'none', []],
+  ['it must be restarted', ignoresOldTerms.name, ['kill:case=bare-majority']],
+])('an old leader really campaigns whenever the case is reached, if %s', async (_, variant, nemeses) => {
+  const claims = (await attemptsOn(variant, ...nemeses)).filter(({ reached }) => reached);
+  expect(new Set(claims.map(({ isConfirmed }) => isConfirmed))).toEqual(new Set([true]));
+});
+
+it('says after one attempt what it needs to depose an old leader', async () => {
+  expect(await attemptsOn(ignoresOldTerms.name)).toMatchObject([
+    { reached: false, outcome: expect.stringContaining('use --nodes 5, or add the nemesis kill') },
+  ]);
+});
