@@ -101,12 +101,17 @@ const outdatedCandidate: HardCase = {
     // and so lengthen the successor's log.
     const forwards = watch.soleWriter() === null;
     if (forwards) {
-      load.restrict({ nodes: [leader] });
-      await watch.sleep(0.05);
+      // The leader's few clients wait for the cut too. A write that is replicated just before it
+      // blocks its client, but gives the leader no lead.
+      load.restrict({ nodes: [] });
+      await watch.sleep(0.1);
     }
     const cutNs = watch.nowNs();
-    const isolation = await context.disable(leader);
-    await watch.sleep(0.3);
+    const cut = context.disable(leader);
+    // In containers, `disable` goes on to verify the cut, and the leader may step down meanwhile.
+    await Promise.race([cut, watch.sleep(0.3)]);
+    load.restrict(forwards ? { nodes: [leader] } : null);
+    const [isolation] = await Promise.all([cut, watch.sleep(0.3)]);
     // If followers do not forward writes, stop the old leader's clients, which may be redirected to
     // the successor. A system without `status` needs one write to reveal who the successor is.
     const writers = forwards ? [leader] : [];
