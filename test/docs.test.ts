@@ -149,6 +149,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
         ...captured(sourceOf('controller/check/check-run.ts'), /applicable\(\{(.*?)^ {4}\}\)/gms).flatMap((table) =>
           captured(table, /^ {6}(\w+):/gm),
         ),
+        ...captured(sourceOf('controller/check/check-run.ts'), /checkSettled\('(\w+)'/g),
         ...captured(sourceOf('services/checks/check-service.ts'), /(\w+): (?:result|check)/g),
         ...captured(sourceOf('services/checks/hangs.ts'), /results: \{ (\w+):/g),
         ...captured(sourceOf('checker/analyze.ts'), /\.\.\.checked, (\w+):/g),

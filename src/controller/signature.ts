@@ -66,6 +66,7 @@ export function signaturesOf(spec: SignedSpec, results: Results, history: readon
 
 function startupFailures(history: readonly Operation[]): Failure[] {
   return waitsOf('startup', history)
+    .filter(({ value }) => value.excuse === undefined)
     .flatMap((wait) => wait.value.gaps.map((gap) => toAnomaly(gap, wait, history)))
     .map((stall) => toFailure(stall, 'stall', stallSymptom(stall), anomalyKind(stall.kind).title(1, stall.kind)));
 }

@@ -1,11 +1,14 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { leaderIsElected } from '../../src/controller/phases/startup-checks.ts';
+import { settle } from '../../src/controller/settle/settle.ts';
 import { signaturesOf } from '../../src/controller/signature.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { readTestRecord } from '../../src/controller/store/run-folder.ts';
 import { raft } from '../../src/node/raft.ts';
 import { run } from '../cli/command-line.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
+import { fakeRun } from './settle/fake-run.ts';
 
 const signatures = [{ severity: 'crash', sentence: expect.stringContaining('no shards') }];
 
@@ -48,4 +51,18 @@ it("those of a user's system make it unknown, with their output", { tags: 'integ
     expect(status).toBe(2);
     expect(JSON.parse(stdout)).toMatchObject({ summary: expect.stringContaining('no peers'), signatures: noLeader });
   });
+});
+
+it.each([
+  ['n1', 'settled'],
+  [null, 'stuck'],
+])('an overloaded host gets a second wait, which with the leader %s is %s', async (leader, outcome) => {
+  const view = { awaitFirstLeader: async () => leader, request: async () => ({ isLeader: false }) };
+  const {
+    run: starting,
+    clock,
+    machine,
+  } = fakeRun({ options: { recoveryTimeoutMs: 1000, system: { module: null } } }, { view });
+  Object.assign(machine, { wasOverloaded: true });
+  expect(await clock.drive(settle(starting, [leaderIsElected(starting)]))).toEqual({ outcome });
 });

@@ -3,7 +3,7 @@
 // whether it ends the node or only a thread or child process.
 //
 //   thread 'main' (41) panicked at log.rs:8:5:
-//   torn tail                                    =>  thread 'main' panicked at log.rs:8:5: torn tail
+//   torn tail                                   =>  thread 'main' panicked at log.rs:8:5: torn tail
 //   note: run with `RUST_BACKTRACE=1`
 //
 // A stack trace of Python, Java or Node.js is no such report: programs also print handled errors.

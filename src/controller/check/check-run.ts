@@ -65,7 +65,7 @@ export function checkRun(spec: RunSpec, history: readonly Operation[], options: 
 
 /** No client has sent anything, so only the nodes' own evidence can add to the verdict. */
 function checkFailedStart(history: readonly Operation[], { crashOrigins }: CheckRunOptions): Results {
-  const startup = checkSettled('startup', history);
+  const startup = unlessKilledExternally(checkSettled('startup', history), history);
   const logs = lastEvent(history, 'node-logs')?.value;
   const checkers = applicable({
     protocol: lastEvent(history, 'broken-rule') && checkProtocol,

@@ -25,7 +25,7 @@ import { settle } from '../settle/settle.ts';
 import { crashSignaturesOf } from '../signature.ts';
 import { StartupCrashError } from '../startup-crash.ts';
 import { collectEvidence } from './evidence.ts';
-import { electionFailed, electionTimesOut, measureClockOffsets, requireProbes } from './startup-checks.ts';
+import { electionTimesOut, leaderIsElected, measureClockOffsets, requireProbes } from './startup-checks.ts';
 
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
@@ -71,12 +71,9 @@ export async function startCluster(run: Run): Promise<boolean> {
     // Wait for the probe (src/probe) in each node, which reports the node's status.
     await requireProbes(run);
   }
-  // If a node has already crashed or violated an invariant, continue, so that the verdict reports
-  // it.
   const isLeaderless =
     cluster.system.status !== undefined &&
-    (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt)) &&
-    !run.hasEarlyEvents;
+    (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt));
   if (interrupt.requested) {
     return false;
   }
@@ -84,11 +81,11 @@ export async function startCluster(run: Run): Promise<boolean> {
   // Traces use the nodes' clocks, so measure how far each is from the run's clock.
   const offsets = await measureClockOffsets(cluster);
   run.beginHistory({ metadata, ...offsets });
-  if (isLeaderless) {
-    await settle(run, [electionFailed(run)]);
+  if (isLeaderless && (await settle(run, [leaderIsElected(run)])).outcome !== 'settled') {
     await collectEvidence(run);
+    return false;
   }
-  return !isLeaderless;
+  return true;
 }
 
 /**

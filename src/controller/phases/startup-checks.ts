@@ -11,7 +11,7 @@ import { TestedNode } from '../../system/tested-node.ts';
 import type { LoadMonitor } from '../monitors/load-monitor.ts';
 import type { ClockOffsets } from '../run-context.ts';
 import type { Run } from '../run-state.ts';
-import type { Condition, Poll } from '../settle/settle.ts';
+import type { Condition } from '../settle/settle.ts';
 
 /** Generous enough for a busy machine. It matters only if a probe does not respond. */
 const probeTimeoutMs = 5000;
@@ -39,11 +39,7 @@ export async function requireProbes(run: Run): Promise<void> {
   }
 }
 
-/**
- * Waits for the first leader to be elected. Resolves to true if the wait times out. Resolves to
- * false if there is a leader, if the run is interrupted, or if machine overload may explain the
- * timeout.
- */
+/** Waits for the first leader. Resolves to false if there is one, or if the run is interrupted. */
 export async function electionTimesOut(
   cluster: Cluster,
   machine: LoadMonitor,
@@ -52,16 +48,22 @@ export async function electionTimesOut(
 ): Promise<boolean> {
   const timeout = machine.deadline(timeoutMs);
   const leader = await cluster.view.awaitFirstLeader({ isExpired: () => interrupt.requested || timeout.isExpired() });
-  return leader === null && !interrupt.requested && !machine.wasOverloaded;
+  return leader === null && !interrupt.requested;
 }
 
 /**
- * The result of a wait for the first leader that has timed out. As with a crash at the start, only
- * the built-in system is blamed, because a user's may just be misconfigured.
+ * Follows a wait for the first leader that has timed out, and waits once more if the host was
+ * overloaded. As with a crash at the start, only the built-in system is blamed, because a user's
+ * may just be misconfigured.
  */
-export function electionFailed({ cluster, options }: Run): Condition {
+export function leaderIsElected({ cluster, options, machine, interrupt }: Run): Condition {
   const timeoutMs = options.recoveryTimeoutMs;
-  const poll = async (): Promise<Poll> => {
+  const isLast = !machine.wasOverloaded;
+  const poll: Condition['poll'] = async (deadline) => {
+    const isExpired = () => interrupt.requested || deadline.isExpired();
+    if (!isLast && (await cluster.view.awaitFirstLeader({ isExpired })) !== null) {
+      return { gaps: [] };
+    }
     const nodes = servingNodes(cluster);
     const states = await Promise.all(nodes.map((node) => describeNode(cluster, node)));
     const summary = `no leader was elected within ${timeoutMs / 1000} s of the start`;
@@ -69,7 +71,7 @@ export function electionFailed({ cluster, options }: Run): Condition {
     const advice =
       "the setup may be wrong: check the system's `status` and the peers' addresses, or raise --recovery-timeout";
     const doubt = options.system.module === null ? undefined : [advice, ...states].join('. ');
-    return { gaps, summary, doubt, evidence: 'certain', isLast: true };
+    return { gaps, summary, doubt, isLast };
   };
   return { name: 'first-leader', check: 'startup', timeoutMs, poll };
 }
