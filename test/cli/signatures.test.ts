@@ -42,23 +42,30 @@ it('two bugs keep their signatures in untraced, stored and shrunk runs', { tags:
 });
 
 it.each([
-  ['count > 15', 'not prepared', 'nodes-serve'],
-  ['count > 15 && count % 2', 'no free connection', 'load'],
+  ['isBroken', 'not prepared', 'nodes-serve'],
+  ['isBroken && count % 2', 'no free connection', 'load'],
 ])(
   'a failure to recover (%s) is named by its condition and error',
   { tags: 'integration' },
   async (fails, error, condition) => {
-    const server = `let count = 0;
+    const server = `let count = 0, isBroken = false, tickMs = Date.now();
+// A pause breaks it for good.
+setInterval(() => { isBroken ||= Date.now() - tickMs > 1000; tickMs = Date.now(); }, 100);
 require('node:http').createServer((_, response) => {
   count++;
   if (${fails}) response.writeHead(500).end('${error} for request ' + count);
   else response.end(String(count));
 }).listen(process.env.PORT);`;
-    await withService({ 'server.cjs': server, 'system.ts': moduleOf("kind: 'replicated'") }, async (args) => {
-      const { stdout } = await runInProcess([...args, ...'--rate 30 --recovery-timeout 2s --json'.split(' ')]);
-      expect(JSON.parse(stdout).signatures).toMatchObject([
-        { id: `liveness: ${condition}: status 500, "${error} for request #"` },
-      ]);
-    });
+    await withService(
+      { 'server.cjs': server, 'system.ts': moduleOf("kind: 'replicated', survives: ['pause']") },
+      async (_, folder) => {
+        const flags = '--nemesis pause:at=3:for=2 --time-limit 6 --rate 30 --recovery-timeout 5s --json'.split(' ');
+        const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', join(folder, 'runs')];
+        const { stdout } = await runInProcess(['run', '--backend', 'sim', '--seed', '1', ...paths, ...flags]);
+        expect(JSON.parse(stdout).signatures).toMatchObject([
+          { id: `liveness: ${condition}: status 500, "${error} for request #"` },
+        ]);
+      },
+    );
   },
 );
