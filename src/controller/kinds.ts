@@ -18,6 +18,8 @@ interface KindRules {
   readonly closingBatchSize: number;
   /** Whether the load alone could make a correct system fail in this way. */
   mayComeFromLoad(failure: FailedRequest): boolean;
+  /** Times the faults of the standard scenario. If it returns null, they overlap. */
+  readonly planStandard?: typeof services.rules.planStandard;
   /** Starts to record the events that `check` needs. */
   watch?(run: Run): void;
   /**

@@ -10,6 +10,7 @@ import { optionalOutageRow } from './optional-outage.ts';
 import { awaitPendingWork, hangTimeoutMsOf } from './phases/hangs.ts';
 import { drainAndShutDown, recordShutdowns } from './phases/shutdown.ts';
 import { withDependencyFaults } from './scenarios/dependency-faults.ts';
+import { oneAtATime } from './scenarios/one-at-a-time.ts';
 import { scenarios } from './scenarios/table.ts';
 import { validateNemesis } from './validate-nemesis.ts';
 
@@ -29,6 +30,7 @@ export const services = {
     closingBatchSize: 1,
     // Load does not make a correct service return an immediate 5xx response, or lose a connection.
     mayComeFromLoad: (failure: FailedRequest) => failure.kind === 'other' || mayBeTimeout(failure),
+    planStandard: oneAtATime,
     watch: recordShutdowns,
     finalPhase: drainAndShutDown,
     check: checkService,

@@ -9,7 +9,7 @@ import { runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
-import { nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
+import { specOf, type TestRequest } from '../support/spec.ts';
 
 const database = defineSystem({
   name: 'database',
@@ -27,7 +27,7 @@ const request: TestRequest = { backend: 'docker', system: { module: "./the datab
 it('takes nodes, faults and guarantee from the system definition', () => {
   const options = specOf(request, 1);
   expect(options).toMatchObject({ nodes: ['n1'], workload: { name: 'append' } });
-  expect(nemesesIn(options)).toEqual(['kill', 'pause']);
+  expect(options.nemeses.map(({ name }) => name)).toEqual(['kill', 'pause']);
   expect(options.system).toEqual({
     name: 'database',
     module: "./the database's.ts",
@@ -78,7 +78,7 @@ it.each([
 it('omits the faults that need several nodes if there is only one', () => {
   const definition = { ...database, survives: ['partition', 'kill'] };
   const nemesesOn = (nodeCount: number) =>
-    nemesesIn(specOf({ ...request, nodeCount, system: { module: './x.ts', definition } }, 1));
+    specOf({ ...request, nodeCount, system: { module: './x.ts', definition } }, 1).nemeses.map(({ name }) => name);
   expect([nemesesOn(1), nemesesOn(3)]).toEqual([['kill'], ['partition', 'kill']]);
 });
 

@@ -23,7 +23,7 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { kindOf } from '../../system/kind.ts';
 import { listedFaults } from '../../system/scenarios.ts';
-import { commonRules } from '../kinds.ts';
+import { commonRules, rulesOf } from '../kinds.ts';
 import { plainOptions } from '../spec/run-options.ts';
 import { canPaceFaults, divergedLogCases, includesHardCases } from './pace.ts';
 
@@ -259,9 +259,16 @@ function firstFaults(specs: readonly NemesisSpec[], count: number): readonly Nem
 function timedStandard(run: ScenarioRun): Plan {
   const usualMs = plainOptions.timeLimitMs.default;
   const { timeLimitMs = usualMs } = run.given;
-  // Timed faults overlap, so omit pauses if partitions and kills already leave little healthy time.
+  // Omit pauses if partitions and kills already leave little healthy time.
   const isCrowded = allows(run, 'partition') && allows(run, 'kill');
   const all = standardFaults(run).filter((spec) => spec.name !== 'pause' || !isCrowded || hasSchedule(spec));
+  const rules = rulesOf(kindOf(run.system));
+  const { failoverMs = rules.failsOver(run.system) ? defaultFailoverMs : 0 } = run.system;
+  const planOfKind = rules.planStandard?.(all, run, { usualMs, failoverMs });
+  if (planOfKind) {
+    return planOfKind;
+  }
+
   const specs = kindOf(run.system) === 'replicated' ? firstFaults(all, timeLimitMs / usualMsPerKind) : all;
   const hasOthers = specs.some(({ name }) => briefFaultStartS[name] === undefined);
   const scheduled = specs.map((spec) => {

@@ -16,12 +16,12 @@ import { dependenciesSurviving } from './plans.ts';
  * the database. But if the system promises a failover time (`failoverMs`), `specs` go first,
  * because that time is measured during the first fault, which must then be their partition.
  * Dependencies that survive a kill are killed right after that first fault, unless `specs` is
- * empty.
+ * empty. Without `timeLimitMs`, the timing of that kill is left to the caller.
  */
 export function withDependencyFaults(
   specs: readonly NemesisSpec[],
   { system, options }: ScenarioRun,
-  timeLimitMs: number,
+  timeLimitMs?: number,
 ): readonly NemesisSpec[] {
   const dependencies = [...dependenciesOf(system)];
   if (dependencies.length === 0) {
@@ -37,12 +37,7 @@ export function withDependencyFaults(
 
   // Do not kill the service's background workers, so that they have to cope with the outage.
   const durable = dependenciesSurviving(system, 'kill');
-  // Times are percentages of the default interval between faults (nemesis/schedule.ts). The kill
-  // fits into the gap between the end of the run's first fault, at 75%, and the start of the other
-  // nemeses, at 100%.
-  const percentOfPeriod = (percent: number): string =>
-    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
-  const kill = { nodes: durable.join('+'), at: percentOfPeriod(85), for: percentOfPeriod(10) };
+  const kill = { nodes: durable.join('+'), ...(timeLimitMs !== undefined && afterFirstFault(timeLimitMs)) };
 
   return [
     ...(system.failoverMs === undefined ? [...lostResponses, ...specs] : [...specs, ...lostResponses]),
@@ -50,4 +45,14 @@ export function withDependencyFaults(
     ...(needsStubErrors ? specIfTolerated(httpErrors.name, {}) : []),
     ...(durable.length > 0 && specs.length > 0 ? specIfTolerated('kill', kill) : []),
   ];
+}
+
+/**
+ * Schedules a fault between the end of the run's first fault, at 75% of the default interval
+ * (nemesis/schedule.ts), and the start of the other nemeses, at 100%.
+ */
+function afterFirstFault(timeLimitMs: number) {
+  const percentOfPeriod = (percent: number): string =>
+    `${Math.ceil(Number(defaultEvery(timeLimitMs)) * 10 * percent)}ms`;
+  return { at: percentOfPeriod(85), for: percentOfPeriod(10) };
 }

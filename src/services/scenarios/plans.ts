@@ -39,6 +39,8 @@ const resetPercents = [20, 50, 10];
  * 60 seconds. The longest outage comes first, because it exceeds all of those limits.
  */
 const outagesS = [120, 20, 45, 30, 70];
+/** A request may wait for several calls to an optional dependency before it falls back. */
+export const fallbackOpTimeoutMs = [5000, 5000] as const;
 
 /** Whether the nodes have dependencies, or are Node.js programs that may connect to each other. */
 export function hasConnections(config: SystemConfig): boolean {
@@ -226,9 +228,8 @@ export function optionalOutage(run: ScenarioRun): Plan | null {
     nemesisSpec('partition', { nodes, at: 3 + 2 * forS, for: forS }),
   ].filter(({ name }) => allows(run, name));
   const timeLimitMs = Math.ceil(5 + 3 * forS) * 1000;
-  // A request may wait for several calls to time out before it falls back.
-  const opTimeoutMs = [5000, 5000] as const;
-  return nemeses.length === 0 ? null : { nemeses, rate: 10, opTimeoutMs, latencyUs: { link: [50, 500] }, timeLimitMs };
+  const load = { rate: 10, opTimeoutMs: fallbackOpTimeoutMs, timeLimitMs };
+  return nemeses.length === 0 ? null : { nemeses, ...load, latencyUs: { link: [50, 500] } };
 }
 
 function wrappedAt<Item>(items: readonly Item[], index: number): Item {
