@@ -123,11 +123,10 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
   const { history, successes, disruptions, machine, recoveryNs } = run;
   // Failures are excused while a node is starting. Track the first success per node and operation
   // name, because a node may serve one kind of operation while it is still connecting for another.
-  const routeOf = ({ node, invocation }: Request): string => `${node} ${invocation.f}`;
   const firstServedNs = new Map(successes.toReversed().map((success) => [routeOf(success), success.endNs]));
   const lastServedNs = new Map(successes.map(({ node, endNs }) => [node, endNs]));
   const maxStartNs = (lastEvent(history, 'first-operations')?.time ?? 0) + recoveryNs;
-  const isSlow = isOverloaded(run);
+  const slow = slowSuccesses(run);
 
   return (failure) => {
     const { node, completion, beginNs, endNs } = failure;
@@ -154,8 +153,12 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
     if (mayBeTimeout(failure) && machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
       return 'a busy host';
     }
-    return isSlow && mayBeTimeout(failure) && !isLogicError(failure) ? overloadExcuse : null;
+    return mayBeTimeout(failure) && !isLogicError(failure) && isOverloaded(failure, slow, run) ? overloadExcuse : null;
   };
+}
+
+function routeOf({ node, invocation }: Request): string {
+  return `${node} ${invocation.f}`;
 }
 
 function isLogicError({ sqlState = '' }: FailedRequest): boolean {
@@ -181,14 +184,31 @@ function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boo
 }
 
 /**
- * Whether a successful request was slow (see `slowRatio`) outside all faults. Each fault's period
- * is extended by the time for which retries may still be backing off.
+ * Returns the successful requests that were slow (see `slowRatio`) outside all faults. Each fault's
+ * period is extended by the time for which retries may still be backing off.
  */
-function isOverloaded({ successes, disruptions, opTimeoutNs }: ServiceRun): boolean {
+function slowSuccesses({ successes, disruptions, opTimeoutNs }: ServiceRun): Request[] {
   const faulty = disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault));
   return successes
     .filter(({ beginNs, endNs }) => endNs - beginNs >= slowRatio * opTimeoutNs)
-    .some((success) => !faulty.some((period) => overlap(success, period)));
+    .filter((success) => !faulty.some((period) => overlap(success, period)));
+}
+
+/**
+ * Whether a slow success shows an overload at the time of a failure. It must be within the recovery
+ * timeout of it, or be the last success of its kind: once a queue is too long, nothing succeeds.
+ */
+function isOverloaded(
+  failure: FailedRequest,
+  slow: readonly Request[],
+  { successes, recoveryNs }: ServiceRun,
+): boolean {
+  if (slow.length === 0) {
+    return false;
+  }
+  const around = { beginNs: failure.beginNs - recoveryNs, endNs: failure.endNs + recoveryNs };
+  const last = successes.findLast((success) => success.endNs <= failure.endNs && routeOf(success) === routeOf(failure));
+  return slow.some((success) => success === last || overlap(success, around));
 }
 
 function toAnomaly(failure: FailedRequest, { disruptions }: ServiceRun): Omit<Anomaly, 'kind'> {

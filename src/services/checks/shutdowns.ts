@@ -62,11 +62,13 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
       }));
     }
 
-    // A late exit is excused if requests had timed out before the signal, because the node may
-    // still be working through a backlog.
+    // A late exit is excused if requests to the node had timed out before the signal, because it
+    // may still be working through a backlog.
     const hasBacklog =
       underLoad.includes(shutdown) &&
-      run.history.some(({ error, time = 0 }) => error?.code === 'timeout' && time < beginNs);
+      run.history.some(
+        ({ error, node: target, time = 0 }) => error?.code === 'timeout' && target === node && time < beginNs,
+      );
     if (wasKilled && !hasBacklog) {
       anomalies.add('shutdown-timeout', index, () => ({
         sentence: `${subject}, but had to be killed ${formatElapsed(durationNs)} later${describeHandles(shutdown)}.`,
@@ -75,8 +77,20 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
       }));
     }
   }
-  const reason = `${plural(shutdowns.length, 'graceful shutdown')} ${underLoad.length > 0 ? 'dropped no request' : 'ended in time'}`;
-  return anomalies.verdict({ shutdowns: shutdowns.length }, () => [true, reason]);
+  const result = anomalies.verdict({ shutdowns: shutdowns.length }, () => [true, describeValid(shutdowns, underLoad)]);
+  return { ...result, hasCaveat: shutdowns.some(({ wasKilled }) => wasKilled) || undefined };
+}
+
+/** Only a shutdown under load has requests to drop. */
+function describeValid(all: readonly Shutdown[], underLoad: readonly Shutdown[]): string {
+  const late = all.filter(({ wasKilled }) => wasKilled).length;
+  const drained = underLoad.filter(({ closedServer }) => closedServer).length;
+  const parts = [
+    `${plural(all.length - late, 'graceful shutdown')} ended in time`,
+    drained > 0 && `${drained} under load dropped no request`,
+    late > 0 && `${late} took too long, which a backlog of requests may explain`,
+  ];
+  return parts.filter(Boolean).join('; ');
 }
 
 function describeHandles({ handles }: Shutdown): string {

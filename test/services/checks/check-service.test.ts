@@ -88,6 +88,7 @@ describe('an error of a service', () => {
     ['a 500', 'error', [request(5, status(500))]],
     ['a reset', 'error', [request(5, reset)]],
     ['a timeout among quick responses', 'timeout', [request(5, timeout, 2)]],
+    ['long after an overload', 'timeout', [request(2, undefined, 1), request(60), request(61, timeout, 2)]],
     ['before the fault', 'error', [request(5, status(503)), fault(down('db'), 6, 7)]],
     ['long after the fault', 'error', [fault(down('db'), 2, 3), ...errorsFrom(40, 1)]],
     ['long after a slow disk', 'error', [fault({ kind: 'slow-disk', nodes: ['n1'] }, 2, 3), ...errorsFrom(40, 1)]],
@@ -107,6 +108,7 @@ describe('an error of a service', () => {
     ['long after damage to the database', [damage('db'), ...errorsFrom(90, 1)]],
     ['a refusal after a retry', [request(5, { ...status(503), refused: true })]],
     ['just before a crash', [request(5, reset), event('node-crash', 6, { node: 'n1', exitCode: 1, output: '' })]],
+    ['in an overload that never ends', [request(2, undefined, 1), request(61, timeout, 2)]],
     ['a keep-alive race', [request(5, { ...reset, idleConnection: true })]],
     ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(504))]],
     ['a hidden timeout, and its breaker', [lateWrites, request(5, status(500), 0.25), request(6, status(500))]],
@@ -212,4 +214,14 @@ describe('a node that outlasts the final SIGTERM', () => {
   it('is an anomaly, even after a fault', () => expect(checkWith([]).kinds).toEqual(['shutdown-timeout']));
   it('is a warning if TCP keeps it waiting', () =>
     expect(checkWith(['n1'])).toMatchObject({ kinds: [], warnings: [expect.stringContaining('half-open')] }));
+});
+
+it.each([
+  ['n1', { valid: true, hasCaveat: true }],
+  ['n2', { valid: false }],
+])('a late exit of n1 after a timeout on %s gives %j', (node, expected) => {
+  const value = { node: 'n1', durationNs: 30e9, closedServer: true, wasKilled: true, handles: [], unansweredNs: [] };
+  const backlog = request(2, timeout, 2).map((operation) => ({ ...operation, node }));
+  const signal = fault({ kind: 'restarted', nodes: ['n1'], by: 'term' }, 5, 36);
+  expect(check([backlog, signal, event('shutdown', 35, value)]).results['shutdowns']).toMatchObject(expected);
 });

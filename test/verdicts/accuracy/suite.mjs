@@ -178,6 +178,8 @@ const systems = [
   styled('degraded', 'bad-one-in-ten', 'unique-ids', { foundBy: 'mixed' }),
   styled('degraded', 'bad-leaked-pool', 'unique-ids', { foundBy: 'mixed' }),
   styled('degraded', 'bad-partition', 'log', { foundBy: 'mixed' }),
+  styled('slow-reads', 'ok-hung-reads', 'register'),
+  styled('slow-reads', 'bad-hung-writes', 'register'),
 
   styled('worker', 'ok-backoff', 'requests'),
   styled('worker', 'bad-gives-up', 'requests', { foundBy: 'refusing-outage' }),

@@ -10,8 +10,9 @@ const file = '/data/journal';
 
 let faultMs = existsSync(file) ? performance.now() : null;
 let tickMs = performance.now();
+const hasJustResumed = () => performance.now() - tickMs > 400;
 setInterval(() => {
-  if (performance.now() - tickMs > 400) {
+  if (hasJustResumed()) {
     faultMs = performance.now();
   }
   tickMs = performance.now();
@@ -67,6 +68,9 @@ const fails = {
   'bad-key': (name, key) => name === 'write' && key === 'k2',
 };
 
+/** The methods whose requests are never answered if they waited out a pause, by style. */
+const hanging = { 'ok-hung-reads': ['read'], 'bad-hung-writes': ['write', 'cas'] };
+
 let isLocked = false;
 
 /** Refuses a request that overlaps another. */
@@ -112,6 +116,9 @@ if (style === 'ok-rate-limit') {
 async function handle(name, args) {
   if (style === 'ok-rate-limit') {
     takeToken();
+  }
+  if (hanging[style]?.includes(name) && (hasJustResumed() || performance.now() - (faultMs ?? -Infinity) < 5)) {
+    await new Promise(() => {});
   }
   if (style === 'ok-conflicts') {
     await lockBriefly();
