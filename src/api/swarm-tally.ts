@@ -35,8 +35,8 @@ export interface SwarmCounts {
   /** The number of runs that were repeated to confirm that they are deterministic. */
   readonly verified: number;
   /**
-   * The number of runs that tested availability, because their faults left the system able to make
-   * progress.
+   * The number of runs with a verdict that tested availability, because their faults left the
+   * system able to make progress.
    */
   readonly livenessChecked: number;
   readonly simulatedSeconds: number;
@@ -125,7 +125,7 @@ export class SwarmTally {
     for (const server of describeServers(options.system)) {
       this.servers.add(server);
     }
-    if (run.livenessWindows > 0) {
+    if (run.livenessWindows > 0 && run.valid !== 'unknown') {
       this.#livenessChecked++;
     }
     this.#virtualNs += run.virtualNs;

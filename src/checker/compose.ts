@@ -8,7 +8,14 @@ import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 import { isSizeLimitError } from './budget.ts';
 import { validateResult } from './result-shape.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult, mergeValidity, type Validity } from './verdict.ts';
+import {
+  type Anomaly,
+  AnomalyCollector,
+  type CheckerResult,
+  checkOutcome,
+  mergeValidity,
+  type Validity,
+} from './verdict.ts';
 
 /** A checker: a pure function from a history to a result. */
 export type Checker = (history: readonly Operation[]) => CheckerResult;
@@ -34,6 +41,7 @@ function mergeResults(parts: readonly (readonly [name: string, CheckerResult])[]
   const reasons = decidingParts.map(([name, part]) => `${name}: ${part.reason}`).join('; ');
   return {
     valid,
+    untested: parts.every(([, part]) => part.untested) || undefined,
     reason: reasons || 'there was nothing to check',
     ...findings.result(),
     stats: { parts: Object.fromEntries(parts.map(([name, part]) => [name, withoutAnomalies(part)])) },
@@ -164,21 +172,26 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
 
   const ignoredCount = all.length - deciding.length;
   const ignoredNote = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${plural(ignoredCount, 'other key')}`;
-  return { valid, reason: describeKeys(all, valid) + ignoredNote, ...findings.result(), stats: keyStats(all) };
+  const tested = deciding.filter(({ result }) => checkOutcome(result) !== 'untested');
+  const untested = tested.length === 0 || undefined;
+  const untestedCount = untested ? 0 : deciding.length - tested.length;
+  const untestedNote = untestedCount === 0 ? '' : `; ${plural(untestedCount, 'other key')} had nothing to check`;
+  const reason = describeKeys(untested ? deciding : tested, all.length, valid) + untestedNote + ignoredNote;
+  return { valid, untested, reason, ...findings.result(), stats: keyStats(all) };
 }
 
 const verdictPhrases = { true: 'are valid', false: 'are invalid', unknown: 'could not be checked' };
 
 /** Says how many keys have the overall verdict, and quotes the reason for one of those keys. */
-function describeKeys(all: readonly KeyResult[], valid: Validity): string {
-  const matching = all.filter(({ result }) => result.valid === valid);
+function describeKeys(results: readonly KeyResult[], keyCount: number, valid: Validity): string {
+  const matching = results.filter(({ result }) => result.valid === valid);
   // If the results say how long replicas took to converge, quote the slowest key, because the
   // history has converged only once that key has.
   const slowestFirst = matching.toSorted(
     (a, b) => numericStat(b, 'convergedAfterNs') - numericStat(a, 'convergedAfterNs'),
   );
   const { key, result } = slowestFirst[0]!;
-  const count = `${matching.length} of ${plural(all.length, 'key')}`;
+  const count = `${matching.length} of ${plural(keyCount, 'key')}`;
   const phrase = verdictPhrases[`${valid}`];
   return `${count} ${phrase}; key ${JSON.stringify(key)}: ${result.reason}`;
 }

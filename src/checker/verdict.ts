@@ -61,7 +61,7 @@ export interface CheckerResult {
    * Set if the run gave the check nothing to test. The verdict stays valid, but the check does not
    * count as passed.
    */
-  readonly untested?: boolean;
+  readonly untested?: boolean | undefined;
   /** Set if the reason qualifies a valid verdict, so that summaries must show it. */
   readonly hasCaveat?: true | undefined;
   /** The number of additional anomalies omitted from the list, by kind. */

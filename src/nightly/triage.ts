@@ -275,7 +275,7 @@ function verdictOfTests(
   if (checked === 1 && inconclusive.length === 0) {
     return { valid: true, summary: 'The only run passed.' };
   }
-  return { valid: true, summary: `All ${plural(checked, 'run')} passed.${others}` };
+  return { valid: true, summary: `${unknown === 0 ? 'All ' : ''}${plural(checked, 'run')} passed.${others}` };
 }
 
 /**

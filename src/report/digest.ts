@@ -98,17 +98,22 @@ function describeActivity({ results: { faults, hardCases = [] }, operations }: R
   const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
   const singleFaults = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
   const attempts = episodes.length - singleFaults.length;
-  const actions = faults.filter(isPlainAction).length;
+  const actions = faults.filter(isPlainAction);
   const retries = attempts > reached + tried ? ` in ${plural(attempts, 'attempt')}` : '';
   const parts = [
     planned > 0 &&
       `${reached} of ${plural(planned, 'hard case')} reached${tried > 0 ? ` and ${tried} only tried` : ''}${retries}`,
     (attempts === 0 || singleFaults.length > 0) && describeFaults(singleFaults, attempts > 0 ? 'other ' : ''),
-    actions > 0 && plural(actions, 'operator action'),
+    actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
   ];
   return parts.filter((part) => part !== false).join(', ');
+}
+
+function describeActions(actions: Results['faults']): string {
+  const failed = actions.filter(({ action }) => typeof action?.error === 'string').length;
+  return plural(actions.length, 'operator action') + (failed === 0 ? '' : ` (${formatCount(failed)} failed)`);
 }
 
 function describeFaults(faults: Results['faults'], prefix: string): string {
@@ -162,7 +167,7 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
     } else if (isClean && healthName !== undefined) {
       passed.push(...(healthName === null ? [] : [healthName]));
     } else if (name === 'total-order' && check.stats?.['endReads'] !== undefined) {
-      lines.push(...totalOrderLines(check, operations));
+      lines.push(...totalOrderLines(check, operations, test.options.nodes.length));
     } else {
       lines.push({ outcome, name, text: check.reason });
     }
@@ -181,7 +186,7 @@ function checkLines({ test, results, operations }: RunData): CheckLine[] {
  * `anomalies`. `endReads` counts the `read-end` operations, which ask for the log's last position
  * and must be linearizable.
  */
-function totalOrderLines(check: CheckerResult, operations: readonly Operation[]): CheckLine[] {
+function totalOrderLines(check: CheckerResult, operations: readonly Operation[], nodeCount: number): CheckLine[] {
   const { valid, reason, anomalies, unlisted = {}, stats = {}, otherFinalStates = [] } = check;
   const violations = new Map<string, string[]>();
   const guaranteeOf = (kind: string): string => anomalyKind(kind).guarantee ?? 'total-order';
@@ -220,10 +225,11 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[])
   const reads = Number(stats['endReads']);
   const deposed = countDeposedReads(operations);
   const note = deposed === 0 ? '' : `; clients tried ${plural(deposed, 'read')} on an already replaced leader`;
+  const readers = Number(stats['nodes']) < nodeCount ? `the ${nodes} that clients read from` : 'every node';
   return [
     line('total-order', `${messages}, in one order on ${nodes}`),
     ...(reads === 0 ? [] : [line('linearizability', `${plural(reads, 'read')}, none stale${note}`)]),
-    line('convergence', 'every node delivered all of the messages'),
+    line('convergence', `${readers} delivered all of the messages`),
   ];
 }
 

@@ -6,7 +6,8 @@ import type { CheckerResult } from '../verdict.ts';
 
 /**
  * Reports database driver errors, or returns null if there were none. Drivers lose connections
- * during faults, so these errors are not anomalies, but they are still worth reporting.
+ * during faults, so these errors are not anomalies, but they are still worth reporting. Nothing
+ * about them is checked, so the result gets no tick.
  */
 export function checkDriverErrors(history: readonly Operation[]): CheckerResult | null {
   const errors = eventsOf(history, 'driver-error');
@@ -17,5 +18,5 @@ export function checkDriverErrors(history: readonly Operation[]): CheckerResult 
     .map(([code, alike]) => `${alike.length} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
   const reason = `drivers raised ${plural(errors.length, 'error')} outside of operations (${codes})`;
-  return { valid: true, reason, anomalies: [], stats: { errors: errors.length } };
+  return { valid: true, untested: true, reason, anomalies: [], stats: { errors: errors.length } };
 }

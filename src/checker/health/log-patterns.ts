@@ -117,8 +117,8 @@ export function checkLogs(
 }
 
 /**
- * Checks the node logs from a run. Empty logs are valid here, because the run is also covered by
- * other checkers.
+ * Checks the node logs from a run. Empty logs leave the check untested but valid, because the run
+ * is also covered by other checkers.
  */
 export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
   const findings = new AnomalyCollector();
@@ -131,7 +131,7 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
     lines === 0
       ? 'no node has logged anything'
       : `no error patterns in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
-  return { valid: true, reason, anomalies: [], stats };
+  return { valid: true, untested: lines === 0 || undefined, reason, anomalies: [], stats };
 }
 
 export function describeSuspicious(match: LogMatch): string {

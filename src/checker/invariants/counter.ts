@@ -101,9 +101,10 @@ export function checkCounter(history: readonly Operation[], options: CounterOpti
     widest: maxOf(reads.map(requiredBounds).map(({ lower, upper }) => addExact(upper, -lower))),
     ...collector.counts(),
   };
-  return convergence.verdict(stats, isComplete, () =>
+  const result = convergence.verdict(stats, isComplete, () =>
     isEventual ? eventualVerdict(reads, lastReads) : strictVerdict(reads, additions),
   );
+  return reads.length === 0 ? { ...result, untested: true } : result;
 }
 
 function eventualVerdict(reads: readonly Success[], lastReads: readonly Success[]): [true | 'unknown', string] {

@@ -4,11 +4,13 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
+import { stringify } from '../../base/stringify.ts';
 import { type Operation, type Pair, pairOperations, RejectedOperationError } from '../../history/operation.ts';
 import { checkCall } from '../vocabulary.ts';
 import {
   type BudgetCheck,
   type Call,
+  defaultSemantics,
   InvalidOpError,
   initialAt,
   type Problem,
@@ -36,7 +38,18 @@ export interface Partitions {
   readonly operations: number;
   /** The number of operations that definitely took effect. */
   readonly required: number;
+  /** The rules under which some result was ignored, although it would be checked by default. */
+  readonly ignoredBy: ReadonlySet<ResultRule>;
 }
+
+/**
+ * The fields of `Semantics` that say what a result means, and the completions that they concern.
+ */
+const resultRules = [
+  ['nilRead', 'ok'],
+  ['failedCas', 'fail'],
+] as const;
+export type ResultRule = (typeof resultRules)[number][0];
 
 /** The number of operations between two checks of the checker's time and memory limits. */
 const budgetCheckInterval = 4096;
@@ -58,6 +71,10 @@ export function partitionHistory(
   const byKey = new Map<string | number | undefined, Group>();
   let operations = 0;
   let required = 0;
+  const ignoredBy = new Set<ResultRule>();
+  const lenientRules = resultRules
+    .filter(([rule]) => semantics[rule] !== defaultSemantics[rule])
+    .map(([rule, type]) => ({ rule, type, strict: { ...semantics, [rule]: defaultSemantics[rule] } }));
 
   for (const pair of model.preprocess?.(pairs) ?? pairs) {
     const { process, key } = pair.invocation;
@@ -71,6 +88,11 @@ export function partitionHistory(
 
     const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);
+    for (const { rule, type, strict } of lenientRules) {
+      if (pair.completion?.type === type && !ignoredBy.has(rule) && !hasAction(pair, action, model, strict)) {
+        ignoredBy.add(rule);
+      }
+    }
     if (action === null) {
       if (pair.completion?.type === 'fail') {
         group.failed.push(pair);
@@ -95,7 +117,19 @@ export function partitionHistory(
       problem: { model, initial, calls },
     }));
   });
-  return { parts, operations, required };
+  return { parts, operations, required, ignoredBy };
+}
+
+/** Whether an operation has the same action under other semantics, which may also reject it. */
+function hasAction(pair: Pair, action: unknown, model: SequentialModel, semantics: Semantics): boolean {
+  try {
+    return stringify(model.action(pair, semantics)) === stringify(action);
+  } catch (error) {
+    if (error instanceof InvalidOpError) {
+      return false;
+    }
+    throw error;
+  }
 }
 
 /** Client operations and the corresponding calls for the search, both in history order. */

@@ -7,11 +7,11 @@
 // fencing tokens that calls returned.
 
 import { unknownNameError } from '../../base/errors.ts';
-import { plural } from '../../base/format.ts';
+import { formatCount, plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Budget, describeLimit, unlimited, withDeadline, withinBudget } from '../budget.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
-import { type ObjectCalls, type Partitions, partitionHistory } from './calls.ts';
+import { type ObjectCalls, type Partitions, partitionHistory, type ResultRule } from './calls.ts';
 import { decidePart } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
 import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
@@ -83,8 +83,17 @@ function checkHistory(
   // A function that does nothing but throw once the time is up.
   const checkBudget = withDeadline(budget, () => {});
   const partitions = partitionHistory(history, model, semantics, checkBudget);
-  return withVersionCheck(checkValues(partitions, model, budget), partitions.parts, globalVersions, budget);
+  const result = withVersionCheck(checkValues(partitions, model, budget), partitions.parts, globalVersions, budget);
+  // An ignored result can hide a violation, but cannot cause one.
+  const notes = result.valid === false ? [] : [...partitions.ignoredBy].map((rule) => ignoredResults[rule]);
+  return { ...result, reason: [result.reason, ...notes].join('; ') };
 }
+
+const ignoredResults: Readonly<Record<ResultRule, string>> = {
+  nilRead: 'results of nil were not checked: if nil means that there was no value, pass --nil-read absent',
+  failedCas:
+    'failed calls were not checked: if they found another value than expected, pass --failed-cas value-differed',
+};
 
 /**
  * Checks the values that calls returned, ignoring their versions. `required` is the number of
@@ -123,7 +132,8 @@ function checkValues(
   const keySuffix = keys === 1 ? formatKeySuffix(parts[0]!) : ` on ${plural(keys, 'key')}`;
   const subject = operations === 1 ? 'the one operation' : `all ${plural(operations, 'operation')}`;
   const verb = operations === 1 ? 'is' : 'are';
-  const reason = `${subject}${keySuffix} ${verb} linearizable`;
+  const share = required < operations ? ` (${formatCount(required)} had a result to check)` : '';
+  const reason = `${subject}${keySuffix} ${verb} linearizable${share}`;
   return { valid: true, reason, anomalies: [], stats };
 }
 

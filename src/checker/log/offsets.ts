@@ -94,7 +94,11 @@ export function checkOffsets(history: Iterable<Operation>): CheckerResult {
     if (unseen > 0) {
       return ['unknown', `no consumer reached ${plural(unseen, 'committed record')}, such as ${example}`];
     }
-    return [true, `consumers polled all of ${records}, in one order and without gaps, over ${plural(keys, 'key')}`];
+    const polled = `consumers polled all of ${records}, in one order`;
+    const scope = `over ${plural(keys, 'key')}`;
+    return topic.hasGroupPolls
+      ? [true, `${polled}, ${scope}; whether a consumer group skips or repeats records between polls is not checked`]
+      : [true, `${polled} and without gaps, ${scope}`];
   });
 }
 
@@ -126,6 +130,8 @@ class Topic {
    * cursor. Such a poll does not show where any log ends.
    */
   blindFinalPoll: number | undefined;
+  /** Whether a consumer has polled while it was subscribed. */
+  hasGroupPolls = false;
   readonly #consumers = new Map<Operation['process'], Consumer>();
 
   begin(invocation: Operation): OnCompletion {
@@ -204,6 +210,7 @@ class Topic {
   #completePolls(invocation: Operation, completion: Operation, polls: readonly Poll[], transaction: Transaction): void {
     const consumer = this.#consumerOf(invocation);
     const witness = readBy('consumer', invocation, completion);
+    this.hasGroupPolls ||= consumer.isSubscribed;
     // If the transaction aborted, the cursors return to where they were before its polls.
     const rewound = completion.type === 'fail' ? new Map(consumer.cursors) : undefined;
     for (const poll of polls) {

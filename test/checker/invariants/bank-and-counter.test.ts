@@ -181,6 +181,7 @@ describe('counter', () => {
   it('is valid if it is never read, and unknown if no operation succeeded', () => {
     expect(checkCounter(sequential([0, 'add', 1, 1]))).toMatchObject({
       valid: true,
+      untested: true,
       reason: expect.stringContaining('never read'),
     });
     expect(checkCounter(script(['invoke', 0, 'add', 1], ['info', 0, 'add', 1])).valid).toBe('unknown');

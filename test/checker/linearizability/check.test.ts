@@ -151,3 +151,13 @@ describe('budgets', () => {
     expect(result.anomalies).toMatchObject([{ details: { key: 'wrong' } }]);
   });
 });
+
+it.each([
+  ['a value that vanishes', ok('read', null), ['--nil-read']],
+  ['a cas that should have matched', failed('cas', [1, 2]), ['--failed-cas']],
+  ['an ordinary read', ok('read', 1), null],
+])('names the options on which a valid verdict depends: %s', (_, last, flags) => {
+  const semantics: Semantics = { nilRead: 'unknown', failedCas: 'never-happened' };
+  const { valid, reason } = checkLinearizability(recorded(ok('write', 1), last), register, { semantics });
+  expect([valid, reason.match(/--[\w-]+/g)]).toEqual([true, flags]);
+});

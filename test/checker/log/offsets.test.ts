@@ -103,3 +103,12 @@ it.each<[string, Outcome, readonly Call[]]>([
 ])('%s: %s', (_name, outcome, calls) => {
   expect(outcomeOf(calls)).toEqual(outcome);
 });
+
+it('does not claim that a consumer group left no gaps', () => {
+  const skip = [subscribe, ok(1, 'poll a@0'), ok(1, 'poll c@2')];
+  expect(checkOffsets(abc.flat()).reason).toContain('without gaps');
+  expect(checkOffsets([...abc, ...skip].flat())).toMatchObject({
+    valid: true,
+    reason: expect.not.stringContaining('without gaps'),
+  });
+});
