@@ -7,6 +7,7 @@
 //   Node.js v22.1.0
 
 import { truncateText } from '../base/format.ts';
+import { redact } from '../base/secrets/secrets.ts';
 import {
   joinMessage,
   maxMessageLineLength,
@@ -19,7 +20,9 @@ import {
  * messages, which do not explain what went wrong. If the output ends with a crash, the last line of
  * the result is its cause.
  */
-export function lastLines(output: string): string {
+export function lastLines(unredacted: string): string {
+  // A secret would no longer be recognized once its line is truncated.
+  const output = redact(unredacted);
   const lines = withoutNoise(output.split(/\r?\n/));
 
   // Show the last error in full if it is near the end. Short output without an error is also shown

@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { noteSecret, withSecrets } from '../../src/base/secrets/secrets.ts';
 import { checkLogs } from '../../src/checker/health/log-patterns.ts';
 import { lastLines } from '../../src/cluster/last-lines.ts';
 
@@ -32,6 +33,7 @@ it.each([
   ['java-memory', /^java.lang.OutOfMemoryError: Java heap space$/],
   ['java-signal', /^A fatal error .*: SIGSEGV .*Unsafe_PutLong\+0x124$/],
   ['python-signal', /^Fatal Python error: Segmentation fault; File .* in <module>$/],
+  ['python-threads', /^Fatal Python error: Segmentation fault; File .* in string_at; .* in <module>$/],
   ['rust-overflow', /^thread 'main' has overflowed its stack$/],
   ['go-fatal', /^fatal error: concurrent map writes$/],
   ['go-nil', /^panic: runtime error: invalid memory address.*SIGSEGV/],
@@ -62,6 +64,17 @@ it.each([
 it('prefers an assertion to the signal that it raised', () => {
   expect(causeOf(outputOf('cpp-assert') + outputOf('go-signal'))).toBe(causeOf(outputOf('cpp-assert')));
 });
+
+it('keeps the condition of an assertion in a function with a long name', () => {
+  const output = outputOf('cpp-assert').replace('(int)', `(${'std::vector<int>, '.repeat(20)}int)`);
+  expect(causeOf(output)).toContain('empty log');
+});
+
+it('leaves no part of a secret in a truncated line', () =>
+  withSecrets({ declared: [], common: [] }, async () => {
+    noteSecret('correct-horse-battery-staple', true);
+    expect(causeOf(`panic: ${'x'.repeat(175)} correct-horse-battery-staple`)).not.toContain('correct');
+  }));
 
 it('does not blame a panic that the program survived', () => {
   expect(causeOf(`${outputOf('rust-thread')}${'serving\n'.repeat(20)}disk full`)).toBe('disk full');

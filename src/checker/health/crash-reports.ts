@@ -17,6 +17,8 @@ interface ReportFormat {
   readonly pattern: RegExp;
   /** Matches the later lines that say what went wrong, in the same way. */
   readonly message?: RegExp;
+  /** Matches a line before which `message` is not looked for. */
+  readonly heading?: RegExp;
   /** How many other unindented lines may come before those. The default is none. */
   readonly otherLines?: number;
   /** Set if the program may go on, because at most a thread or a child process has ended. */
@@ -58,8 +60,9 @@ export const reportFormats: readonly ReportFormat[] = [
   {
     kind: 'crash',
     pattern: /^Fatal Python error: (Segmentation fault|Aborted|Bus error)/,
+    // The stacks of other threads may come first.
+    heading: /^(Current thread|Stack) /,
     message: /^ +File "/,
-    otherLines: 1,
     isSignal: true,
   },
 
@@ -106,11 +109,15 @@ export class CrashReport {
   readonly format: ReportFormat;
   readonly #parts: string[];
   #otherLines = 0;
+  #hasSeenHeading = false;
 
   constructor(format: ReportFormat, firstLine: string) {
     this.format = format;
     // The id of a Rust thread differs from run to run.
-    this.#parts = [firstLine.slice(firstLine.search(format.pattern)).replace(/^(thread '.*') \(\d+\)/, '$1')];
+    const text = firstLine.slice(firstLine.search(format.pattern)).replace(/^(thread '.*') \(\d+\)/, '$1');
+    // Each part is truncated alone, so the long name of a C++ template cannot displace the
+    // condition.
+    this.#parts = text.split(/(?<=:) (?=Assertion `)/);
   }
 
   get text(): string {
@@ -119,7 +126,11 @@ export class CrashReport {
 
   /** Takes the next line of the output, and returns whether it is part of the message. */
   read(line: string): boolean {
-    const { message, otherLines = 0 } = this.format;
+    const { heading, message, otherLines = 0 } = this.format;
+    if (heading !== undefined && !this.#hasSeenHeading) {
+      this.#hasSeenHeading = heading.test(line);
+      return false;
+    }
     if (message === undefined || this.#otherLines > otherLines || this.#parts.length === maxMessageLines) {
       return false;
     }

@@ -89,7 +89,8 @@ export async function lastOutput(container: Docker.Container, pattern?: RegExp):
   );
   // A crash report may begin much further back, as before the stacks of all goroutines in Go.
   const sinceStart = await readText({ tail: tailLines.crashReport, since: isRestarted ? previousExitS : startS });
-  const hasReport = reportedCause(sinceStart) !== null || reportedCause(text) !== null;
+  // Each text ends with stderr, however old that is. The latest lines show if the program went on.
+  const hasReport = reportedCause(`${sinceStart}\n${text}`) !== null;
   const logs = lastLines((hasReport && sinceStart) || text);
   return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }

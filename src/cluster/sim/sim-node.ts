@@ -26,7 +26,7 @@ import type { Obstacles } from '../../system/obstacles.ts';
 import { ServerLog } from '../../system/server-log.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import type { PendingWork } from '../inspector.ts';
-import { lastLines } from '../last-lines.ts';
+import { lastLines, reportedCause } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
 import { originOfError } from '../stack-origin.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
@@ -110,6 +110,8 @@ export class SimNode {
   /** Whether a cron job has ever run to completion. */
   hasCompleted = false;
   log = '';
+  /** Where the output of the latest process begins in `log`. */
+  #logStart = 0;
   /** The true time and the source code location of each line of `log`. Empty if tracing is off. */
   readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
   trace = '';
@@ -237,6 +239,7 @@ export class SimNode {
     });
 
     this.startCount += 1;
+    this.#logStart = this.log.length;
     this.#processClock = ports.clock;
     this.#startNs = this.host.readClock().nowNs;
     this.isIdle = false;
@@ -346,7 +349,9 @@ export class SimNode {
 
   /** The end of the program's output, as it goes into the history. */
   lastLines(): string {
-    return lastLines(withoutHarnessFrames(this.log));
+    // The crash report of an earlier process says nothing about this one.
+    const output = reportedCause(this.log) === null ? this.log : this.log.slice(this.#logStart);
+    return lastLines(withoutHarnessFrames(output));
   }
 
   /**
