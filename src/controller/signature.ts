@@ -15,6 +15,7 @@ import { truncateText } from '../base/format.ts';
 import { distinctBy, groupBy } from '../base/multimap.ts';
 import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
 import { concurrencyNs } from '../checker/findings.ts';
+import { crashMessage, firstExternalKill } from '../checker/health/crashes.ts';
 import { toAnomaly } from '../checker/health/gaps.ts';
 import { waitsOf } from '../checker/health/settle.ts';
 import { mask, withoutData } from '../checker/mask.ts';
@@ -66,7 +67,7 @@ export function signaturesOf(spec: SignedSpec, results: Results, history: readon
 
 function startupFailures(history: readonly Operation[]): Failure[] {
   return waitsOf('startup', history)
-    .filter(({ value }) => value.excuse === undefined)
+    .filter(({ value }) => value.excuse === undefined && firstExternalKill(history) === undefined)
     .flatMap((wait) => wait.value.gaps.map((gap) => toAnomaly(gap, wait, history)))
     .map((stall) => toFailure(stall, 'stall', stallSymptom(stall), anomalyKind(stall.kind).title(1, stall.kind)));
 }
@@ -268,11 +269,7 @@ function crashFailures(run: InvalidRun): Failure[] {
 }
 
 function crashFailure(crash: Anomaly): Failure {
-  // Strip the prefixes that only the simulator prints, so that both backends give the same id.
-  const line = lastOutputLine(detailOf(crash, 'output') ?? '')?.replace(/^(uncaught|unhandled rejection:) /i, '');
-  // If the kernel killed the process, use that reason, because the last line of output is
-  // unrelated.
-  const message = detailOf(crash, 'killedBy') ?? line ?? 'no output';
+  const message = crashMessage(detailOf(crash, 'output') ?? '', detailOf(crash, 'killedBy') ?? undefined);
   return toFailure(crash, 'crash', `crash: ${mask(message)}${frameOf(crash)}`, `A node crashed: ${message}`);
 }
 

@@ -69,3 +69,24 @@ require('node:http').createServer((_, response) => {
     );
   },
 );
+
+it('a failure to recover is named and shrunk by the error that lasts', { tags: 'slow' }, async () => {
+  const server = `let count = 0, brokenAtMs = 0, tickMs = Date.now();
+setInterval(() => { if (Date.now() - tickMs > 1000) brokenAtMs = Date.now(); tickMs = Date.now(); }, 100);
+require('node:http').createServer((_, response) => {
+  if (brokenAtMs) response.writeHead(500).end(Date.now() - brokenAtMs < 10000 ? 'reconnecting' : 'gave up');
+  else response.end(String(++count));
+}).listen(process.env.PORT);`;
+  const system = moduleOf("kind: 'replicated', survives: ['pause']");
+  await withService({ 'server.cjs': server, 'system.ts': system }, async (_, folder) => {
+    const flags = '--nemesis pause:at=1:for=2 --time-limit 4 --rate 30 --recovery-timeout 20s --json'.split(' ');
+    const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', join(folder, 'runs')];
+    const run = JSON.parse((await runInProcess(['run', '--backend', 'sim', '--seed', '1', ...paths, ...flags])).stdout);
+    const signatures = [{ id: 'liveness: nodes-serve: status 500, "gave up"' }];
+    expect(run).toMatchObject({ signatures });
+
+    const options = { system: join(folder, 'system.ts'), runsDir: join(folder, 'runs'), budget: 10 };
+    const shrunk = await shrinkPath(run.folder, options, { interrupt: new Interrupt(), emit: () => {} });
+    expect(shrunk).toMatchObject({ run: { signatures } });
+  });
+});

@@ -1,10 +1,12 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { checkRun } from '../../src/controller/check/check-run.ts';
 import { leaderIsElected } from '../../src/controller/phases/startup-checks.ts';
 import { settle } from '../../src/controller/settle/settle.ts';
 import { signaturesOf } from '../../src/controller/signature.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { readTestRecord } from '../../src/controller/store/run-folder.ts';
+import { recordEvent } from '../../src/history/events.ts';
 import { raft } from '../../src/node/raft.ts';
 import { run } from '../cli/command-line.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
@@ -39,6 +41,12 @@ it('built-in nodes that elect no leader make the run invalid', async () => {
   const { results, operations } = await simulateRun({ ...options, recoveryTimeoutMs: 1 }, { system: raft });
   expect(results.valid).toBe(false);
   expect(signaturesOf(options, results, operations)).toMatchObject(noLeader);
+
+  // With a signature, a nightly run would blame the system for the host's lack of memory.
+  const history = [...operations];
+  const kill = { node: 'n1', cause: 'machine-memory', exitCode: 137, output: '' } as const;
+  recordEvent((operation) => history.push({ ...operation, index: history.length }), 'node-crash', kill, { node: 'n1' });
+  expect(signaturesOf(options, checkRun(options, history), history)).toEqual([]);
 });
 
 it("those of a user's system make it unknown, with their output", { tags: 'integration' }, async () => {

@@ -124,6 +124,10 @@ function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]
   return restart === undefined && externalCause !== null ? `${node} was killed externally: ${externalCause}` : null;
 }
 
+export function firstExternalKill(history: readonly Operation[]): Crash | undefined {
+  return eventsOf(history, 'node-crash').find(({ value }) => externalCauseOf(value) !== null);
+}
+
 /**
  * Takes the result of a check that the cluster recovers or makes progress, and turns a failure into
  * `unknown` if a node was killed from outside the harness. The time of the kill is ignored, because
@@ -131,7 +135,7 @@ function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]
  * period of a Kubernetes eviction.
  */
 export function unlessKilledExternally(result: CheckerResult, history: readonly Operation[]): CheckerResult {
-  const killed = eventsOf(history, 'node-crash').find(({ value }) => externalCauseOf(value) !== null);
+  const killed = firstExternalKill(history);
   if (result.valid !== false || killed === undefined) {
     return result;
   }
@@ -182,6 +186,15 @@ export function describeCrash({ node, cause, exitCode, output }: NodeCrashValue)
   const line = lastOutputLine(output);
   const lastWords = line === null ? '. It printed nothing' : `: ${line}`;
   return `The process of ${node} crashed${code}${lastWords}.`;
+}
+
+/**
+ * Returns what identifies a crash on every backend, so without the prefixes that only the simulator
+ * prints. If the process was killed, its last line of output is unrelated.
+ */
+export function crashMessage(output: string, cause = 'itself'): string {
+  const line = lastOutputLine(output)?.replace(/^(uncaught|unhandled rejection:) /i, '');
+  return cause === 'itself' ? (line ?? 'no output') : cause;
 }
 
 function describeExit(exitCode: number | null): string {

@@ -3,12 +3,13 @@
 
 import { formatElapsed } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
-import type { HarnessEvent } from '../../history/events.ts';
+import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { FailingOperation, Gap } from '../../history/settlement.ts';
 import { mask } from '../mask.ts';
 import type { Anomaly, FaultRecord } from '../verdict.ts';
+import { crashMessage } from './crashes.ts';
 import { type Request, requestsOf } from './failed-requests.ts';
 import { extractFaults, mayHaveEffect } from './faults.ts';
 import { finalRestartIndex } from './final-restart.ts';
@@ -40,8 +41,21 @@ export function toAnomaly(gap: Gap, event: HarnessEvent<'settle'>, history: read
   if (gap.kind !== undefined) {
     return anomaly;
   }
-  const error = commonestError(gap, event, history);
+  const error = lastCrash(gap, event, history) ?? commonestError(gap, event, history);
   return { ...anomaly, details: { condition: event.value.condition, ...(error && { error }), ...details } };
+}
+
+/** Clients get the same errors from every node that keeps crashing, whatever the reason is. */
+function lastCrash(
+  { nodes = [] }: Gap,
+  { index, value: { condition, evidence } }: HarnessEvent<'settle'>,
+  history: readonly Operation[],
+): string | undefined {
+  if (condition !== 'nodes-serve' || evidence !== 'certain') {
+    return undefined;
+  }
+  const crash = eventsOf(history.slice(0, index), 'node-crash').findLast(({ value }) => nodes.includes(value.node));
+  return crash && crashMessage(crash.value.output, crash.value.cause);
 }
 
 /** The messages of these errors vary with the backend, the timeout or the nodes that were tried. */
@@ -49,17 +63,20 @@ const selfExplainingCodes = ['timeout', 'connection-lost', 'connection-refused',
 
 /**
  * Returns the error that the gap's nodes gave most often during the wait. It identifies the failure
- * across runs, whereas the last error, and the request that got it, depend on the seed.
+ * across runs, whereas the last error, and the request that got it, depend on the seed. Errors
+ * that ceased in the first half of the wait are the passing effects of a fault.
  */
 function commonestError(
   { nodes = [], failing }: Gap,
   { index, time = 0, value }: HarnessEvent<'settle'>,
   history: readonly Operation[],
 ): string | undefined {
-  const errors = requestsOf(history.slice(0, index))
+  const failed = requestsOf(history.slice(0, index))
     .filter(({ outcome, beginNs }) => !isServed(outcome) && beginNs >= time - value.durationNs)
     .filter(({ invocation, node }) => nodes.includes(node) || nodes.includes(invocation.node ?? node))
-    .filter(({ invocation }) => failing === undefined || invocation.f === failing.f)
+    .filter(({ invocation }) => failing === undefined || invocation.f === failing.f);
+  const late = failed.filter(({ endNs }) => endNs >= time - value.durationNs / 2);
+  const errors = (late.length > 0 ? late : failed)
     .flatMap(({ completion }) => completion.error ?? [])
     .map(({ code, message, request = '' }) =>
       selfExplainingCodes.includes(code) ? code : message.replace(request, '').replace(/^[:\s]+/, ''),

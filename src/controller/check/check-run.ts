@@ -74,9 +74,14 @@ function checkFailedStart(history: readonly Operation[], { crashOrigins }: Check
     startup,
   });
   const results = analyzeHistory(history, checkers);
+  // An unknown host name, or nodes that keep crashing, may be why there is no leader.
+  const warnings = [
+    ...toWarnings('behaviour', observedCaveats(history, results)),
+    ...toWarnings('restarts', restartWarnings(history)),
+  ];
   return results.valid === false
-    ? results
-    : { ...results, summary: asSentence(startup.reason), quotedCheckers: ['startup'] };
+    ? { ...results, warnings }
+    : { ...results, warnings, summary: asSentence(startup.reason), quotedCheckers: ['startup'] };
 }
 
 function checkStartedRun(

@@ -93,7 +93,11 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
     return true;
   }
 
-  if (skipConfirmation || findTarget(task, results, history) === undefined) {
+  if (findTarget(task, results, history) === undefined) {
+    // A short wait may end at an earlier condition or error, and so have another signature.
+    return shortensRecovery(task) && results.anomalies.some(({ kind }) => kind === failure.kind);
+  }
+  if (skipConfirmation) {
     return false;
   }
   // These kinds of anomaly come from end-of-run checks that also use the convergence timeout.

@@ -53,6 +53,13 @@ it.each([
   });
 });
 
+it('names a crash loop by its own crash, and not by that of an earlier process', async () => {
+  const { results } = await supervised(`
+    if (start === 1) console.error('fatal error: unrelated');
+    setTimeout(() => { throw new Error('a bug'); }, 8000);`);
+  expect(results.checkers['recovery']?.anomalies).toMatchObject([{ details: { error: 'Error: a bug' } }]);
+});
+
 it('does not wait for a node that has exited and is not restarted', async () => {
   const { results, operations } = await supervised(
     'if (start > 1) process.exit(0); setTimeout(() => process.exit(0), 2000);',
