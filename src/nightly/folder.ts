@@ -159,14 +159,26 @@ export const runReferences = {
   folder: v.nullable(innerPath),
 };
 
-/** The fields of a folder that become part of paths and commands. The folder is untrusted. */
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+/** The fields of an untrusted folder that become part of paths and commands, or limit its runs. */
 const guardedFields = v.looseObject({
   manifest: v.looseObject({
     id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
     commit: v.nullish(v.pipe(v.string(), v.hexadecimal())),
-    shard: v.looseObject({ number: v.pipe(v.number(), v.integer()) }),
+    shard: v.looseObject({ number: count, count }),
+    seed: count,
+    runsPerTest: v.nullable(count),
+    budgetMs: v.number(),
   }),
-  batches: v.array(v.looseObject({ runs: v.array(v.looseObject(runReferences)) })),
+  batches: v.array(
+    v.looseObject({
+      index: count,
+      startedAt: v.pipe(v.string(), v.isoTimestamp()),
+      seconds: v.number(),
+      runs: v.array(v.looseObject(runReferences)),
+    }),
+  ),
 });
 
 export function readNightly(folder: string): StoredNightly {

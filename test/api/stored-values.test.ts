@@ -138,7 +138,7 @@ async function fuzz<Document extends object>(
   const certain = all.filter(({ field }) => risky.test(field));
   expect(certain).not.toEqual([]);
   const before = outsideRuns();
-  for (const { path, payload, field } of [...certain, ...random.shuffle(all).slice(0, scaled(20))]) {
+  for (const { path, payload, field } of [...certain, ...random.shuffle(all).slice(0, scaled(20, 100))]) {
     rmSync(runs, { recursive: true, force: true });
     await use(forge(document, path, payload), field);
     expect(outsideRuns(), `${field} = ${payload}, seed ${seed}`).toEqual(before);
@@ -228,17 +228,21 @@ it('so does a forged ledger', async () => {
 });
 
 it('so does a forged nightly folder, when it is merged or resumed', () => {
-  const stored = { manifest: { ...night.manifest, isFinished: false }, batch: night.batches[0] };
-  return fuzz(stored, /^manifest\.(id|commit|shard\.number|tests\.0\.options)/, async ({ manifest, batch }, field) => {
-    // Without its batch, the test has yet to run.
-    const isTest = field.startsWith('manifest.tests.0.options');
-    writeFiles(runs, {
-      'sent/manifest.json': JSON.stringify(manifest),
-      'sent/batches.jsonl': isTest ? '' : `${JSON.stringify(batch)}\n`,
-    });
-    await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
-    await runInProcess(['nightly', 'merge', join(runs, 'sent'), '--nightly-dir', runs]);
-  });
+  const stored = { manifest: { ...night.manifest, isFinished: false, budgetMs: 1 }, batch: night.batches[0] };
+  return fuzz(
+    stored,
+    /^manifest\.(id|commit|runsPerTest|shard|tests\.0\.options)/,
+    async ({ manifest, batch }, field) => {
+      // A forged test must get its turn, so it has time left and no finished batch.
+      const isTest = field.startsWith('manifest.tests.0.options');
+      writeFiles(runs, {
+        'sent/manifest.json': JSON.stringify(isTest ? { ...manifest, budgetMs: 30_000 } : manifest),
+        'sent/batches.jsonl': isTest ? '' : `${JSON.stringify(batch)}\n`,
+      });
+      await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
+      await runInProcess(['nightly', 'merge', join(runs, 'sent'), '--nightly-dir', runs]);
+    },
+  );
 });
 
 it("so does a shard's forged log", async () => {
