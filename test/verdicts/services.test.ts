@@ -75,7 +75,7 @@ it.skipIf(!needsSimulatedRedis()).each([
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
 });
 
-it('warns of an overloaded service whose pool times out with a plain 500', () => {
+it('gives no verdict on an overloaded service whose pool times out with a plain 500', () => {
   const server = `let count = 0, freeAt = 0;
     require('node:http').createServer((_, response) => {
       const waitMs = Math.max(0, freeAt - Date.now());
@@ -96,6 +96,6 @@ it('warns of an overloaded service whose pool times out with a plain 500', () =>
     const warnings = expect.arrayContaining([
       { kind: 'behaviour', sentence: expect.stringContaining('the load may be too high') },
     ]);
-    expect(JSON.parse(stdout)).toMatchObject({ anomalies: [], valid: true, warnings });
+    expect(JSON.parse(stdout)).toMatchObject({ anomalies: [], valid: 'unknown', warnings });
   });
 });
