@@ -44,7 +44,7 @@ export const probedCases = {
     arose: ({ during, before }) =>
       during('asked').some(
         (voter) =>
-          voter.request.lastTerm === voter.lastTerm &&
+          voter.request.lastTerm <= voter.lastTerm &&
           voter.request.lastIndex < voter.lastIndex &&
           before(voter, 'commit').at(-1).index > voter.request.lastIndex,
       ),
@@ -98,9 +98,10 @@ export const probedCases = {
       'this.#restoreSnapshot();\n    }',
       'this.#commitIndex = snapshot.index;\n    }',
     ),
-    arose: ({ during, faults: [first, second] }) =>
+    arose: ({ during, faults }) =>
       during('install').some(
-        ({ node, sender, time }) => first.hit.includes(node) && second.hit.includes(sender) && time <= second.startTime,
+        ({ node, sender, time }) =>
+          faults[0].hit.includes(node) && faults.at(-1).hit.includes(sender) && time <= faults.at(-1).startTime,
       ),
   },
 };

@@ -129,7 +129,7 @@ export const guessedLeader: CaseResult = { kind: 'tried', outcome: 'without `sta
 export const unseenSnapshot = unobservable('snapshotIndex', 'a snapshot');
 export const unmatchedSnapshot: CaseResult = {
   kind: 'tried',
-  outcome: "the old leader's snapshot matched no other node's, so it may have taken that snapshot itself",
+  outcome: 'the old leader may have caught up by entries, and taken its snapshot itself',
 };
 export const noSuccessor = missed('no new leader was elected');
 export const noWrites = missed('no write was acknowledged');

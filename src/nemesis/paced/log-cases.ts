@@ -18,6 +18,7 @@ import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites, logEndOf } from './cluster-watch.ts';
 import {
   type CaseContext,
+  type CaseFault,
   type CaseResult,
   faultVerbs,
   guessedLeader,
@@ -206,7 +207,7 @@ const interruptedCatchUp: HardCase = {
   nemeses: ['partition', 'kill'],
   title: 'a second fault hits while an old leader catches up from a snapshot',
   play: async (context) => {
-    const { nemesis, leader, followers, watch, random } = context;
+    const { leader, followers, watch } = context;
     const outage = await context.disable(leader);
     const successor = await watch.forSuccessor(followers);
     if (successor === null) {
@@ -226,50 +227,75 @@ const interruptedCatchUp: HardCase = {
     const oldEnd = logEndOf(successor) ?? 0;
     const isCompacted = ({ snapshotIndex = 0 }: ReportedStatus): boolean =>
       snapshotIndex - oldEnd > (snapshotIndex - (successor.snapshotIndex ?? 0)) / 3;
-    const compacted = await watch.forStatus([successor.node], isCompacted);
-    if (compacted === null) {
+    if ((await watch.forStatus([successor.node], isCompacted)) === null) {
       return tookNoSnapshot(successor.node);
     }
 
-    const [origin] = await Promise.all([awaitNewSnapshot(context, compacted, oldEnd), outage.heal()]);
-    if (origin === null) {
-      return missed('no snapshot was seen to arrive');
+    // A partition may only delay the entries that the successor has sent. If they arrive, the old
+    // leader takes a snapshot of its own, which polling cannot tell from one that was sent. So keep
+    // the successor away, and let a node that has sent no entries take over.
+    const replacesSender = context.nemesis === 'partition' && !watch.seesTriggers;
+    if (replacesSender) {
+      await watch.until(async () => (await watch.statuses(followers)).every(isCompacted), watch.longFaultMs);
     }
-    await watch.sleep(0.01 * random.fraction());
-    const victim = nemesis === 'kill' ? leader : successor.node;
-    await context.disable(victim);
-    await watch.forWrites(1, watch.except(victim));
-    if (origin === 'unknown') {
-      return unmatchedSnapshot;
+    const statuses = await watch.statuses(followers);
+    if (replacesSender && statuses.some(({ term }) => term > successor.term)) {
+      return missed(`${successor.node} lost its leadership too early`);
     }
-    const moment = `${watch.seesTriggers ? 'as' : 'just after'} the snapshot reached`;
-    return reached(
-      victim === leader ? `${victim} was killed ${moment} it` : `the sender ${victim} was cut off ${moment} ${leader}`,
-    );
+    const absence = replacesSender ? await context.disable(successor.node) : undefined;
+    const [arrival] = await Promise.all([awaitArrival(context, statuses.filter(isCompacted), oldEnd), outage.heal()]);
+    return arrival === null
+      ? missed('no snapshot was seen to arrive from a leader')
+      : interrupt(context, arrival, absence);
   },
 };
 
+interface Arrival {
+  readonly sender: string;
+  /** False if the old leader may have caught up by entries, and taken the snapshot itself. */
+  readonly isSent: boolean;
+}
+
 /**
- * Waits for the old leader to have a snapshot beyond `oldEnd`, and resolves to its origin, or to
- * null on timeout. A node that catches up by entries soon takes a snapshot of its own, so a polled
- * one counts as `sent` only if the sender had one with the same index.
+ * Waits for the old leader to have a snapshot beyond `oldEnd`. Resolves to null on timeout, or if
+ * no node leads by then. A polled snapshot counts as sent only if the sender is among those that
+ * had `compacted` their logs, and has had a snapshot with the same index.
  */
-async function awaitNewSnapshot({ watch, leader }: CaseContext, sender: ReportedStatus, oldEnd: number) {
-  const sendersIndexes = new Set([sender.snapshotIndex]);
-  let index = 0;
-  const polled = watch.seesTriggers ? [leader] : [leader, sender.node];
-  const receiver = await watch.forTrigger('catch-up', polled, ({ node, snapshotIndex = 0 }) => {
-    if (node !== leader) {
-      sendersIndexes.add(snapshotIndex);
-      return false;
-    }
-    index = snapshotIndex;
-    return index > oldEnd;
+async function awaitArrival(
+  { watch, leader, followers }: CaseContext,
+  compacted: readonly ReportedStatus[],
+  oldEnd: number,
+): Promise<Arrival | null> {
+  const indexes = new Map(compacted.map(({ node, snapshotIndex }) => [node, new Set([snapshotIndex])]));
+  let received = 0;
+  const watched = watch.seesTriggers ? [leader] : watch.nodes;
+  const receiver = await watch.forTrigger('catch-up', watched, ({ node, snapshotIndex = 0 }) => {
+    indexes.get(node)?.add(snapshotIndex);
+    received = node === leader ? snapshotIndex : received;
+    return node === leader && received > oldEnd;
   });
-  if (receiver === null) {
-    return null;
+  // The old leader's return may have caused an election.
+  const sender = receiver === null ? null : await watch.forLeader(followers, 0);
+  return (
+    sender && { sender: sender.node, isSent: watch.seesTriggers || indexes.get(sender.node)?.has(received) === true }
+  );
+}
+
+/** Step 3 of `interruptedCatchUp`. It ends the `absence` of another node, to leave a majority. */
+async function interrupt(context: CaseContext, { sender, isSent }: Arrival, absence?: CaseFault): Promise<CaseResult> {
+  const { nemesis, leader, watch, random } = context;
+  await watch.sleep(0.01 * random.fraction());
+  const victim = nemesis === 'kill' ? leader : sender;
+  await context.disable(victim);
+  await absence?.heal();
+  await watch.forWrites(1, watch.except(victim));
+  if (!isSent) {
+    return unmatchedSnapshot;
   }
-  return watch.seesTriggers || sendersIndexes.has(index) ? 'sent' : 'unknown';
+  const moment = `${watch.seesTriggers ? 'as' : 'just after'} the snapshot reached`;
+  return reached(
+    victim === leader ? `${victim} was killed ${moment} it` : `the sender ${victim} was cut off ${moment} ${leader}`,
+  );
 }
 
 export const logCases: readonly HardCase[] = [bareMajority, rivalLogs, inheritedEntries, interruptedCatchUp];
