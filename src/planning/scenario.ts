@@ -47,7 +47,7 @@ export interface ScenarioContext extends SystemConfig {
   /**
    * The user's own settings. A plan's faults must be among `nemeses`, and fit into `timeLimitMs`.
    */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'recoveryTimeoutMs'> & {
+  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
   };

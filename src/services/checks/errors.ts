@@ -196,7 +196,8 @@ function slowSuccesses({ successes, disruptions, opTimeoutNs }: ServiceRun): Req
 
 /**
  * Whether a slow success shows an overload at the time of a failure. It must be within the recovery
- * timeout of it, or be the last success of its kind: once a queue is too long, nothing succeeds.
+ * timeout of it, or be the node's last success, of any kind or of the failed kind: once a queue is
+ * too long, nothing in it succeeds.
  */
 function isOverloaded(
   failure: FailedRequest,
@@ -207,8 +208,10 @@ function isOverloaded(
     return false;
   }
   const around = { beginNs: failure.beginNs - recoveryNs, endNs: failure.endNs + recoveryNs };
-  const last = successes.findLast((success) => success.endNs <= failure.endNs && routeOf(success) === routeOf(failure));
-  return slow.some((success) => success === last || overlap(success, around));
+  const isEarlier = ({ node, endNs }: Request) => endNs <= failure.endNs && node === failure.node;
+  const last = successes.findLast(isEarlier);
+  const lastOfKind = successes.findLast((success) => isEarlier(success) && routeOf(success) === routeOf(failure));
+  return slow.some((success) => success === last || success === lastOfKind || overlap(success, around));
 }
 
 function toAnomaly(failure: FailedRequest, { disruptions }: ServiceRun): Omit<Anomaly, 'kind'> {

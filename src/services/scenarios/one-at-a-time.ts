@@ -6,9 +6,9 @@ import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import { allows, withNemesisOptions } from '../../planning/allowed-faults.ts';
 import type { Plan, ScenarioRun } from '../../planning/scenario.ts';
-import { optionalDependenciesOf, optionalFailoverMs } from '../../system/dependencies.ts';
+import { optionalDependenciesOf } from '../../system/dependencies.ts';
 import { withDependencyFaults } from './dependency-faults.ts';
-import { fallbackOpTimeoutMs } from './plans.ts';
+import { optionalOutageTiming } from './plans.ts';
 
 /** The time before the first slot, which shows how the service behaves without faults. */
 const warmUpMs = 2000;
@@ -19,7 +19,8 @@ const minSlotMs = 3000;
 /**
  * Plans `specs` and the faults of the dependencies. A run without a time limit lasts at least
  * `usualMs`. The first slot is longer by `failoverMs`, so that its fault can test that promise.
- * Returns null if there is nothing to keep apart, or if the user's time limit is too short for it.
+ * If the user's time limit is too short for slots, only the outage of the optional dependencies is
+ * kept apart. Returns null if nothing can be kept apart.
  */
 export function oneAtATime(
   specs: readonly NemesisSpec[],
@@ -32,20 +33,23 @@ export function oneAtATime(
   const beginMs = outage?.endMs ?? warmUpMs;
   const { timeLimitMs = Math.max(usualMs, beginMs + failoverMs + open.length * usualSlotMs) } = run.given;
   const slotMs = Math.floor((timeLimitMs - beginMs - failoverMs) / open.length);
-  if (open.length < (outage === null ? 2 : 1) || slotMs < minSlotMs) {
+  const hasSlots = open.length > 1 && slotMs >= minSlotMs;
+  const restMs = timeLimitMs - beginMs;
+  if (!hasSlots && (outage === null || restMs < minSlotMs)) {
     return null;
   }
 
-  const everyMs = Math.min(slotMs, usualSlotMs);
+  const everyMs = Math.min(hasSlots ? slotMs : restMs, usualSlotMs);
   const period = { every: everyMs / 1000, for: Math.floor((everyMs * 5) / 7) / 1000 };
   const startS = (slot: number): number => (beginMs + (slot === 0 ? 0 : failoverMs + slot * slotMs)) / 1000;
   const nemeses = all.map((spec) => {
     const slot = open.indexOf(spec);
-    return slot < 0 ? spec : withNemesisOptions(spec, { ...period, from: startS(slot), until: startS(slot + 1) });
+    const limits = hasSlots ? { from: startS(slot), until: startS(slot + 1) } : { from: startS(0) };
+    return slot < 0 ? spec : withNemesisOptions(spec, { ...period, ...limits });
   });
   return outage === null
     ? { nemeses, timeLimitMs }
-    : { nemeses: [outage.nemesis, ...nemeses], timeLimitMs, opTimeoutMs: fallbackOpTimeoutMs };
+    : { nemeses: [outage.nemesis, ...nemeses], timeLimitMs, opTimeoutMs: outage.opTimeoutMs };
 }
 
 /** Cuts off the optional dependencies until a request that waits for them must have timed out. */
@@ -54,9 +58,8 @@ function optionalOutage(run: ScenarioRun) {
   if (nodes === '' || !allows(run, 'partition')) {
     return null;
   }
-  // The clients may all be waiting for an excused timeout when the time to fall back ends. The
-  // outage outlasts that timeout and the next one.
   const atMs = warmUpMs + 1000;
-  const forMs = (run.system.failoverMs ?? optionalFailoverMs) + 2 * fallbackOpTimeoutMs[1];
-  return { nemesis: nemesisSpec('partition', { nodes, at: atMs / 1000, for: forMs / 1000 }), endMs: atMs + forMs };
+  const { opTimeoutMs, forMs } = optionalOutageTiming(run);
+  const nemesis = nemesisSpec('partition', { nodes, at: atMs / 1000, for: forMs / 1000 });
+  return { nemesis, endMs: atMs + forMs, opTimeoutMs };
 }

@@ -40,7 +40,7 @@ const resetPercents = [20, 50, 10];
  */
 const outagesS = [120, 20, 45, 30, 70];
 /** A request may wait for several calls to an optional dependency before it falls back. */
-export const fallbackOpTimeoutMs = [5000, 5000] as const;
+const minFallbackOpTimeoutMs = 5000;
 
 /** Whether the nodes have dependencies, or are Node.js programs that may connect to each other. */
 export function hasConnections(config: SystemConfig): boolean {
@@ -213,6 +213,18 @@ export function dependencyRestart(run: ScenarioRun): Plan {
 }
 
 /**
+ * Returns the operation timeout for an outage of an optional dependency, and how long that outage
+ * must last. The clients may all be waiting for an excused timeout when the time to fall back ends,
+ * so it covers that timeout and the next one.
+ */
+export function optionalOutageTiming({ system, given }: ScenarioRun) {
+  const defaultMs = Math.max(minFallbackOpTimeoutMs, system.tuning?.defaults?.opTimeoutMs ?? 0);
+  const opTimeoutMs = given.opTimeoutMs ?? ([defaultMs, defaultMs] as const);
+  const waitMs = Math.max(minFallbackOpTimeoutMs, opTimeoutMs[0]);
+  return { opTimeoutMs, forMs: (system.failoverMs ?? optionalFailoverMs) + 2 * waitMs };
+}
+
+/**
  * Plans two outages of an optional dependency, such as a cache. First it is stopped and restarted
  * without its data, and later it is cut off by a partition.
  */
@@ -222,14 +234,14 @@ export function optionalOutage(run: ScenarioRun): Plan | null {
   // A dependency with `chooseServer` is backed by a server outside the simulation, so it has no
   // simulated disk to erase.
   const data = dependenciesOf(system).get(nodes)?.chooseServer === undefined ? 'erase' : 'keep';
-  const forS = (system.failoverMs ?? optionalFailoverMs) / 1000 + 12;
+  const { opTimeoutMs, forMs } = optionalOutageTiming(run);
+  const forS = forMs / 1000 + 2;
   const nemeses = [
     nemesisSpec('kill', { nodes, signal: 'term', data, at: 3, for: forS }),
     nemesisSpec('partition', { nodes, at: 3 + 2 * forS, for: forS }),
   ].filter(({ name }) => allows(run, name));
   const timeLimitMs = Math.ceil(5 + 3 * forS) * 1000;
-  const load = { rate: 10, opTimeoutMs: fallbackOpTimeoutMs, timeLimitMs };
-  return nemeses.length === 0 ? null : { nemeses, ...load, latencyUs: { link: [50, 500] } };
+  return nemeses.length === 0 ? null : { nemeses, rate: 10, opTimeoutMs, latencyUs: { link: [50, 500] }, timeLimitMs };
 }
 
 function wrappedAt<Item>(items: readonly Item[], index: number): Item {

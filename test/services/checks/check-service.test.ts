@@ -109,6 +109,10 @@ describe('an error of a service', () => {
     ['a refusal after a retry', [request(5, { ...status(503), refused: true })]],
     ['just before a crash', [request(5, reset), event('node-crash', 6, { node: 'n1', exitCode: 1, output: '' })]],
     ['in an overload that never ends', [request(2, undefined, 1), request(61, timeout, 2)]],
+    [
+      'in a lasting overload that only another kind of operation showed',
+      [request(2, undefined, 1).map((operation) => ({ ...operation, f: 'other' })), request(61, timeout, 2)],
+    ],
     ['a keep-alive race', [request(5, { ...reset, idleConnection: true })]],
     ['timeouts under late writes', [lateWrites, request(5, timeout, 2), request(5, status(504))]],
     ['a hidden timeout, and its breaker', [lateWrites, request(5, status(500), 0.25), request(6, status(500))]],

@@ -3,15 +3,18 @@ import { expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
-import { nemesesIn, specOf } from '../../support/spec.ts';
+import { nemesesIn, specOf, type TestRequest } from '../../support/spec.ts';
 
 const loadCached = () => loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/cached.mjs'));
 
-function faultsOf(fields: object, limit: { readonly timeLimitMs?: number } = {}): string[] {
+function planOf(fields: object, given: Partial<TestRequest> = {}) {
   const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
   const definition = { name: 'ids', image: 'ids:1', port: 80, nodes: 2, failoverMs: 4000, clients, ...fields };
-  return nemesesIn(specOf({ backend: 'docker', system: { module: './ids.ts', definition }, ...limit }, 1));
+  return specOf({ backend: 'docker', system: { module: './ids.ts', definition }, ...given }, 1);
 }
+
+const faultsOf = (...args: Parameters<typeof planOf>) => nemesesIn(planOf(...args));
+const withCache = { dependencies: { cache: { image: 'redis', port: 6379, optional: true } } };
 
 it('gives each nemesis its own part of the run, and the first one time for a failover', () => {
   expect(faultsOf({})).toEqual(['partition:every=7:for=5:from=2:until=18', 'kill:every=7:for=5:from=18:until=30']);
@@ -23,6 +26,20 @@ it('keeps a schedule that the system states', () => {
 
 it('overlaps the faults of a run that is too short to keep them apart', () => {
   expect(faultsOf({}, { timeLimitMs: 8000 })).toEqual(['partition', 'kill']);
+});
+
+it('keeps the outage of a cache apart, even if the other faults must overlap', () => {
+  const [outage, ...others] = faultsOf(withCache, { timeLimitMs: 30_000 });
+  expect(outage).toBe('partition:nodes=cache:at=3:for=14');
+  expect(others.filter((fault) => !fault.endsWith(':from=17'))).toEqual([]);
+});
+
+it.each([
+  ['the system', { tuning: { defaults: { opTimeoutMs: 20_000 } } }, {}],
+  ['the user', {}, { opTimeoutMs: [20_000, 20_000] }],
+] as const)('fits the outage of a cache to a long timeout that %s sets', (_, fields, given) => {
+  const spec = planOf({ ...withCache, ...fields }, given);
+  expect([spec.opTimeoutMs[0], nemesesIn(spec)[0]]).toEqual([20_000, 'partition:nodes=cache:at=3:for=44']);
 });
 
 it.skipIf(!needsSimulatedRedis()).each([
