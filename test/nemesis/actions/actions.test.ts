@@ -26,7 +26,8 @@ it.each([
   withDirectory(async (directory) => {
     const { valid, folder } = await resultsOf(argsOf('sim', style, 'action:every=0.5:for=0.1', directory, 15));
     expect(valid).toBe(isValid);
-    const replayed = await resultsOf(['replay', folder, '--system', compactor, '--runs-dir', directory, '--json']);
+    const system = ['--system', compactor, '--option', `style=${style}`];
+    const replayed = await resultsOf(['replay', folder, ...system, '--runs-dir', directory, '--json']);
     expect(replayed).toMatchObject({ identical: 1 });
   }),
 );
