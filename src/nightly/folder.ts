@@ -144,18 +144,25 @@ export const innerPath = v.pipe(
 );
 
 /**
- * The command that reproduces a run. Its first two words are replaced with `raft-chaos run`, and
+ * A stored command. Its first two words are replaced with `raft-chaos` and one of `names`, and
  * every argument is quoted again, so that the shell cannot be made to run anything else.
  */
-const command = v.pipe(
-  v.string(),
-  v.transform((command) => ['raft-chaos run', ...shellSplit(command).slice(2).map(shellQuote)].join(' ')),
-);
+function commandSchema(...names: readonly [string, ...string[]]) {
+  const rebuild = (command: string): string => {
+    const [, name = '', ...args] = shellSplit(command);
+    return ['raft-chaos', names.includes(name) ? name : names[0], ...args.map(shellQuote)].join(' ');
+  };
+  // A run that failed to start may have no command, which `blameFailedStarts` then supplies.
+  return v.union([v.literal(''), v.pipe(v.string(), v.transform(rebuild))]);
+}
+
+/** A swarm that runs as a Kubernetes Job has a manifest too. */
+export const manifestCommand = commandSchema('nightly', 'run');
 
 /** The fields of a stored `RunSummary` that users follow as links, or paste into a shell. */
 export const runReferences = {
   shrunk: v.exactOptional(v.record(v.string(), v.nullable(innerPath))),
-  command,
+  command: commandSchema('run'),
   folder: v.nullable(innerPath),
 };
 
@@ -166,6 +173,7 @@ const guardedFields = v.looseObject({
   manifest: v.looseObject({
     id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
     commit: v.nullish(v.pipe(v.string(), v.hexadecimal())),
+    command: manifestCommand,
     shard: v.looseObject({ number: count, count }),
     seed: count,
     runsPerTest: v.nullable(count),

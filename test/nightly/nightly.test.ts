@@ -208,6 +208,20 @@ describe('the folder of a nightly run', () => {
     expect(readNightly(folder).batches.map(({ index }) => index)).toEqual([0, 1]);
   });
 
+  it.each([
+    ['forged', 'rm -r x; $(id)', "raft-chaos nightly 'x;' '$(id)'", "raft-chaos run 'x;' '$(id)'"],
+    ['honest', "raft-chaos run 'a b'", "raft-chaos run 'a b'", "raft-chaos run 'a b'"],
+    ['missing', '', '', ''],
+  ])('reads %s commands safely', (id, command, ofManifest, ofRun) => {
+    const sent = createNightly(directory, { ...manifest, id, command }).folder;
+    const run = { workload: 'set', seed: 1, valid: false, summary: '', signatures: [], faults: [], folder: null };
+    appendBatch(sent, batch('a', 0, [{ ...run, command }]));
+    expect(readNightly(sent)).toMatchObject({
+      manifest: { command: ofManifest },
+      batches: [{ runs: [{ command: ofRun }] }],
+    });
+  });
+
   it('can only be used by one process at a time', async () => {
     const unlock = await lockNightly({ folder, manifest });
     await expect(lockNightly({ folder, manifest })).rejects.toMatchObject({ code: 'already-running' });

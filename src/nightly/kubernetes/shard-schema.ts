@@ -4,7 +4,7 @@
 
 import * as v from 'valibot';
 import { situationKinds } from '../../search/swarm/situations.ts';
-import { innerPath, runReferences } from '../folder.ts';
+import { innerPath, manifestCommand, runReferences } from '../folder.ts';
 import { signatureSchema } from '../ledger.ts';
 
 const string = v.string();
@@ -42,7 +42,7 @@ const manifest = v.object({
   commit: v.nullable(v.pipe(string, v.hexadecimal())),
   versions: v.record(string, string),
   machines: strings,
-  command: string,
+  command: manifestCommand,
   seed: count,
   runsPerTest: v.nullable(count),
   missingShards: strings,

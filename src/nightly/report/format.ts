@@ -42,7 +42,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
 /** Returns the command for the first of `retests`, the options of runs that had this failure. */
 export function reproduceCommand({ retests: [options = {}] }: LedgerEntry): string {
   const args = Object.entries(options).flatMap(([name, values]) =>
-    [values].flat().map((value) => `${flagOf(name)} ${shellQuote(value)}`),
+    [values].flat().map((value) => `${shellQuote(flagOf(name))} ${shellQuote(value)}`),
   );
   return `raft-chaos run ${args.join(' ')} --config none`;
 }
