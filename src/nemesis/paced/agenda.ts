@@ -36,8 +36,14 @@ const actionTurns = 4;
  */
 const maxAttempts = 3;
 
+/**
+ * Dropped cases get another attempt once in this many passes. One attempt cannot prove a case
+ * impossible: for example, a system may take snapshots, but rarely.
+ */
+const passesPerRetrial = 3;
+
 interface Pass {
-  readonly isFirst: boolean;
+  readonly index: number;
   /** These cases are still to be played, in this order. */
   readonly queue: { readonly hardCase: HardCase; raced: number; missed: number }[];
   plainFaultsLeft: number;
@@ -59,7 +65,7 @@ export class Agenda {
   readonly #passes = new Map<PacedNemesis, Pass>();
   readonly #played = new Set<HardCase>();
   readonly #reached = new Set<HardCase>();
-  /** The cases that each nemesis has found unreachable, and does not play again. */
+  /** The cases that each nemesis has found unreachable, and leaves out for now. */
   readonly #dropped = new Map<PacedNemesis, HardCase[]>();
 
   constructor(nemeses: readonly PacedNemesis[], random: Random) {
@@ -86,7 +92,7 @@ export class Agenda {
    * has several nemeses, each must also inject a few plain faults.
    */
   get unfinished(): readonly PacedNemesis[] {
-    const inFirstPass = this.#nemeses.filter((paced) => this.#passOf(paced).isFirst);
+    const inFirstPass = this.#nemeses.filter((paced) => this.#passOf(paced).index === 0);
     const urgent = inFirstPass.filter((paced) => paced.turnCount === 0 || this.#passOf(paced).queue.length > 0);
     if (urgent.length > 0 || this.#nemeses.length === 1) {
       return urgent;
@@ -121,7 +127,7 @@ export class Agenda {
   nextCase(paced: PacedNemesis): HardCase | null {
     let pass = this.#passOf(paced);
     if (pass.queue.length === 0 && pass.plainFaultsLeft <= 0) {
-      pass = this.#createPass(paced, false);
+      pass = this.#createPass(paced, pass.index + 1);
       this.#passes.set(paced, pass);
     }
     if (pass.queue.length === 0) {
@@ -146,7 +152,7 @@ export class Agenda {
 
     // There is no need to gamble for a situation that the run has already seen.
     const isWorthRace = isRaced && (kind === 'reached' || !this.#reached.has(hardCase));
-    if (kind === 'unreachable') {
+    if (kind === 'unreachable' && !this.#reached.has(hardCase)) {
       addToList(this.#dropped, paced, hardCase);
     } else if ((isWorthRace || kind === 'stalled') && ++entry.raced < maxAttempts) {
       queue.push(entry);
@@ -158,12 +164,15 @@ export class Agenda {
   }
 
   #passOf(paced: PacedNemesis): Pass {
-    return getOrCreate(this.#passes, paced, () => this.#createPass(paced, true));
+    return getOrCreate(this.#passes, paced, () => this.#createPass(paced, 0));
   }
 
-  #createPass(paced: PacedNemesis, isFirst: boolean): Pass {
+  #createPass(paced: PacedNemesis, index: number): Pass {
+    if (index % passesPerRetrial === 0) {
+      this.#dropped.delete(paced);
+    }
     const queue = this.#random.shuffle(this.#casesOf(paced)).map((hardCase) => ({ hardCase, raced: 0, missed: 0 }));
-    return { isFirst, queue, plainFaultsLeft: paced.schedule.playsOnlyCases ? 0 : plainFaultsPerPass };
+    return { index, queue, plainFaultsLeft: paced.schedule.playsOnlyCases ? 0 : plainFaultsPerPass };
   }
 
   #casesOf(paced: PacedNemesis): readonly HardCase[] {

@@ -49,7 +49,7 @@ export function participantsOf({ nemeses, needs = [], isRepair }: HardCase): rea
  * - `stalled`: the cluster did not recover in time, so the case counts as tried. If the cluster
  *   recovers later, the case is repeated.
  * - `missed`: the situation did not arise, and the case is retried.
- * - `unreachable`: the situation did not arise, and never will, so the run drops the case.
+ * - `unreachable`: the situation did not arise, and a prompt retry would not help.
  */
 export interface CaseResult {
   readonly kind: 'reached' | 'tried' | 'stalled' | 'missed' | 'unreachable';
