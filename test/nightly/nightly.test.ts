@@ -215,7 +215,7 @@ describe('the folder of a nightly run', () => {
   ])('reads %s commands safely', (id, command, ofManifest, ofRun) => {
     const sent = createNightly(directory, { ...manifest, id, command }).folder;
     const run = { workload: 'set', seed: 1, valid: false, summary: '', signatures: [], faults: [], folder: null };
-    appendBatch(sent, batch('a', 0, [{ ...run, command }]));
+    appendBatch(sent, batch('a', 0, [{ ...run, test: 'a', command }]));
     expect(readNightly(sent)).toMatchObject({
       manifest: { command: ofManifest },
       batches: [{ runs: [{ command: ofRun }] }],
