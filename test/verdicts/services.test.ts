@@ -28,7 +28,7 @@ it.each([
   ['bad-early-exit', ['dropped-request'], 'cut off'],
   ['bad-pool-first', ['dropped-request'], 'the pool is closed'],
   ['bad-no-exit', ['shutdown-timeout'], '1 timer'],
-  ['bad-errors', ['unexplained-error', 'no-recovery'], /TypeError: no such user \(at \S*deployed.js:16\)/],
+  ['bad-errors', ['unexplained-error', 'unexplained-timeout'], /TypeError: no such user \(at \S*deployed.js:16\)/],
 ])('a deployment of %s finds %j', async (style, expected, text) => {
   const { kinds, summary, warnings } = await resultsOf('deployed', style, 'deployment');
   expect(kinds).toEqual(expected);
@@ -66,10 +66,10 @@ it.skipIf(!needsSimulatedRedis()).each([
   ['ok-fallback', 'optional-outage', []],
   ['bad-no-fallback', 'optional-outage', ['unexplained-error']],
   ['bad-no-timeout', 'optional-outage', ['unexplained-timeout']],
-  ['bad-warm-once', 'optional-outage', ['unexplained-error', 'no-recovery']],
+  ['bad-warm-once', 'optional-outage', ['unexplained-error', 'unexplained-timeout']],
   // A restart keeps the data, but not the scripts.
   ['bad-warm-once', 'dependency-restart', []],
-  ['bad-script-once', 'dependency-restart', ['unexplained-error', 'no-recovery']],
+  ['bad-script-once', 'dependency-restart', ['unexplained-error', 'unexplained-timeout']],
 ])('a cache in the style %s, in the scenario %s, gives %j', async (style, scenario, expected) => {
   const { kinds, valid } = await resultsOf('cached', style, scenario);
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
