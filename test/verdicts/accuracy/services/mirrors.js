@@ -56,8 +56,9 @@ serve({
   membership,
   records: () => [...records],
   async add(set, element) {
-    store(`${set} ${element}`);
+    // A peer comes first, or an isolated node would show elements that a wipe then destroys.
     await Promise.any(peers.map((peer) => call(peer, 'store', `${set} ${element}`)));
+    store(`${set} ${element}`);
   },
   read: (set) =>
     [...records]
