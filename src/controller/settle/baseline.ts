@@ -30,7 +30,6 @@ export interface Attempt {
 /** What chance alone produces more often than this proves nothing. A swarm has many runs. */
 const maxChance = 1e-5;
 const tooManyRequests = 429;
-const minRestMs = 5000;
 const retestPauseMs = 100;
 /** A system that fails one operation in ten passes this many once in 500 tries. */
 const singleCount = 100;
@@ -89,10 +88,11 @@ function isAnyKindDead(attempts: readonly Attempt[]): boolean {
   return attempts.filter((attempt) => !served.has(routeOf(attempt))).length >= minLateFailures;
 }
 
-/** Sends nothing for as long as the baseline lasted, but at most for the recovery timeout. */
-async function rest({ cluster, calls, options, interrupt }: Run): Promise<void> {
-  const baselineMs = ((calls.baseline.at(-1)?.endNs ?? 0) - (calls.baseline[0]?.beginNs ?? 0)) / 1e6;
-  const end = deadlineAfter(cluster.clock, Math.min(options.recoveryTimeoutMs, Math.max(minRestMs, baselineMs)));
+/**
+ * Sends nothing for the recovery timeout. The closing load has had that long to fill the queues.
+ */
+async function rest({ cluster, options, interrupt }: Run): Promise<void> {
+  const end = deadlineAfter(cluster.clock, options.recoveryTimeoutMs);
   while (!end.isExpired() && !interrupt.requested) {
     await sleep(cluster.clock, retestPauseMs);
   }
