@@ -66,10 +66,10 @@ it.skipIf(!needsSimulatedRedis()).each([
   ['ok-fallback', 'optional-outage', []],
   ['bad-no-fallback', 'optional-outage', ['unexplained-error']],
   ['bad-no-timeout', 'optional-outage', ['unexplained-timeout']],
-  ['bad-warm-once', 'optional-outage', ['unexplained-error', 'unexplained-timeout']],
+  ['bad-warm-once', 'optional-outage', ['unexplained-error', 'no-recovery']],
   // A restart keeps the data, but not the scripts.
   ['bad-warm-once', 'dependency-restart', []],
-  ['bad-script-once', 'dependency-restart', ['unexplained-error', 'unexplained-timeout']],
+  ['bad-script-once', 'dependency-restart', ['unexplained-error', 'no-recovery']],
 ])('a cache in the style %s, in the scenario %s, gives %j', async (style, scenario, expected) => {
   const { kinds, valid } = await resultsOf('cached', style, scenario);
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
