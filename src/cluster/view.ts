@@ -36,9 +36,9 @@ export const statusTimeoutsMs = {
    */
   normal: roleTimeoutMs,
   /** Where silence counts against a node, so that a slow one must not be taken for a dead one. */
-  patient: 2000,
+  long: 2000,
 } as const;
-type Patience = keyof typeof statusTimeoutsMs;
+type StatusTimeout = keyof typeof statusTimeoutsMs;
 
 /** A status is out of date this long after it was requested, so no request lasts longer. */
 const maxStatusAgeMs = 4000;
@@ -108,13 +108,13 @@ export class ClusterView {
   }
 
   /** Asks a node for its status. Null if it does not respond in time. */
-  status(node: string, patience: Patience = 'patient'): Promise<ReportedStatus | null> {
-    return this.#status(node, this.#timeoutMs(patience));
+  status(node: string, timeout: StatusTimeout = 'long'): Promise<ReportedStatus | null> {
+    return this.#status(node, this.#timeoutMs(timeout));
   }
 
   /** Asks the nodes at once, by default all that serve clients. Omits those that do not respond. */
-  async statuses(nodes = this.#nodes, patience: Patience = 'patient'): Promise<ReportedStatus[]> {
-    const statuses = await Promise.all(nodes.map((node) => this.status(node, patience)));
+  async statuses(nodes = this.#nodes, timeout: StatusTimeout = 'long'): Promise<ReportedStatus[]> {
+    const statuses = await Promise.all(nodes.map((node) => this.status(node, timeout)));
     return statuses.filter((status) => status !== null);
   }
 
@@ -137,16 +137,16 @@ export class ClusterView {
   }
 
   /** Returns the current leader, or null. Sends no request if the simulation is monitored. */
-  leader(patience: Patience = 'patient'): Promise<string | null> {
-    return this.#leader(this.#timeoutMs(patience));
+  leader(timeout: StatusTimeout = 'long'): Promise<string | null> {
+    return this.#leader(this.#timeoutMs(timeout));
   }
 
   /**
    * Asks all nodes, and returns the leader's status, or null. A deposed leader may still claim to
    * lead, so the highest term wins or, in a system without terms, the most recent claim.
    */
-  leaderStatus(patience: Patience = 'patient'): Promise<ReportedStatus | null> {
-    return this.#leaderStatus(this.#timeoutMs(patience));
+  leaderStatus(timeout: StatusTimeout = 'long'): Promise<ReportedStatus | null> {
+    return this.#leaderStatus(this.#timeoutMs(timeout));
   }
 
   /** Waits for a leader. Resolves to null on timeout, or at once without `status`. */
@@ -221,9 +221,9 @@ export class ClusterView {
     }
   }
 
-  #timeoutMs(patience: Patience): number {
-    const isScaled = patience === 'normal' || patience === 'election';
-    return statusTimeoutsMs[patience] * (isScaled ? this.#cluster.timeScale : 1);
+  #timeoutMs(timeout: StatusTimeout): number {
+    const isScaled = timeout === 'normal' || timeout === 'election';
+    return statusTimeoutsMs[timeout] * (isScaled ? this.#cluster.timeScale : 1);
   }
 
   async #leader(timeoutMs: number): Promise<string | null> {

@@ -50,12 +50,12 @@ it("a node's incarnation changes after a silence or a start, and is unknown duri
 
 it.each([
   ['normal', 200],
-  ['patient', 2000],
-] as const)('in a quick cluster, a %s caller waits %i ms for a silent node', async (patience, waitMs) => {
+  ['long', 2000],
+] as const)('in a quick cluster, a %s caller waits %i ms for a silent node', async (timeout, waitMs) => {
   const clock = virtualClock();
   const system = { status: () => sleep(clock, never) };
   const cluster = { clock, backend: 'docker', inspector: null, system, timeScale: 0.2 } as unknown as Cluster;
-  expect(await clock.drive(new ClusterView(cluster, ['n1']).status('n1', patience))).toBeNull();
+  expect(await clock.drive(new ClusterView(cluster, ['n1']).status('n1', timeout))).toBeNull();
   expect(clock.nowNs()).toBe(waitMs * 1e6);
 });
 
