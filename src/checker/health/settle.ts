@@ -86,21 +86,14 @@ export function checkSettled(check: SettleCheck, history: readonly Operation[], 
   return doubt === undefined ? describeSuccess(waits) : { valid: 'unknown', reason: doubt, anomalies: [], stats };
 }
 
-/** Subscriptions have another timeout than replicas, and so another remedy. */
-const deliveryExcuses = {
-  ...inconclusiveWaits,
-  progressing: 'deliveries went on; raise --recovery-timeout or lower --rate',
-};
-
 function judgeUnmet(wait: Wait, history: readonly Operation[], machine: MachineLoad | undefined): CheckerResult {
-  const { condition, check, outcome, gaps, summary, doubt, excuse = 'overloaded' } = wait.value;
+  const { condition, outcome, gaps, summary, doubt, excuse = 'overloaded' } = wait.value;
   const failure = summary ?? `the condition ${condition} did not hold`;
   if (outcome === 'stuck' && !(machine !== undefined && mayBeStall(wait, history, machine))) {
     return { valid: false, reason: failure, anomalies: gaps.map((gap) => toAnomaly(gap, wait, history)) };
   }
-  const excuses = check === 'subscriptions' ? deliveryExcuses : inconclusiveWaits;
   const isOnlyDoubt = summary === undefined && doubt !== undefined;
-  const reason = isOnlyDoubt ? doubt : `${failure}, but ${doubt ?? excuses[excuse]}`;
+  const reason = isOnlyDoubt ? doubt : `${failure}, but ${doubt ?? inconclusiveWaits[excuse]}`;
   return { valid: 'unknown', reason, anomalies: [] };
 }
 

@@ -30,6 +30,8 @@ export interface Condition {
   readonly check: SettleCheck | null;
   /** How long the cluster may make no progress. Time lost to an overloaded host does not count. */
   readonly timeoutMs: number;
+  /** The doubt and its remedy if progress is too slow. The default suggests `convergenceMs`. */
+  readonly doubtIfSlow?: string;
   /** The timeout does not end the wait before this many polls. */
   readonly minPolls?: number;
   /** Looks at the cluster. A poll that sends its own retries must end them at the `deadline`. */
@@ -135,7 +137,7 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
     }
     // Slow polls alone can also use up the time, so this excuse needs real progress.
     if (hasProgressed && overallDeadline.isExpired()) {
-      return { excuse: 'progressing', ...poll };
+      return { excuse: 'progressing', doubt: condition.doubtIfSlow, ...poll };
     }
 
     if (poll.awaited !== undefined) {

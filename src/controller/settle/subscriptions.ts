@@ -64,7 +64,8 @@ function markersAreDelivered(run: Run, markerProblem: string | undefined): Condi
     const doubt = problem && `open subscriptions could not be checked: ${problem}`;
     return { gaps: [], summary, doubt, untested: reached === 0, stats: { reached, ended } };
   };
-  return { name: 'subscriptions', check: 'subscriptions', timeoutMs, poll };
+  const doubtIfSlow = 'deliveries went on; raise --recovery-timeout or lower --rate';
+  return { name: 'subscriptions', check: 'subscriptions', timeoutMs, doubtIfSlow, poll };
 }
 
 function openSubscriptions({ workload }: Run): readonly Subscription[] {

@@ -31,6 +31,13 @@ it.each([
   expect(clock.nowNs() / 1e9).toBeLessThan(endSeconds + 10);
 });
 
+it("gives the condition's own remedy if progress is too slow", async () => {
+  const { run, clock, history } = fakeRun();
+  const condition = { ...reachesNine(() => clock.nowNs() / 20e9), doubtIfSlow: 'it went on; wait longer' };
+  await clock.drive(settle(run, [condition]));
+  expect(checkSettled('replicas', history)).toMatchObject({ valid: 'unknown', reason: condition.doubtIfSlow });
+});
+
 it('stops at a stuck condition, whose gaps become anomalies', async () => {
   const { run, clock, history } = fakeRun();
   await clock.drive(settle(run, [reachesNine(() => 1), reachesNine(() => expect.unreachable())]));
