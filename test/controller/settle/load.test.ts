@@ -123,6 +123,13 @@ describe('a correct store', () => {
     expect(operations.map(({ f }) => f)).toContain('final-restart');
   });
 
+  it('may work off the backlog of the closing phase before it is tested again', async () => {
+    const load = { workload: 'unique-ids', timeLimitMs: 1000, rate: 40, concurrency: { count: 100 } };
+    const request = { ...load, nemeses: ['pause:at=0.5:for=0.2'] };
+    const { valid, closing } = await runStore('ok-backlog', request, { kind: 'replicated' });
+    expect([valid, closing?.doubt]).toEqual(['unknown', expect.stringContaining('whether the system can bear')]);
+  });
+
   it('is not blamed for a rate limit that it reached only after the fault', async () => {
     const request = { workload: 'unique-ids', timeLimitMs: 14_000, nemeses: ['pause:at=8:for=0.5'] };
     expect((await runStore('ok-rate-limit', request, { kind: 'replicated' })).valid).toBe('unknown');

@@ -113,7 +113,23 @@ if (style === 'ok-rate-limit') {
   }, 250);
 }
 
+const maxBacklogMs = 25_000;
+let idleAtMs = 0;
+
+/** Serves four requests a second in the order of their arrival, even if their clients have left. */
+async function awaitTurn() {
+  const backlogMs = Math.max(0, idleAtMs - performance.now()) + 250;
+  if (backlogMs > maxBacklogMs) {
+    throw httpError(503);
+  }
+  idleAtMs = performance.now() + backlogMs;
+  await sleep(backlogMs);
+}
+
 async function handle(name, args) {
+  if (style === 'ok-backlog') {
+    await awaitTurn();
+  }
   if (style === 'ok-rate-limit') {
     takeToken();
   }
