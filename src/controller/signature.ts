@@ -88,7 +88,16 @@ export function crashSignaturesOf(crashes: readonly Anomaly[]): Signature[] {
 }
 
 function distinct(all: readonly Failure[]): Failure[] {
-  return distinctBy(all, ({ signature }) => signature.id);
+  return [...groupBy(all, ({ signature }) => signature.id).values()].map((alike) => ({
+    signature: mergeAlike(alike.map(({ signature }) => signature)),
+    anomaly: alike[0]!.anomaly,
+  }));
+}
+
+/** Returns the first of some signatures with one id, which takes over what the others subsume. */
+export function mergeAlike(alike: readonly Signature[]): Signature {
+  const subsumed = alike.flatMap((signature) => signature.subsumed ?? []);
+  return withSubsumed(alike[0]!, subsumed);
 }
 
 interface InvalidRun {
@@ -167,13 +176,14 @@ function safetyFailures(run: InvalidRun): Failure[] {
     violation === undefined || provenNs(anomaly, run) < provenNs(violation, run);
 
   const wrongResults = anomaliesIn(run, 'result').filter(precedesViolation);
-  const own = findings.flatMap((finding) => {
+  const ofFindings = findings.flatMap((finding) => {
     const listed = finding.anomalies.map((index) => anomalies[index]!).filter((each) => wrongResults.includes(each));
     // The finding's first kind of anomaly gives the signature. Other kinds count as consequences.
     const named = listed.filter(({ kind }) => kind === listed[0]!.kind);
     const others = listed.filter((each) => !named.includes(each));
     return subsume(resultFailures(finding.title, named, run), others, run);
   });
+  const own = subsumeStaleness(ofFindings);
   if (violation === undefined) {
     return own;
   }
@@ -185,6 +195,22 @@ function safetyFailures(run: InvalidRun): Failure[] {
   const later = [...consequences, ...anomaliesIn(run, 'rule')];
   const { signature } = subsume([ruleFailure(violation, run)], later, run)[0]!;
   return [{ signature, anomaly }, ...own];
+}
+
+/**
+ * Lets a loss subsume even the stale reads that preceded it. A write that is acknowledged too early
+ * is missed by reads until it commits, and lost if it never does, so chance decides which shows
+ * first. A loss after a power cut subsumes no earlier read, because reads do see unsynced data.
+ */
+function subsumeStaleness(failures: Failure[]): Failure[] {
+  const loss = failures.find(({ signature }) => signature.symptom === 'loss');
+  if (loss === undefined) {
+    return failures;
+  }
+  const stale = failures.map(({ signature }) => signature).filter(({ symptom }) => symptom === 'staleness');
+  return failures
+    .filter(({ signature }) => !stale.includes(signature))
+    .map((failure) => (failure === loss ? { ...loss, signature: withSubsumed(loss.signature, stale) } : failure));
 }
 
 /** Sets each failure's `subsumed` to the signatures that `consequences` would have on their own. */
@@ -202,10 +228,12 @@ function subsume(failures: readonly Failure[], consequences: readonly Anomaly[],
     );
     return isCovered ? [] : resultFailures(titleOf(example, run), alike, run).map(({ signature }) => signature);
   });
-  return failures.map(({ signature, anomaly }) => {
-    const subsumed = distinctSignatures([signature, ...signatures]).slice(1);
-    return { anomaly, signature: subsumed.length === 0 ? signature : { ...signature, subsumed } };
-  });
+  return failures.map(({ signature, anomaly }) => ({ signature: withSubsumed(signature, signatures), anomaly }));
+}
+
+function withSubsumed(signature: Signature, added: readonly Signature[]): Signature {
+  const subsumed = distinctSignatures([signature, ...(signature.subsumed ?? []), ...added]).slice(1);
+  return subsumed.length === 0 ? signature : { ...signature, subsumed };
 }
 
 /** Keeps the first signature with each id. */

@@ -20,6 +20,7 @@ import {
   bySeverity,
   distinctSignatures,
   groupBySignature,
+  mergeAlike,
   oftenOccursWith,
   type Signature,
 } from '../controller/signature.ts';
@@ -105,7 +106,8 @@ export function sightingsOf(runs: readonly RunSummary[], tests: readonly TestCas
     groupBySignature(invalid.filter(({ test }) => systems.get(test) === system)).map(
       ({ signature: { id }, runs: group }) => {
         const sorted = group.toSorted((a, b) => Number(!a.shrunk?.[id]) - Number(!b.shrunk?.[id]));
-        return { system, signature: sorted[0]!.signatures.find((each) => each.id === id)!, runs: sorted };
+        const alike = sorted.flatMap(({ signatures }) => signatures.filter((each) => each.id === id));
+        return { system, signature: mergeAlike(alike), runs: sorted };
       },
     ),
   );

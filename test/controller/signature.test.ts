@@ -78,6 +78,7 @@ describe('the signatures of a run', () => {
       ['staleness in set', 'non-convergence in set'],
     ],
     ['omit a stuck replica after a loss', [at('lost', 1, 3), at('not-converged', 9)], ['loss in set']],
+    ['omit a stale read long before a loss', [at('stale-read', 1, 3), at('lost', 7, 9)], ['loss in set']],
     ['omit a stall after a crash', [crash(1), at('no-recovery', 9)], ['crash: Error: down']],
     ['keep a stall before a crash', [crash(9), at('no-progress', 1)], ['crash: Error: down', 'liveness: no-progress']],
     [
@@ -107,6 +108,11 @@ describe('the signatures of a run', () => {
       ['loss in set', 'invariant: one-vote'],
     ],
     [[at('lost', 1, 3), at('vanished', 5), at('G1c', 9)], ['isolation in set']],
+    [
+      [at('stale-read', 1, 3), at('lost', 7, 9), at('G1c', 11)],
+      ['isolation in set', 'staleness in set'],
+    ],
+    [[at('stale-read', 1, 3), at('lost', 7, 9), at('premature-ack', 11)], ['staleness in set']],
   ])('keep what they subsume (%#)', (anomalies, ids) => {
     expect(runWith(anomalies).signatures).toMatchObject([{ subsumed: ids.map((id) => ({ id })) }]);
   });
@@ -147,6 +153,11 @@ describe('the signatures of a run', () => {
     for (const unrelated of [powerCut(6, 0), powerCut(1, 2), powerCut(12, 2)]) {
       expect(lossWith(unrelated)).toEqual(['loss in set']);
     }
+  });
+
+  it('keep a stale read before a loss that a power cut explains', () => {
+    const ids = idsOf([at('stale-read', 1, 3), at('lost', 5, 9)], { faults: [powerCut(6, 2)] });
+    expect(ids).toEqual(['staleness in set', 'loss after a power cut in set']);
   });
 
   it('name the workload whose client was borrowed', () => {

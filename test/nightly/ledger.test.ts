@@ -111,6 +111,23 @@ describe('a failure', () => {
       expect(record(folder, 2, [both], { accept }).summary).toBe('1 new failure, 1 accepted failure.');
     }));
 
+  const stale = signatureOf('staleness in set', { symptom: 'staleness' });
+  it.each([
+    ['shares the issue of a failure that subsumes it in some run', [stale], [], [[loss, stale]]],
+    ['has its own issue if no run links the two', [], [], [[stale], [loss]]],
+    ['has its own issue if the failure that subsumes it is accepted', [stale], accept, [[stale]]],
+  ])('%s', (_, subsumed, accept, expected) =>
+    withDirectory((folder) =>
+      withGitHub(async (repository) => {
+        const outcomes = [fails(stale), fails(stale), fails(loss), fails({ ...loss, subsumed })];
+        const night = record(folder, 1, outcomes, { accept });
+        const { issues } = await reportFailures(night, repository, { ledger: 'nightly', runUrl: null });
+        const keys = expected.map((group) => group.map((signature) => keyOf({ system: 'depot', signature })));
+        expect(issues.map(({ signatures }) => signatures)).toEqual(keys);
+      }),
+    ),
+  );
+
   it('regresses despite a leftover acceptance', () =>
     withDirectory(async (folder) => {
       const nights = [fails(loss), passes(10), fails(loss)].map((each, day) =>

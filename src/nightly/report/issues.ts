@@ -9,11 +9,11 @@
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { accepts, failsJob, stateWhenSeen } from '../failures.ts';
 import { parseUntrustedJson } from '../folder.ts';
 import { entrySchema, keyOf } from '../ledger.ts';
-import type { LedgerEntry, NightlyRecord } from '../nightly-record.ts';
+import type { Failure, LedgerEntry, NightlyRecord } from '../nightly-record.ts';
 import { formatNightlyRun, titleOf } from './format.ts';
 import { renderFailure } from './summary.ts';
 
@@ -66,19 +66,12 @@ export async function reportFailures(nightly: NightlyRecord, repository: Reposit
   const existing = (await listIssues(repository)).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
   const filed = new Set(existing.flatMap(({ stored }) => stored.map(keyOf)));
 
-  // Failures that first appeared on the same night share an issue if they have the same symptom or
-  // crash location, because one bug may fail several workloads, or crash with several messages. A
-  // failure is never added to an existing issue.
-  const unfiled = new Map<string, LedgerEntry[]>();
-  for (const failure of nightly.failures.filter((each) => failsJob(each) && !filed.has(keyOf(each)))) {
-    const { severity, source, symptom } = failure.signature;
-    const common = (severity === 'crash' && source) || symptom;
-    addToList(unfiled, JSON.stringify([failure.system, common, failure.firstSeen.id]), failure);
-  }
+  // A failure is never added to an existing issue.
+  const unfiled = nightly.failures.filter((each) => failsJob(each) && !filed.has(keyOf(each)));
 
   // The requests are sequential, because GitHub rejects too many concurrent changes.
   const issues: ReportedIssue[] = [];
-  for (const entries of unfiled.values()) {
+  for (const entries of groupIntoIssues(unfiled)) {
     const created = { title: titleOf(entries[0]!), body: issueBody(entries, nightly, origin), labels: [label] };
     const { html_url } = (await request(repository, 'POST', 'issues', created)).content as Issue;
     issues.push({ done: 'opened', issue: html_url, signatures: entries.map(keyOf) });
@@ -104,6 +97,29 @@ export async function reportFailures(nightly: NightlyRecord, repository: Reposit
     }
   }
   return { issues, lost, hasUnaccepted: lost.some((entry) => !nightly.accept.some((each) => accepts(each, entry))) };
+}
+
+/**
+ * Failures that first appeared on the same night share an issue if they have the same symptom or
+ * crash location, because one bug may fail several workloads, or crash with several messages. So do
+ * a failure and one that it has subsumed in some run, because other runs may show only the latter.
+ */
+function groupIntoIssues(failures: readonly Failure[]): Failure[][] {
+  const topicOf = ({ system, firstSeen }: Failure, { severity, source, symptom }: Failure['signature']): string =>
+    JSON.stringify([system, (severity === 'crash' && source) || symptom, firstSeen.id]);
+  const groups = groupBy(failures, (failure) => topicOf(failure, failure.signature));
+
+  for (const [topic, group] of groups) {
+    // This loop also visits the failures that it appends.
+    for (const failure of group) {
+      const effects = failure.signature.subsumed?.map((signature) => topicOf(failure, signature)) ?? [];
+      for (const effect of effects.filter((each) => each !== topic)) {
+        group.push(...(groups.get(effect) ?? []));
+        groups.delete(effect);
+      }
+    }
+  }
+  return [...groups.values()];
 }
 
 /**
