@@ -11,6 +11,8 @@ export interface Breakpoint {
    * `rename` or `remove` and a path, or `log` and a line of output. For example, `sync *.wal`.
    */
   readonly event: string;
+  /** Patterns for events that do not count, although they match `event`. */
+  readonly except?: readonly string[] | undefined;
   /** Which occurrence of the event triggers the breakpoint. The default is 1, the first. */
   readonly nth?: number | undefined;
 }

@@ -32,6 +32,8 @@ export interface Inspector {
    * infer some of the other events from the statuses that the nodes report.
    */
   onTrigger(listener: (trigger: Trigger) => void): () => void;
+  /** Calls the listener with each line that a program adds to its trace. Returns its removal. */
+  onTraceLine(node: string, listener: (line: string) => void): () => void;
   /** Calls the listener once for each protocol rule that the monitor finds violated. */
   onRuleViolation(listener: (violation: RuleViolation) => void): void;
   /** Calls the listener when a program with an HTTP server has exited after SIGTERM. */

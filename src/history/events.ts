@@ -10,6 +10,7 @@
 // Events are written and read only through this file, so a misspelt name or field does not compile.
 
 import * as v from 'valibot';
+import { playedEpisode } from './episode.ts';
 import * as values from './event-values.ts';
 import type { NewOperation, Operation, RecordOperation } from './operation.ts';
 import { convergenceOutcome, settlement } from './settlement.ts';
@@ -35,6 +36,8 @@ const eventSchemas = {
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
   /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */
   'hard-case': values.hardCase,
+  /** Spans the steps of an episode, and the wait for the cluster to settle after them. */
+  episode: playedEpisode,
   /** A pause in the load has just ended. During the pause, clients started only a few reads. */
   'load-pause': v.object({ durationNs: v.number() }),
   /** Spans about a second of real time, and records the worst delays on the host in that second. */

@@ -19,7 +19,7 @@ export interface NamedFault {
   readonly target: FaultTarget;
 }
 
-interface Injection extends NamedFault, ChosenFault {
+export interface Injection extends NamedFault, ChosenFault {
   /** The leader when the fault starts. Null if there is none, and undefined if it is unknown. */
   readonly leader: string | null | undefined;
 }

@@ -57,6 +57,8 @@ export interface LoadLimit {
 export interface LoadControl {
   /** Null restores the usual load. */
   restrict(limit: LoadLimit | null): void;
+  /** Sets the share of the run's rate at which operations start, from above 0 to 1. */
+  throttle(share: number): void;
   /** The number of operations that the load has sent to `node`. */
   requestCount(node: string): number;
 }

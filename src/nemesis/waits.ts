@@ -17,7 +17,7 @@ export class Waits {
   readonly #clock: Clock;
   #endNs: number;
   readonly #sleeper: CancellableSleep;
-  readonly #forks: Waits[] = [];
+  #forks: Waits[] = [];
 
   /**
    * `endNs` is the deadline until which the nemesis may act. Like all times here, it is on the
@@ -44,7 +44,7 @@ export class Waits {
   /** Returns waits with their own deadline. They stop with these, and can also be stopped alone. */
   fork(endNs = this.#endNs): Waits {
     const fork = new Waits(this.#cluster, endNs);
-    this.#forks.push(fork);
+    this.#forks = [...this.#forks.filter(({ isStopped }) => !isStopped), fork];
     if (this.isStopped) {
       fork.stop();
     }

@@ -32,8 +32,8 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   // Runs with a planted bug use the `memory` application, because the others may not include the
   // buggy code.
   const application = bug === null ? randomApplication(random.fork('application'), run) : 'memory';
-  const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, nemeses);
-  const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, nemeses);
+  const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, run);
+  const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, run);
   const limits = formatLimits(randomLimits(random.fork('limits'), run, application, paddingBytes));
 
   // `snapshot-every` is always set. Every other option is set only if it differs from its default.
@@ -65,10 +65,11 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
  * - A run with a fault at a fixed time (`at`) gets a long timeout, so that requests are still
  *   waiting when the cluster recovers.
  */
-function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo): SystemOptions {
+function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions {
+  const { nemeses, options } = run;
   const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;
   const silences = nemeses.filter(({ name }) => name === 'partition' || name === 'pause');
-  if (hasDenseFaults(silences) && random.integer(1, 2) === 1) {
+  if (hasDenseFaults({ ...run, nemeses: silences }) && random.integer(1, 2) === 1) {
     return { 'request-timeout': `${2 * minElectionMs}ms` };
   }
   return nemeses.some((nemesis) => 'at' in nemesis.options) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
@@ -80,7 +81,8 @@ function randomRequestTimeout(random: Random, { nemeses, options }: SwarmRunInfo
  * in the other applications, which do not notice a faulty disk and take identical snapshots on all
  * nodes.
  */
-function randomApplication(random: Random, { nemeses, options }: SwarmRunInfo): ApplicationKind {
+function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
+  const { nemeses, options } = run;
   const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
   // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
   // which application will really run.
@@ -91,19 +93,20 @@ function randomApplication(random: Random, { nemeses, options }: SwarmRunInfo): 
   if (applyDelayMs + streamDelayMs > 0) {
     return random.pick(weightedApplications.filter((application) => application !== 'deliveries'));
   }
-  const stressesDisk = waitsForSnapshots(nemeses) || nemeses.some(({ name }) => name === 'disk');
+  const stressesDisk = waitsForSnapshots(run) || nemeses.some(({ name }) => name === 'disk');
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
 }
 
 /** Whether any fault may be triggered by a node taking or receiving a snapshot. */
-function waitsForSnapshots(nemeses: Nemeses): boolean {
+function waitsForSnapshots(run: SwarmRunInfo): boolean {
   return (
-    hasDenseFaults(nemeses) || nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up')
+    hasDenseFaults(run) || run.nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up')
   );
 }
 
-function hasDenseFaults(nemeses: Nemeses): boolean {
-  return nemeses.some(({ options: { every } }) => every === 'dense');
+/** The faults of episodes are as short as dense ones, and also strike at steps of the protocol. */
+function hasDenseFaults({ nemeses, hasEpisodes }: SwarmRunInfo): boolean {
+  return hasEpisodes || nemeses.some(({ options: { every } }) => every === 'dense');
 }
 
 const weightedApplications: readonly ApplicationKind[] = [
@@ -132,11 +135,11 @@ const paddingLimits = [
  * cut the power just before a chosen disk call (the nemesis option `call`) always get padding,
  * because only a write of several sectors can be torn.
  */
-function randomPaddingBytes(random: Random, messages: number, nemeses: Nemeses): number {
+function randomPaddingBytes(random: Random, messages: number, run: SwarmRunInfo): number {
   const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
-  const causesTornWrites = nemeses.some(({ options }) => 'call' in options);
+  const causesTornWrites = run.nemeses.some(({ options }) => 'call' in options);
   const isPadded = random.integer(1, 3) === 1 || causesTornWrites;
-  return isPadded ? random.pick(hasDenseFaults(nemeses) ? [1500, 1500, 5000] : maxSizes) : 0;
+  return isPadded ? random.pick(hasDenseFaults(run) ? [1500, 1500, 5000] : maxSizes) : 0;
 }
 
 /**
@@ -156,11 +159,11 @@ function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
  *
  * If snapshots trigger faults, the interval is one of the two shortest that are allowed.
  */
-function randomSnapshotEvery(random: Random, messages: number, nemeses: Nemeses): number | null {
-  const isNeeded = waitsForSnapshots(nemeses);
+function randomSnapshotEvery(random: Random, messages: number, run: SwarmRunInfo): number | null {
+  const isNeeded = waitsForSnapshots(run);
   // A quarter of the runs have no snapshots, so that logs are repaired entry by entry. That
   // includes dense runs, whose faults have other triggers besides snapshots.
-  if (random.integer(1, 4) === 1 && (!isNeeded || hasDenseFaults(nemeses))) {
+  if (random.integer(1, 4) === 1 && (!isNeeded || hasDenseFaults(run))) {
     return null;
   }
   const maxSnapshots = 400;
@@ -180,11 +183,12 @@ function randomSnapshotEvery(random: Random, messages: number, nemeses: Nemeses)
  */
 function randomLimits(
   random: Random,
-  { nemeses, workload, inFlight }: SwarmRunInfo,
+  run: SwarmRunInfo,
   application: ApplicationKind,
   paddingBytes: number,
 ): Partial<Limits> {
-  if (random.integer(1, 2) === 1 && !waitsForSnapshots(nemeses) && workload !== 'sessions') {
+  const { workload, inFlight } = run;
+  if (random.integer(1, 2) === 1 && !waitsForSnapshots(run) && workload !== 'sessions') {
     return {};
   }
 
@@ -202,7 +206,7 @@ function randomLimits(
   const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     catchUpBytes: random.fork('catch-up').pick([0, 10_000, 1_000_000]),
-    chunkBytes: random.pick(hasDenseFaults(nemeses) ? denseChunkBytes : [500, 5000]),
+    chunkBytes: random.pick(hasDenseFaults(run) ? denseChunkBytes : [500, 5000]),
     maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be
     // high.

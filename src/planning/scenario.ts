@@ -47,7 +47,7 @@ export interface ScenarioContext extends SystemConfig {
   /**
    * The user's own settings. A plan's faults must be among `nemeses`, and fit into `timeLimitMs`.
    */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
+  readonly given: Pick<Settings, 'timeLimitMs' | 'episodes' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
   };
@@ -72,6 +72,7 @@ export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 /** The options of a run that a scenario may set. docs/reference/options.md describes them. */
 interface Settings {
   readonly timeLimitMs?: number;
+  readonly episodes?: number;
   readonly rate?: number;
   readonly burst?: number;
   readonly concurrency?: ClientCount;

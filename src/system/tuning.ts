@@ -94,6 +94,8 @@ export interface SwarmTuning {
 
 /** The workload and faults of one run in a swarm. */
 export interface SwarmRunInfo {
+  /** Whether the nemeses supply the steps of episodes. */
+  readonly hasEpisodes: boolean;
   readonly bug: string | null;
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];

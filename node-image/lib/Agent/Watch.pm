@@ -4,13 +4,16 @@ package Agent::Watch;
 use strict;
 use warnings;
 
+use List::Util qw(none);
+
 use constant MAX_EVENTS => 5000;
 
-# `$when` is `before` or `after`. The pattern is in hexadecimal, because it may have spaces. Without arguments, the watch only records.
+# `$when` is `before` or `after`. The pattern and its exceptions are in hexadecimal, because they may have spaces. Without arguments, the watch only records.
 # `$scope` is `node` or `thread`, and says whose calls wait once the breakpoint is reached.
 sub new {
-  my ($class, $when, $nth, $scope, $hex_pattern) = @_;
-  return bless { events => [], when => $when, remaining => $nth, scope => $scope, regex => $when && _regex_of(pack 'H*', $hex_pattern) }, $class;
+  my ($class, $when, $nth, $scope, @hex_patterns) = @_;
+  my ($regex, @exceptions) = map { _regex_of(pack 'H*', $_) } @hex_patterns;
+  return bless { events => [], when => $when, remaining => $nth, scope => $scope, regex => $regex, exceptions => \@exceptions }, $class;
 }
 
 # The groups are atomic, so that many stars cannot make the match slow.
@@ -28,7 +31,7 @@ sub observe {
   if (!$self->{regex}) {
     push @{ $self->{events} }, $event if $when eq 'before' && @{ $self->{events} } < MAX_EVENTS;
   }
-  elsif ($when eq $self->{when} && $event =~ $self->{regex} && --$self->{remaining} == 0) {
+  elsif ($when eq $self->{when} && $event =~ $self->{regex} && (none { $event =~ $_ } @{ $self->{exceptions} }) && --$self->{remaining} == 0) {
     $self->{is_reached} = 1;
     $self->{thread}     = $thread;
     $self->{events}     = [$event];

@@ -45,8 +45,8 @@ export function diskHandlers(
  * breakpoint, such as before its third `sync *.wal`.
  */
 export function watchHandlers({ request }: HelperProcess): AgentHandlers<'watch' | 'takeEvents' | 'unwatch'> {
-  const format = ({ when, nth = 1, scope, event }: ScopedBreakpoint) =>
-    `${when} ${nth} ${scope} ${Buffer.from(event).toString('hex')}`;
+  const format = ({ when, nth = 1, scope, event, except = [] }: ScopedBreakpoint) =>
+    [when, nth, scope, ...[event, ...except].map((pattern) => Buffer.from(pattern).toString('hex'))].join(' ');
   return {
     watch: ({ watchId, breakpoint }) => request(`watch ${watchId} ${breakpoint === null ? '' : format(breakpoint)}`),
     takeEvents: async ({ watchId }) => (await request(`events ${watchId}`)).split('\t').filter(Boolean),

@@ -60,8 +60,10 @@ export function simulatedBreakpoints(eventsOf: (node: string) => NodeEvents): Br
     record: async (node) => eventsOf(node).watch((when) => when === 'before'),
     set: async (node, breakpoint, onReached) => {
       let remaining = breakpoint.nth ?? 1;
+      const counts = (event: string): boolean =>
+        matches(breakpoint.event, event) && !breakpoint.except?.some((pattern) => matches(pattern, event));
       return eventsOf(node).watch(
-        (when, event) => when === breakpoint.when && matches(breakpoint.event, event) && --remaining === 0,
+        (when, event) => when === breakpoint.when && counts(event) && --remaining === 0,
         onReached,
       );
     },

@@ -74,6 +74,12 @@ export class SimInspector implements Inspector {
     return () => void this.#triggerListeners.delete(listener);
   }
 
+  onTraceLine(node: string, listener: (line: string) => void): () => void {
+    const { traceListeners } = this.#nodes.get(node);
+    traceListeners.add(listener);
+    return () => void traceListeners.delete(listener);
+  }
+
   onRuleViolation(listener: (violation: RuleViolation) => void): void {
     this.#ruleListeners.add(listener);
   }

@@ -115,6 +115,8 @@ export class SimNode {
   /** The true time and the source code location of each line of `log`. Empty if tracing is off. */
   readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
   trace = '';
+  /** They get the lines of a trace that the program or its probe writes in every run. */
+  readonly traceListeners = new Set<(line: string) => void>();
   /** The source code location of each crash that was reported. */
   readonly crashOrigins: CrashOrigin[] = [];
   /** The active disk faults, and the bits on the disk that are currently flipped. */
@@ -166,7 +168,12 @@ export class SimNode {
     this.#program = program;
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
-    host.disk.onCall((when, { kind, path, newPath }) => this.events.emitCall(when, kind, newPath ?? path));
+    host.disk.onCall((when, { kind, path, newPath, bytes }) => {
+      this.events.emitCall(when, kind, newPath ?? path);
+      if (this.traceListeners.size > 0 && when === 'after' && bytes !== undefined && `/${path}`.endsWith(traceFile)) {
+        this.#emitTrace(new TextDecoder().decode(bytes));
+      }
+    });
     this.lostWrites = observers.traceTime === null ? () => [] : host.disk.recordLostWrites();
     host.disk.onSync(() => observers.onTrigger?.('sync'));
   }
@@ -288,6 +295,7 @@ export class SimNode {
     const appendIfAlive = (lines: string): void => {
       if (this.startCount === incarnation && this.state !== 'dead') {
         this.trace += lines;
+        this.#emitTrace(lines);
       }
     };
     const onRunEnd = (listener: () => void): void => {
@@ -329,6 +337,14 @@ export class SimNode {
         this.#shutdownHandler = handler;
       },
     };
+  }
+
+  #emitTrace(lines: string): void {
+    for (const listener of this.traceListeners) {
+      for (const line of lines.trimEnd().split('\n')) {
+        listener(line);
+      }
+    }
   }
 
   /** Prints the program's own output, at which a breakpoint may be set. */

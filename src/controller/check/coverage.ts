@@ -37,7 +37,8 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
     requireLoad: (progress) => requireMinSuccesses(progress, requestedLoad(spec, history, machine)),
     missingFaults: (faults) => describeMissingFaults(spec, history, faults),
     warnings: (faults) => [
-      ...toWarnings('coverage', missedRateWarnings(history, spec.rate, machine)),
+      // Episodes use the full rate only now and then.
+      ...toWarnings('coverage', spec.episodes === undefined ? missedRateWarnings(history, spec.rate, machine) : []),
       ...coverageWarnings([...requested, ...faults.map(({ nemesis }) => nemesis)], machinesOf(spec), faults, history),
     ],
     notTried: () => notTried(history, spec.finalRestart).map(({ line }) => line),

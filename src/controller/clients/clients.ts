@@ -138,6 +138,7 @@ export class Clients {
   /** The start of the current pause in writes. It is meaningful only while `#limit` is set. */
   #pausedSinceNs = 0;
   readonly #requestCounts = new Map<string, number>();
+  #rateShare = 1;
   #isRunning = false;
   /** Null until the closing phase. */
   #closing: ClosingLoad | null = null;
@@ -259,6 +260,15 @@ export class Clients {
     }
   }
 
+  throttle(share: number): void {
+    this.#rateShare = share;
+    if (this.#isRunning) {
+      this.#timer?.cancel();
+      this.#nextNs = this.#ports.clock.nowNs();
+      this.#scheduleNext();
+    }
+  }
+
   get areOnlyReading(): boolean {
     return this.#limit?.onlyReads === true;
   }
@@ -314,7 +324,7 @@ export class Clients {
     const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
-    this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
+    this.#nextNs += count * Math.round((random.fraction() * 2e9) / (rate * this.#rateShare));
 
     // Schedule relative to the previous operation's planned time rather than the current time.
     // Otherwise, late timers would lower the rate.

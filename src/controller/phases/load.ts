@@ -4,6 +4,8 @@
 
 import { asChaosError } from '../../base/errors.ts';
 import { sleep, toDelayMs } from '../../base/ports/clock.ts';
+import { EpisodeScheduler } from '../../nemesis/episodes/scheduler.ts';
+import { stepsOf } from '../../nemesis/episodes/steps.ts';
 import { replayFaults } from '../../nemesis/plan.ts';
 import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
@@ -87,13 +89,20 @@ function createNemeses(run: Run): RunningNemesis {
 }
 
 function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): RunningNemesis {
+  const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
+  const episodes = options.plannedEpisodes ?? options.episodes;
+  if (episodes !== undefined) {
+    const kinds = options.nemeses.flatMap((spec) => stepsOf(spec, cluster.system));
+    const { timeLimitMs } = options;
+    return new EpisodeScheduler(ports, { episodes, kinds, random, timeLimitMs, electionMs: electionTimeoutMs?.[1] });
+  }
+
   const facts = runFactsOf(options);
   const { nodes, hosts } = cluster;
   const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => cluster.view.triggers.leader() };
   const nemeses = options.nemeses.map((spec, index) =>
     createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
   );
-  const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
   const maxExtensionMs = maxLoadMs(options) - options.timeLimitMs;
   return new Schedulers(nemeses, ports, {
     ...facts,
@@ -111,9 +120,9 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
 function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> {
   const { options, interrupt } = run;
   const { clock } = run.cluster;
-  // Nemeses enforce the time limit themselves. If they have a fixed number of faults, the run ends
+  // Nemeses enforce the time limit themselves. If they have a fixed number of faults or episodes, the run ends
   // after the last one.
-  const hasFixedCount = options.script === null && requestedFaultCount(options.nemeses) !== null;
+  const hasFixedCount = options.script === null && (options.episodes ?? requestedFaultCount(options.nemeses)) !== null;
   const minDurationMs = hasFixedCount ? 0 : options.timeLimitMs;
 
   return clock.promise((resolve, reject) => {

@@ -14,7 +14,7 @@ import {
   type ScenarioRun,
 } from '../../planning/scenario.ts';
 import { systemScenarios } from './system-scenarios.ts';
-import { fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
+import { episodeScenario, fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
 import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
 /** The scenario that a seed selects. */
@@ -32,8 +32,8 @@ export interface NamedPlan extends Plan {
 
 /** Returns the scenarios of the seeds 1, 2 and so on, until they repeat. */
 export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
-  if (context.mode === 'single' && context.backend === 'sim') {
-    return [fallbacks.single];
+  if (context.given.episodes !== undefined || (context.mode === 'single' && context.backend === 'sim')) {
+    return [fallbackOf(context)];
   }
   // A swarm also uses the system's own scenarios, which replace built-in ones of the same name.
   const all = context.mode === 'swarm' ? [...swarmScenarios, ...systemScenarios(context)] : seriesScenarios;
@@ -60,7 +60,11 @@ export function chooseScenario(context: ScenarioContext, seed: number): Scenario
  * plan that mixes file damage with other faults keeps the other faults (see `separateDamage`).
  */
 export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
-  return { scenario: fallbacks[context.mode], seed, repetition: 1 };
+  return { scenario: fallbackOf(context), seed, repetition: 1 };
+}
+
+function fallbackOf({ mode, given }: ScenarioContext): Scenario {
+  return given.episodes === undefined ? fallbacks[mode] : episodeScenario;
 }
 
 /**

@@ -37,6 +37,7 @@ import {
   stalledLinks,
   tornWrites,
 } from './dense.ts';
+import { allowsEpisodes, episodes } from './episodes.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
 import { interruptionCases, mayResize, otherSize, repairs, requestCases, snapshotCases } from './repairs.ts';
 import {
@@ -65,6 +66,15 @@ export const fallbacks = {
     plan: mixed,
   },
 } satisfies Record<ScenarioContext['mode'], Scenario>;
+
+/** This is the only scenario of a run with `--episodes`. */
+export const episodeScenario: Scenario = {
+  name: 'episodes',
+  summary: 'a node leaves, the world changes, and faults strike as it returns; then the cluster must settle',
+  weight: 100,
+  isDense: true,
+  plan: episodes,
+};
 
 /**
  * The scenarios of several runs in a row in Docker. The rows go from general to specialized, and
@@ -152,6 +162,7 @@ export const swarmScenarios: readonly Scenario[] = [
   },
 
   // Swarms of replicated systems.
+  { ...episodeScenario, needs: [allowsEpisodes] },
   {
     name: 'dense',
     summary: 'many short faults of a few kinds, which start at steps of the protocol',

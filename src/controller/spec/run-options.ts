@@ -310,6 +310,14 @@ export const plainOptions = {
       'start operations in bursts: between 2 and this many start at once on the same key, if enough clients are idle',
     defaultDescription: 'operations start one at a time',
   },
+  episodes: {
+    name: 'episodes',
+    group: 'Faults and checks',
+    type: integerType(1, 10_000),
+    description:
+      'inject the faults as this many random episodes, in which a node leaves and returns; the run ends after the last one, and clients use the full rate only in bursts',
+    defaultDescription: 'only in swarms',
+  },
   quietTimeMs: {
     name: 'quietTime',
     group: 'Faults and checks',

@@ -3,6 +3,7 @@ import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
 import { features } from '../../cluster/features.ts';
+import { type Episode, episodeSchema } from '../../history/episode.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
 import { systemKinds } from '../../system/kind.ts';
 import { scriptSchema } from '../script.ts';
@@ -40,6 +41,9 @@ export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): numb
 
 /** Says how long the load lasts, and how much longer its hard cases may take. */
 export function describeDuration(spec: RunSpec): string {
+  if (spec.episodes !== undefined) {
+    return plural(spec.episodes, 'episode');
+  }
   const extension = maxLoadMs(spec) > spec.timeLimitMs ? ` (up to ${maxLoadMs(spec) / 1000} s for hard cases)` : '';
   return `${spec.timeLimitMs / 1000} s${extension}`;
 }
@@ -185,6 +189,8 @@ const resolvedSchema = v.object({
    * clients choose at random.
    */
   script: v.nullable(scriptSchema),
+  /** The episodes to play instead of random ones, as in a shrunk run. `episodes` is their number. */
+  plannedEpisodes: v.exactOptional(listOf<v.GenericSchema<unknown, Episode>>(episodeSchema)),
 });
 
 /**

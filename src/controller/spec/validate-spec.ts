@@ -3,13 +3,14 @@
 import { UsageError } from '../../base/errors.ts';
 import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
+import { allowsAbsence, faultStepTable, stepsOf } from '../../nemesis/episodes/steps.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
 import { hardCases } from '../../nemesis/paced/agenda.ts';
 import { participantsOf } from '../../nemesis/paced/hard-case.ts';
 import { periodOf } from '../../nemesis/schedule.ts';
-import { createNemesis, damagesFiles, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
+import { createNemesis, damagesFiles, formatNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
@@ -51,6 +52,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   }
   validateKubernetes(spec, system);
   validateNemeses(spec, system, definitions);
+  validateEpisodes(spec, system);
 
   const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
   const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
@@ -93,6 +95,30 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     if (name === 'action' && 'name' in nemesis.options) {
       parseChoice(nemesis.options['name'], [...nodeActionsOf(system).keys()], 'action');
     }
+  }
+}
+
+/** Episodes choose their own nodes and times, so they refuse most options of a nemesis. */
+function validateEpisodes(spec: RunSpec, system: SystemDefinition): void {
+  if (spec.episodes === undefined) {
+    return;
+  }
+  if (!runFactsOf(spec).hasSpareReplica) {
+    throw usageError('--episodes requires a replicated system with at least 3 nodes', 'Add nodes, or omit --episodes.');
+  }
+  const unfit = spec.nemeses.find((nemesis) => stepsOf(nemesis, system).length === 0);
+  if (unfit !== undefined) {
+    const names = new Set(Object.values(faultStepTable).map(({ nemesis }) => nemesis));
+    throw usageError(
+      `--episodes has no step for --nemesis ${formatNemesis(unfit)}`,
+      `Episodes choose their own nodes and times. Name some of ${[...names].join(', ')}, without such options.`,
+    );
+  }
+  if (!spec.nemeses.some((nemesis) => allowsAbsence(nemesis, system))) {
+    throw usageError(
+      '--episodes needs a fault by which a node can leave',
+      'Add partition, kill, power or pause to --nemesis.',
+    );
   }
 }
 

@@ -161,7 +161,8 @@ function findPoints({ before, during, after }: Recording, isOnPeer: boolean): re
   });
 }
 
-function countPatterns(events: readonly string[]): ReadonlyMap<string, number> {
+/** Groups events that differ only in numbers, and counts each group. */
+export function countPatterns(events: readonly string[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   // Skip events with secrets. A pattern could keep part of a secret, which redaction would miss.
   for (const pattern of events.filter((event) => redact(event) === event).map(patternOf)) {

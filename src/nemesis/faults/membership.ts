@@ -108,7 +108,7 @@ export const membership: NemesisKind = {
   createFault: (target, cluster) => {
     if (target['via'] !== undefined) {
       const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
-      return createSingleRemoval(targetedNodes(target, cluster), via, cluster);
+      return createSingleChange(parseStages(target, cluster)[0]!, via, cluster);
     }
     return target['shape'] === 'wipe'
       ? createReplacement(targetedNodes(target, cluster)[0]!, target['isRunning'] === true, cluster)
@@ -222,17 +222,17 @@ async function restoreVoters(cluster: Cluster, offline: readonly string[]): Prom
 }
 
 /**
- * Creates a fault that sends the node `via` a single request to remove nodes. If another node leads
- * by the time of healing, and the removal has not taken effect, healing does not ask to restore the
- * voters. `via` should then discard its uncommitted removal by itself, and a new membership entry
+ * Creates a fault that sends the node `via` a single request for these members. If another node leads
+ * by the time of healing, and the change has not taken effect, healing does not ask to restore the
+ * voters. `via` should then discard its uncommitted change by itself, and a new membership entry
  * would hide a bug in which it fails to do so.
  */
-function createSingleRemoval(removed: readonly string[], via: string, cluster: Cluster): Fault {
+function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
-  const stage = { ...all, voters: all.voters.filter((node) => !removed.includes(node)) };
-  const fault = createFault('remove', [stage], cluster);
+  const fault = createFault(stage.learners.length > 0 ? 'demote' : 'remove', [stage], cluster);
   return {
     ...fault,
+    title: `ask ${via} to change the members (${describeMembership(all.voters, stage)})`,
     inject: () => sendSingleRequest(cluster, () => requestOnce(cluster, via, stage)),
     heal: async (name) => {
       const leader = await cluster.view.leader();

@@ -34,10 +34,14 @@ export const transfer: NemesisKind = {
     if (target['via'] === undefined) {
       return fault;
     }
-    // A hard case sets `via` to the leader, and keeps the transfer from completing. So send that
+    // An episode or a hard case sets `via` to the leader, and may keep the transfer from completing. So send that
     // node a single request, and do not wait for a new leader.
     const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
-    return { ...fault, inject: () => sendSingleRequest(cluster, () => requestTransfer(cluster, via, nodes[0]!)) };
+    return {
+      ...fault,
+      title: `ask ${via} to ${fault.title}`,
+      inject: () => sendSingleRequest(cluster, () => requestTransfer(cluster, via, nodes[0]!)),
+    };
   },
   randomOptions: (random) => ({ hops: String(random.pick([1, 3, 10])) }),
 };

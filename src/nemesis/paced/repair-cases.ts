@@ -67,7 +67,8 @@ const requests = {
     // with the other could hide a failure to undo the removal.
     await context.watch.sleep(0.02);
     stopLoad(context);
-    return context.inject('membership', { nodes: [context.followers[0]], via: context.leader });
+    const stage = { voters: context.watch.except(context.followers[0]), learners: [] };
+    return context.inject('membership', { shape: 'remove', stages: [stage], via: context.leader });
   },
 };
 

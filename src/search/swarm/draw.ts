@@ -25,6 +25,8 @@ import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload
  */
 const denseNodeCounts = [3, 3, 3, 3, 3, 4, 5];
 const usualNodeCounts = [3, 3, 3, 3, 5, 5, 5, 5, 4, 7, 2, 1];
+/** An estimate, from which a system chooses the size of its messages and snapshots. */
+const operationsPerEpisode = 50;
 
 /** Returns the spec of a swarm's run. Throws a UsageError if the user's options conflict. */
 export function drawSpec(request: RunRequest, seed: number): RunSpec {
@@ -102,7 +104,8 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
     workload: workload.name,
     nemeses,
     options,
-    operations: (drawnRate * timeLimitMs) / 1000,
+    hasEpisodes: plan.episodes !== undefined,
+    operations: plan.episodes === undefined ? (drawnRate * timeLimitMs) / 1000 : plan.episodes * operationsPerEpisode,
     // The number of concurrent operations is their rate times their duration, which is up to one
     // round trip and one disk sync. Index 1 is the maximum of a latency range.
     inFlight: (rate * (2 * link[1] + sync[1])) / 1e6,

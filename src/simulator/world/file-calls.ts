@@ -19,6 +19,8 @@ export interface DiskOperation {
   readonly isListing?: boolean;
   /** The number of bytes to write; 0 for all other operations. */
   readonly byteCount: number;
+  /** Only for a write: its data. */
+  readonly bytes?: Uint8Array;
 }
 
 /**

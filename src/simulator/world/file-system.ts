@@ -272,7 +272,7 @@ class ProcessFiles implements Operations {
 
     // A write to a file that was opened with O_SYNC counts as a sync.
     const kind = this.#descriptors.get(fd)?.flags.sync === true ? 'fdatasync' : 'write';
-    return fileOperation(kind, this.#pathOf(fd), effect, copy.length);
+    return { kind, path: this.#pathOf(fd), byteCount: copy.length, effect, bytes: copy };
   }
 
   truncate(fd: number, length: number): FileOperation<void> {

@@ -1,0 +1,49 @@
+// Plans runs of episodes (nemesis/episodes/).
+
+import { assumedElectionMs } from '../../nemesis/episodes/scheduler.ts';
+import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
+import type { NemesisSpec } from '../../nemesis/spec.ts';
+import { allowedFaults } from '../../planning/allowed-faults.ts';
+import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
+
+/** With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs. */
+const episodesPerRun = 6;
+/** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
+export const maxEpisodeMs = 60_000;
+
+export function allowsEpisodes(context: ScenarioContext): boolean {
+  return hasSpareReplica(context) && nemesesOf(context).some((spec) => allowsAbsence(spec, context.system));
+}
+
+/** A single run uses all allowed faults. A seed of a swarm omits some, so that the rest meet often. */
+export function episodes(run: ScenarioRun): Plan {
+  const { system, options, random, given } = run;
+  const all = nemesesOf(run);
+  const count = given.episodes ?? episodesPerRun;
+  const length = { episodes: count, timeLimitMs: count * maxEpisodeMs };
+  if (run.mode === 'single') {
+    return { nemeses: all, ...length };
+  }
+
+  const [absence] = random.shuffle(all.filter((spec) => allowsAbsence(spec, system)));
+  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[1];
+  const latencyUs = (shareOfTimeout: number) => {
+    const maxUs = Math.ceil(shareOfTimeout * (electionMs ?? assumedElectionMs) * 1000);
+    return [Math.ceil(maxUs / 10), maxUs] as const;
+  };
+  return {
+    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.8),
+    ...length,
+    rate: electionMs === undefined ? random.pick([40, 80]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
+    concurrency: { perNode: random.pick([3, 4]) },
+    latencyUs: {
+      link: latencyUs(random.pick([0.002, 0.01])),
+      sync: latencyUs(random.pick([0.005, 0.02])),
+      read: [5, 50],
+    },
+  };
+}
+
+function nemesesOf(context: ScenarioContext): readonly NemesisSpec[] {
+  return allowedFaults(context).filter((spec) => stepsOf(spec, context.system).length > 0);
+}

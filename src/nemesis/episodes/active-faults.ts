@@ -1,0 +1,79 @@
+// The faults of one episode. They are injected and healed in the background, because the next step
+// may have to strike before a request has its response, or a container's fault has been verified.
+
+import { healFault, type Injection, injectFault } from '../inject.ts';
+import type { FaultDeps } from '../ports.ts';
+import type { StepEffect } from './steps.ts';
+
+export interface ActiveFault extends Injection {
+  readonly effect: StepEffect;
+  /** The target of its step. */
+  readonly nodes: readonly string[];
+}
+
+export class ActiveFaults {
+  /** The names of all faults so far. */
+  readonly names: string[] = [];
+  /** Whether a fault could not be healed. */
+  hasFailedToHeal = false;
+  /** Whether a change of members has failed after it had begun, so that it may yet take effect. */
+  hasIndeterminateChange = false;
+  readonly #ports: FaultDeps;
+  /** The injection of each fault whose healing has not begun, oldest first. */
+  readonly #active = new Map<ActiveFault, Promise<void>>();
+  readonly #injecting = new Set<ActiveFault>();
+  readonly #tasks: Promise<unknown>[] = [];
+
+  constructor(ports: FaultDeps) {
+    this.#ports = ports;
+  }
+
+  /** Whether an injection or a request is in progress. */
+  get isBusy(): boolean {
+    return this.#injecting.size > 0;
+  }
+
+  with(...effects: readonly StepEffect[]): ActiveFault[] {
+    return [...this.#active.keys()].filter(({ effect }) => effects.includes(effect));
+  }
+
+  nodesWith(...effects: readonly StepEffect[]): string[] {
+    return this.with(...effects).flatMap(({ nodes }) => nodes);
+  }
+
+  /** In a simulation, a crash takes effect before this function returns. */
+  inject(fault: ActiveFault): Promise<void> {
+    this.names.push(fault.name);
+    this.#injecting.add(fault);
+    const injection = injectFault(this.#ports, fault).then(({ effective, observed }) => {
+      this.#injecting.delete(fault);
+      this.hasIndeterminateChange ||= fault.effect === 'members' && effective && observed['error'] !== null;
+    });
+    this.#active.set(fault, injection);
+    return this.track(injection);
+  }
+
+  /** Does nothing if the fault's healing has already begun. */
+  heal(fault: ActiveFault): Promise<void> {
+    const injection = this.#active.get(fault);
+    this.#active.delete(fault);
+    const healing = injection?.then(async () => {
+      const { stillActive } = await healFault(this.#ports, fault);
+      this.hasFailedToHeal ||= stillActive === true;
+    });
+    return this.track(healing ?? Promise.resolve());
+  }
+
+  /** Lets a task run in the background. Its error is thrown by `awaitTasks`. */
+  track<Result>(task: Promise<Result>): Promise<Result> {
+    task.catch(() => undefined);
+    this.#tasks.push(task);
+    return task;
+  }
+
+  async awaitTasks(): Promise<void> {
+    while (this.#tasks.length > 0) {
+      await Promise.all(this.#tasks.splice(0));
+    }
+  }
+}

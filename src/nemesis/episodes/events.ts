@@ -1,0 +1,121 @@
+// Notices the unusual steps of one node, from the best source that the cluster has: the triggers of
+// a monitored simulation, the trace of a simulated node, or else changes of the node's status.
+// Replicating entries is not unusual, because a node does that all the time.
+
+import { recordOf } from '../../base/value-checks.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { isMonitored } from '../../cluster/inspector.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
+import type { DenseTriggerKind } from '../../system/observer.ts';
+import { quote } from '../nemesis.ts';
+import type { Waits } from '../waits.ts';
+
+/** Gets what the node does, as in `starts an election`, or undefined if that is routine. */
+type Listener = (event: string | undefined) => void;
+
+const pollsPerElection = 25;
+
+/** Whether single steps of the protocol are seen as they happen. */
+export function seesProtocol(cluster: Cluster): boolean {
+  const { traceFile } = cluster.system.observer ?? {};
+  const hasTraces = traceFile !== undefined && (traceFile.when?.(cluster.plan.options) ?? true);
+  return isMonitored(cluster) || (cluster.inspector !== null && hasTraces);
+}
+
+/** Resolves to the node's nth event from now, or to null after `timeoutMs`. */
+export async function awaitEvent(
+  cluster: Cluster,
+  wait: Waits,
+  { node, nth, timeoutMs, electionMs }: { node: string; nth: number; timeoutMs: number; electionMs: number },
+): Promise<string | null> {
+  const { inspector, view } = cluster;
+  const timeout = wait.fork();
+  const events: string[] = [];
+  const listener: Listener = (event) => {
+    if (event !== undefined && events.push(event) === nth) {
+      timeout.stop();
+    }
+  };
+
+  let unsubscribe: (() => void) | undefined;
+  if (isMonitored(cluster)) {
+    unsubscribe = inspector?.onTrigger((trigger) => trigger.node === node && listener(triggerEvents[trigger.kind]));
+  } else if (seesProtocol(cluster)) {
+    unsubscribe = inspector?.onTraceLine(node, (line) => listener(describeTraceLine(line)));
+  } else if (view.hasStatus) {
+    void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
+  } else {
+    return null;
+  }
+  await timeout.sleep(timeoutMs);
+  timeout.stop();
+  unsubscribe?.();
+  return events[nth - 1] ?? null;
+}
+
+const triggerEvents: Readonly<Partial<Record<DenseTriggerKind, string>>> = {
+  start: 'starts',
+  candidacy: 'starts an election',
+  elected: 'becomes leader',
+  snapshot: 'stores a snapshot',
+  'catch-up': 'transfers a part of a snapshot',
+  install: 'installs a snapshot',
+  truncation: 'truncates its log',
+  'config-change': 'changes its members',
+};
+
+/** The line has the format of docs/reference/raft-traces.md. The trace check reports a bad one. */
+function describeTraceLine(line: string): string | undefined {
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(line);
+  } catch {
+    return undefined;
+  }
+  const { event, kind, role, installed } = recordOf(parsed);
+  switch (event) {
+    case 'recovered':
+      return triggerEvents.start;
+    case 'role':
+      return quote(`becomes ${role}`);
+    case 'snapshot':
+      return installed ? triggerEvents.install : triggerEvents.snapshot;
+    case 'truncate':
+      return triggerEvents.truncation;
+    case 'members':
+      return triggerEvents['config-change'];
+    case 'send':
+      return kind === 'append-rejected' ? 'rejects entries' : undefined;
+    case 'receive':
+      return unusualMessages.includes(kind) ? `receives ${kind}` : undefined;
+    default:
+      return undefined;
+  }
+}
+
+const unusualMessages: readonly unknown[] = ['request-vote', 'vote', 'prevote', 'install-snapshot', 'timeout-now'];
+
+async function pollStatus({ view }: Cluster, node: string, wait: Waits, intervalMs: number, listener: Listener) {
+  let before = await view.status(node, 'brief');
+  while (!wait.isStopped) {
+    const current = await view.status(node, 'brief');
+    if (current !== null) {
+      listener(before === null ? 'responds again' : describeChange(before, current));
+      before = current;
+    }
+    await wait.sleep(intervalMs);
+  }
+}
+
+const statusEvents: readonly (readonly [keyof ReportedStatus, string])[] = [
+  ['snapshotIndex', 'reports a new snapshot'],
+  ['isLeader', 'reports a new role'],
+  ['isCandidate', 'reports a new role'],
+  ['term', 'reports a new term'],
+  ['leader', 'reports a change of leader'],
+  ['members', 'reports new members'],
+];
+
+function describeChange(before: ReportedStatus, current: ReportedStatus): string | undefined {
+  return statusEvents.find(([field]) => JSON.stringify(before[field]) !== JSON.stringify(current[field]))?.[1];
+}

@@ -1,0 +1,209 @@
+// Draws episodes (history/episode.ts). All of them have the same four parts:
+//
+//   leave    [a change] [a slowdown]   the focus leaves   [requests to the old leader]
+//   change   one to four changes       [silence] [an action]
+//   return   [a slowdown or a fault]   the focus returns  one to three strikes at its next events
+//   settle   all heals                 [the cluster depends on the focus]
+//
+// The order matters, and so does the waiting for events: the same steps reach far fewer bugs if
+// they are shuffled, or timed by the clock alone.
+//
+// If a bug is missed, widen this grammar by something that any system could do. Do not add a script
+// for that bug. In the lists below, an entry is repeated to make it more likely.
+
+import type { Random } from '../../base/random.ts';
+import type { Episode, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
+import { faultStepTable, isFaultStep } from './steps.ts';
+
+/** What the episodes of a run are made of. */
+export interface Vocabulary {
+  readonly kinds: readonly FaultStepKind[];
+  readonly electionMs: number;
+  /** Whether single steps of the protocol are seen, and not only changes of a node's status. */
+  readonly seesProtocol: boolean;
+  /** Whether a node can be stopped at a file operation or a line of output. */
+  readonly hasBreakpoints: boolean;
+}
+
+type Kinds = readonly Step['kind'][];
+type Targets = readonly Step['target'][];
+
+function times<const Item>(count: number, ...items: readonly Item[]): readonly Item[] {
+  return Array.from({ length: count }, () => items).flat();
+}
+
+const crashes: Kinds = ['kill', 'kill', 'cut-power', 'cut-power', 'cut-power', 'terminate'];
+const partialCuts: Kinds = ['cut-inbound', 'cut-outbound', 'cut-from-leader'];
+/** A node that is only cut off goes on working, so it returns with the most outdated state. */
+const absences: Kinds = [...times(14, 'isolate'), ...crashes, ...times(3, 'pause')];
+const slowdowns: Kinds = ['slow-links', 'slow-links', 'slow-disk'];
+const requests: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter', 'action', 'action', 'transfer'];
+const changes: Kinds = [...requests, 'restore-members', 'write'];
+const strikes: Kinds = [...crashes, ...times(2, 'isolate', 'pause', ...requests), 'reset-connections', 'write'];
+const anyNode: Targets = ['focus', 'focus', 'leader', 'other'];
+
+const progress: StepWait = { for: 'progress' };
+
+export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
+  const draw = new StepDrawer(random, vocabulary);
+  return {
+    focus: random.pick(['leader', 'follower']),
+    choice: draw.fraction(),
+    electionMs: vocabulary.electionMs,
+    steps: [leave, change, comeBack, settle].flatMap((part) => part(draw)),
+  };
+}
+
+function leave(draw: StepDrawer): Step[] {
+  const wait = draw.pick([undefined, draw.moment(), progress]);
+  return [
+    ...draw.some(0, 1, () => draw.step(changes, anyNode)),
+    ...draw.maybe(0.4, () => draw.step(slowdowns, anyNode)),
+    ...draw.firstOf(
+      draw.maybe(0.1, () => draw.crashInside()),
+      draw.step([...absences, ...partialCuts, ...times(4, 'replace')], ['focus'], wait),
+    ),
+    // A leader that is cut off does not know it yet, and begins work that it cannot finish.
+    ...draw.some(0, 1, () => draw.step(['write'], ['all'])),
+    ...draw.some(0, 2, () => draw.step(requests, anyNode)),
+  ];
+}
+
+function change(draw: StepDrawer): Step[] {
+  const restart = () => draw.briefly(draw.step(crashes, ['leader', 'other'], progress));
+  return [
+    ...draw.some(1, 4, () => draw.firstOf(draw.maybe(0.1, restart), draw.step(changes, anyNode, progress))),
+    ...draw.maybe(0.3, () => draw.step(['restore-members'], ['all'], progress)),
+    // Without an action, only writes can make the others compact the entries that the focus lacks.
+    ...draw.maybe(draw.has('action') ? 0.05 : 0.4, () => draw.step(['fill-log'], ['all'], progress)),
+    ...draw.maybe(0.5, () => draw.step(['silence'], ['all'], progress)),
+    ...draw.maybe(0.7, () => draw.step(['action'], ['leader'], progress)),
+  ];
+}
+
+function comeBack(draw: StepDrawer): Step[] {
+  const strike = () => {
+    const steps = draw.firstOf(
+      draw.maybe(0.2, () => draw.crashInside()),
+      draw.step(strikes, anyNode, draw.event()),
+    );
+    return draw.briefly(steps);
+  };
+  return [
+    ...draw.pick([
+      [],
+      draw.step(slowdowns, ['focus', 'focus', 'leader'], progress),
+      draw.step(absences, ['leader', 'leader-side', 'leader-side', 'followers'], progress),
+    ]),
+    ...draw.step(['return'], ['focus'], draw.pick([draw.moment(), progress])),
+    ...draw.some(1, 3, strike),
+  ];
+}
+
+/**
+ * A faulty repair often shows only once the cluster depends on the repaired node. If n1 is the
+ * focus, and n2 leads:
+ *
+ * 1. n3 leaves, so that n2 cannot commit without n1.
+ * 2. n2 leaves, and n3 returns. Only n1 can be elected, because n3 lacks the latest entries.
+ */
+function settle(draw: StepDrawer): Step[] {
+  const write = () => draw.step(['write'], ['all'], progress);
+  const lead = () => [...draw.step(absences, ['leader-side']), ...draw.step(['return'], ['followers']), ...write()];
+  return [
+    ...draw.step(['settle'], ['all'], draw.pick([draw.moment(), progress, progress])),
+    ...draw.maybe(0.4, () => [
+      ...draw.maybe(0.4, () => draw.step(crashes, ['focus']).map((step) => ({ ...step, forMs: 0 }))),
+      ...draw.step(absences, ['followers']),
+      ...write(),
+      ...draw.maybe(0.6, lead),
+    ]),
+  ];
+}
+
+/** Draws lists of steps. A list is empty if the vocabulary has none of the kinds asked for. */
+class StepDrawer {
+  readonly #random: Random;
+  readonly #vocabulary: Vocabulary;
+
+  constructor(random: Random, vocabulary: Vocabulary) {
+    this.#random = random;
+    this.#vocabulary = vocabulary;
+  }
+
+  has(kind: Step['kind']): boolean {
+    return !isFaultStep(kind) || this.#vocabulary.kinds.includes(kind);
+  }
+
+  step(kinds: Kinds, targets: Targets, wait?: StepWait): Step[] {
+    const available = kinds.filter((kind) => this.has(kind));
+    if (available.length === 0) {
+      return [];
+    }
+    const kind = this.pick(available);
+    const target = kind === 'action' && this.fraction() < 0.5 ? 'all' : this.pick(targets);
+    return [{ ...(wait && { wait }), kind, target, choice: this.fraction(), size: this.fraction() }];
+  }
+
+  /** Crashes the focus in the middle of its own work, such as storing a snapshot. */
+  crashInside(): Step[] {
+    const when = this.pick(['before', 'after'] as const);
+    const wait: StepWait = { for: 'io', when, nth: this.#skewed(8), isUnusual: this.fraction() < 0.7 };
+    return this.#vocabulary.hasBreakpoints ? this.step(['kill', 'cut-power', 'cut-power'], ['focus'], wait) : [];
+  }
+
+  /** Makes crashes and resets end soon, and half of the cuts and pauses. */
+  briefly(steps: readonly Step[]): Step[] {
+    return steps.map((step) => {
+      const { kind } = step;
+      if (crashes.includes(kind) || kind === 'reset-connections') {
+        return { ...step, forMs: this.#shortMs(0.5) };
+      }
+      const isAbsence = isFaultStep(kind) && ['cut', 'stop'].includes(faultStepTable[kind].effect);
+      return isAbsence && this.fraction() < 0.5 ? { ...step, forMs: this.#shortMs(3) } : step;
+    });
+  }
+
+  moment(): StepWait {
+    return { for: 'time', delayMs: this.#shortMs(1) };
+  }
+
+  /** A status changes less often than the protocol takes a step. Time covers what lies between. */
+  event(): StepWait {
+    return this.#vocabulary.seesProtocol
+      ? { for: 'event', nth: this.#skewed(6), delayMs: this.pick([0, this.#shortMs(0.1)]) }
+      : this.pick([this.moment(), ...times(2, { for: 'event', nth: this.#skewed(2), delayMs: this.#shortMs(0.3) })]);
+  }
+
+  some(min: number, max: number, draw: () => Step[]): Step[] {
+    return Array.from({ length: this.#random.integer(min, max) }, draw).flat();
+  }
+
+  maybe(chance: number, draw: () => Step[]): Step[] {
+    return this.fraction() < chance ? draw() : [];
+  }
+
+  firstOf(preferred: Step[], otherwise: Step[]): Step[] {
+    return preferred.length > 0 ? preferred : otherwise;
+  }
+
+  pick<Item>(items: readonly Item[]): Item {
+    return this.#random.pick(items);
+  }
+
+  /** Two digits keep a stored episode readable. */
+  fraction(): number {
+    return this.#random.integer(0, 99) / 100;
+  }
+
+  /** Returns a number from 1 to `max`, and favours the low ones. */
+  #skewed(max: number): number {
+    return Math.min(this.#random.integer(1, max), this.#random.integer(1, max));
+  }
+
+  /** Returns up to this many election timeouts, and in half of the cases under an eighth of that. */
+  #shortMs(maxElections: number): number {
+    const root = this.#random.fraction();
+    return Math.ceil(maxElections * this.#vocabulary.electionMs * root * root * root);
+  }
+}

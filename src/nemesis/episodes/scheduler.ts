@@ -1,0 +1,104 @@
+// Plays a run's episodes one after another, until they are done, the time is up, or the cluster
+// fails to settle after one.
+
+import { present } from '../../base/assert.ts';
+import type { Random } from '../../base/random.ts';
+import { servingNodes } from '../../cluster/cluster.ts';
+import type { Episode, FaultStepKind } from '../../history/episode.ts';
+import { beginEvent, endEvent } from '../../history/events.ts';
+import { countPatterns } from '../actions/action-points.ts';
+import type { FaultDeps, RunningNemesis } from '../ports.ts';
+import { Waits } from '../waits.ts';
+import { seesProtocol } from './events.ts';
+import { drawEpisode } from './grammar.ts';
+import { EpisodePlayer, idleLoadShare, type PlayerDeps } from './player.ts';
+
+/** The election timeout that is assumed until a failover has been measured, and its lower bound. */
+export const assumedElectionMs = 1000;
+const minElectionMs = 300;
+/** The routine of the nodes is what they do repeatedly during this many writes. */
+const routineWrites = 4;
+const routineTimeoutMs = 2000;
+const maxRoutinePatterns = 30;
+
+interface EpisodeSettings {
+  /** How many episodes to draw, or the episodes themselves. */
+  readonly episodes: number | readonly Episode[];
+  readonly kinds: readonly FaultStepKind[];
+  readonly random: Random;
+  readonly timeLimitMs: number;
+  /** The longest election timeout, if the system states it. */
+  readonly electionMs: number | undefined;
+}
+
+/** Given the episodes that it has drawn in a simulation, it repeats that simulation exactly. */
+export class EpisodeScheduler implements RunningNemesis {
+  readonly #deps: Omit<PlayerDeps, 'routine'>;
+  readonly #settings: EpisodeSettings;
+  readonly #failoversMs: number[] = [];
+
+  constructor(ports: FaultDeps, settings: EpisodeSettings) {
+    this.#settings = settings;
+    this.#deps = {
+      ...ports,
+      writes: present(ports.writes, 'episodes require a write monitor'),
+      load: present(ports.load, 'episodes require control of the load'),
+      wait: new Waits(ports.cluster, ports.cluster.clock.nowNs() + settings.timeLimitMs * 1e6),
+      onFailover: (durationMs) => this.#failoversMs.push(durationMs),
+    };
+  }
+
+  async run(): Promise<void> {
+    const { load, record, wait } = this.#deps;
+    const deps = { ...this.#deps, routine: await this.#learnRoutine() };
+    load.throttle(idleLoadShare);
+    for (let number = 1; !wait.isStopped && wait.remainingMs() > 0; number++) {
+      const episode = this.#episodeAt(number);
+      if (episode === undefined) {
+        break;
+      }
+      const player = new EpisodePlayer(episode, number, deps);
+      beginEvent(record, 'episode', { number });
+      endEvent(record, 'episode', await player.play());
+      if (player.isStuck) {
+        break;
+      }
+    }
+    load.throttle(1);
+  }
+
+  stop(): void {
+    this.#deps.wait.stop();
+  }
+
+  #episodeAt(number: number): Episode | undefined {
+    const { cluster } = this.#deps;
+    const { episodes, kinds, random, electionMs = this.#estimateElectionMs() } = this.#settings;
+    if (typeof episodes !== 'number') {
+      return episodes[number - 1];
+    }
+    const events = { seesProtocol: seesProtocol(cluster), hasBreakpoints: cluster.breakpoints !== null };
+    return number > episodes
+      ? undefined
+      : drawEpisode(random.fork(`episode ${number}`), { kinds, electionMs, ...events });
+  }
+
+  /** A split vote makes a failover take several timeouts, so this is the lower median. */
+  #estimateElectionMs(): number {
+    const sorted = this.#failoversMs.toSorted((a, b) => a - b);
+    return Math.max(minElectionMs, Math.round(sorted[Math.floor((sorted.length - 1) / 2)] ?? assumedElectionMs));
+  }
+
+  async #learnRoutine(): Promise<readonly string[]> {
+    const { cluster, writes, wait } = this.#deps;
+    const watches = await Promise.all(servingNodes(cluster).flatMap((node) => cluster.breakpoints?.record(node) ?? []));
+    const goal = writes.acknowledgedWrites() + routineWrites;
+    const timeoutMs = Math.min(routineTimeoutMs, wait.remainingMs() / 4);
+    await wait.poll(timeoutMs, async () => writes.acknowledgedWrites() >= goal || null);
+
+    const recordings = await Promise.all(watches.map((watch) => watch.take()));
+    await Promise.all(watches.map((watch) => watch.end()));
+    const repeated = recordings.flatMap((events) => [...countPatterns(events)].filter(([, count]) => count > 1));
+    return [...new Set(repeated.map(([pattern]) => pattern))].slice(0, maxRoutinePatterns);
+  }
+}
