@@ -101,3 +101,13 @@ it('quotes the errors that a server logged before the notes of its shutdown', ()
   expect(causeOf(`${errors}out of memory`)).toBe(`${cause}; out of memory`);
   expect(causeOf(errors + log('[Note] serving').repeat(200))).toMatch(/\[Note\] serving$/);
 });
+
+it.each(['checksum mismatch', 'panic:'])('the log check quotes no part of a secret after "%s"', (start) =>
+  withSecrets({ declared: [], common: [] }, async () => {
+    const secret = 'FAKE-1'.repeat(60);
+    noteSecret(secret);
+    const result = JSON.stringify(checkLogs([{ node: 'n1', source: 'stdout', lines: [`${start} ${secret}`] }]));
+    expect(result).toContain(`${start} [redacted]`);
+    expect(result).not.toContain('FAKE');
+  }),
+);

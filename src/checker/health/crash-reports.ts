@@ -9,6 +9,7 @@
 // A stack trace of Python, Java or Node.js is no such report: programs also print handled errors.
 
 import { truncateText } from '../../base/format.ts';
+import { redact } from '../../base/secrets/secrets.ts';
 
 interface ReportFormat {
   /** The kind of anomaly. */
@@ -100,7 +101,7 @@ export const maxMessageLineLength = 200;
 
 /** Joins the lines of a message. One that ends in a colon runs on into the next. */
 export function joinMessage(lines: readonly string[]): string {
-  const parts = lines.map((line) => truncateText(line.trim(), maxMessageLineLength));
+  const parts = lines.map((line) => truncateText(redact(line).trim(), maxMessageLineLength));
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ');
 }
 

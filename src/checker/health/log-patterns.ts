@@ -4,6 +4,7 @@
 // only cause warnings.
 
 import { plural } from '../../base/format.ts';
+import { redact } from '../../base/secrets/secrets.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, maxListedPerKind } from '../verdict.ts';
 import { CrashReport, reportFormats } from './crash-reports.ts';
@@ -78,7 +79,7 @@ export function searchLogs(
       }
 
       const { kind, isFailure, format } = match;
-      const entry = { kind, node, source, line: lineNumber, text: truncateLine(line.trim()) };
+      const entry = { kind, node, source, line: lineNumber, text: quoteLine(line) };
       if (format !== undefined) {
         report = new CrashReport(format, line);
         reports.set(entry, report);
@@ -154,7 +155,9 @@ function toRegExp(pattern: string | RegExp): RegExp {
   return typeof pattern === 'string' ? new RegExp(pattern, 'u') : pattern;
 }
 
-function truncateLine(text: string): string {
+function quoteLine(line: string): string {
+  // A secret would no longer be recognized once its line is truncated.
+  const text = redact(line).trim();
   return text.length > maxLineLength ? `${text.slice(0, maxLineLength)}...` : text;
 }
 
