@@ -190,17 +190,22 @@ const guardedFields = v.looseObject({
 });
 
 export function readNightly(folder: string): StoredNightly {
-  const result = v.safeParse(guardedFields, {
+  const { manifest, batches } = parseStored(folder, guardedFields, {
     manifest: readJsonFile(folder, nightlyFiles.manifest),
     batches: readJsonLines(resolveFile(folder, nightlyFiles.batches)),
-  });
+  }) as unknown as StoredNightly;
+  return { folder, manifest, batches: dedupeBatches(batches) };
+}
+
+/** Validates what was read from `folder`. Throws a UsageError that names the invalid field. */
+export function parseStored<Output>(folder: string, schema: v.GenericSchema<unknown, Output>, data: object): Output {
+  const result = v.safeParse(schema, data);
   if (!result.success) {
     throw new UsageError('not-a-nightly-run', `${folder} has an invalid ${v.getDotPath(result.issues[0])}`, {
       remedy: 'Restore its files, or remove the folder.',
     });
   }
-  const { manifest, batches } = result.output as unknown as StoredNightly;
-  return { folder, manifest, batches: dedupeBatches(batches) };
+  return result.output;
 }
 
 /**
@@ -228,15 +233,10 @@ export function mergeAttempts(a: StoredNightly, b: StoredNightly): StoredNightly
   return { ...preferred, batches: batches.toSorted((x, y) => x.index - y.index) };
 }
 
-/** Reads a nightly run's results. Throws a UsageError if there are none. */
-export function readNightlyRecord(folder: string): NightlyRecord {
-  return readJsonFile<NightlyRecord>(folder, nightlyFiles.record);
-}
-
-function readJsonFile<T>(folder: string, name: string): T {
+export function readJsonFile(folder: string, name: string): unknown {
   const path = resolveFile(folder, name);
   if (path !== null) {
-    return parseOrThrow<T>(path, readFileSync(path, 'utf8'));
+    return parseOrThrow(path, readFileSync(path, 'utf8'));
   }
   throw new UsageError('not-a-nightly-run', `${folder} is not a nightly run: ${name} is missing`, {
     remedy: 'Pass a folder created by `raft-chaos nightly`, such as nightly-runs/20261218T230000Z.',

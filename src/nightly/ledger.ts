@@ -36,7 +36,7 @@ const string = v.string();
 const strings = v.array(string);
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 /** Identifies a nightly run. */
-const ref = v.object({
+export const ref = v.object({
   id: v.pipe(string, v.regex(/^\w[\w.-]*$/)),
   startedAt: v.pipe(string, v.isoTimestamp()),
   commit: v.nullable(v.pipe(string, v.hexadecimal())),

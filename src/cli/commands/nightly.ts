@@ -8,7 +8,7 @@ import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { mergeShards, type NightlyResult } from '../../nightly/finalize.ts';
-import { readNightly, readNightlyRecord } from '../../nightly/folder.ts';
+import { readNightly } from '../../nightly/folder.ts';
 import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
 import { collectJob } from '../../nightly/kubernetes/run-job.ts';
 import { runShard } from '../../nightly/kubernetes/run-shard.ts';
@@ -21,7 +21,7 @@ import {
   nightlyOutputOptions,
   wantsJob,
 } from '../../nightly/options.ts';
-import { reportFailures } from '../../nightly/report/issues.ts';
+import { readNightlyRecord, reportFailures } from '../../nightly/report/issues.ts';
 import { runNightly } from '../../nightly/run-nightly.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';

@@ -25,6 +25,8 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
   // The details of a crash are the node's output, whose error the title already quotes. So show
   // them only if the example run has no stored report in which to look them up.
   const hasDetails = isOpen && (signature.severity !== 'crash' || example?.folder === null);
+  // Without a run of tonight, the command comes from the ledger or an issue, which may be forged.
+  const isCommandStored = isOpen && !example;
   const facts = {
     status: failure.status,
     accepted: failure.reason,
@@ -35,6 +37,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     'first seen': state !== 'new' && formatNightlyRun(firstSeen),
     'last good': isOpen && lastGood && formatNightlyRun(lastGood),
     commits: isOpen && commits.join('; '),
+    caution: isCommandStored && 'the command comes from a stored file, so read it before you run it',
   };
   return Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1]));
 }

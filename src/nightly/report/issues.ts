@@ -11,9 +11,9 @@ import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { accepts, failsJob, stateWhenSeen } from '../failures.ts';
-import { parseUntrustedJson } from '../folder.ts';
-import { entrySchema, keyOf } from '../ledger.ts';
-import type { Failure, LedgerEntry, NightlyRecord } from '../nightly-record.ts';
+import { nightlyFiles, parseStored, parseUntrustedJson, readJsonFile, runReferences } from '../folder.ts';
+import { entrySchema, keyOf, ref, signatureSchema } from '../ledger.ts';
+import type { Acceptance, LedgerEntry, NightlyRef } from '../nightly-record.ts';
 import { formatNightlyRun, titleOf } from './format.ts';
 import { renderFailure } from './summary.ts';
 
@@ -57,12 +57,41 @@ const maxBodyChars = 65_000;
 /** The content of the HTML comment with which an issue begins. */
 const markerSchema = v.object({ ledger: v.string(), entries: v.array(entrySchema) });
 
+interface ReportedNight extends NightlyRef {
+  readonly failures: readonly LedgerEntry[];
+  readonly accept: readonly Acceptance[];
+}
+
+/** The fields of `nightly.json` that issues are made from. Parsing drops the others. */
+const recordSchema = v.object({
+  ...ref.entries,
+  accept: v.array(v.object({ signature: v.string(), reason: v.string(), system: v.exactOptional(v.string()) })),
+  failures: v.array(
+    v.object({
+      ...entrySchema.entries,
+      signature: signatureSchema,
+      status: v.string(),
+      reason: v.nullable(v.string()),
+      oftenOccursWith: v.array(v.string()),
+      example: v.nullable(
+        v.object({ ...runReferences, signatures: v.array(signatureSchema), cause: v.exactOptional(v.string()) }),
+      ),
+    }),
+  ),
+});
+
+/** Reads a nightly run's results. Throws a UsageError if they are missing or invalid. */
+export function readNightlyRecord(folder: string): ReportedNight {
+  const name = nightlyFiles.record;
+  return parseStored(folder, v.object({ [name]: recordSchema }), { [name]: readJsonFile(folder, name) })[name];
+}
+
 /**
  * Opens, updates and closes issues. In the result, `lost` lists the unfixed failures that an issue
  * records, but that are missing or outdated in the ledger. `hasUnaccepted` says whether any of
  * those has not been accepted.
  */
-export async function reportFailures(nightly: NightlyRecord, repository: Repository, origin: Origin) {
+export async function reportFailures(nightly: ReportedNight, repository: Repository, origin: Origin) {
   const existing = (await listIssues(repository)).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
   const filed = new Set(existing.flatMap(({ stored }) => stored.map(keyOf)));
 
@@ -104,9 +133,11 @@ export async function reportFailures(nightly: NightlyRecord, repository: Reposit
  * crash location, because one bug may fail several workloads, or crash with several messages. So do
  * a failure and one that it has subsumed in some run, because other runs may show only the latter.
  */
-function groupIntoIssues(failures: readonly Failure[]): Failure[][] {
-  const topicOf = ({ system, firstSeen }: Failure, { severity, source, symptom }: Failure['signature']): string =>
-    JSON.stringify([system, (severity === 'crash' && source) || symptom, firstSeen.id]);
+function groupIntoIssues(failures: readonly LedgerEntry[]): LedgerEntry[][] {
+  const topicOf = (
+    { system, firstSeen }: LedgerEntry,
+    { severity, source, symptom }: LedgerEntry['signature'],
+  ): string => JSON.stringify([system, (severity === 'crash' && source) || symptom, firstSeen.id]);
   const groups = groupBy(failures, (failure) => topicOf(failure, failure.signature));
 
   for (const [topic, group] of groups) {
@@ -126,7 +157,7 @@ function groupIntoIssues(failures: readonly Failure[]): Failure[][] {
  * Updates an entry from an issue with tonight's results. Returns `stored` itself if the ledger has
  * nothing newer about the failure.
  */
-function reconcile(stored: LedgerEntry, { failures }: NightlyRecord): LedgerEntry {
+function reconcile(stored: LedgerEntry, { failures }: ReportedNight): LedgerEntry {
   const inLedger = failures.find((failure) => keyOf(failure) === keyOf(stored));
   if (inLedger === undefined || inLedger.lastSeen.startedAt < stored.lastSeen.startedAt) {
     return stored;
@@ -148,7 +179,7 @@ function reconcile(stored: LedgerEntry, { failures }: NightlyRecord): LedgerEntr
  * Decides whether to close, reopen or only update an issue. An issue that was closed as not planned
  * stays closed, unless one of its failures returns after a fix.
  */
-function transition(issue: Issue, entries: LedgerEntry[], changed: LedgerEntry[], { id }: NightlyRecord) {
+function transition(issue: Issue, entries: LedgerEntry[], changed: LedgerEntry[], { id }: ReportedNight) {
   if (issue.state === 'open' && entries.every(({ state }) => state === 'fixed')) {
     return { done: 'closed', state: 'closed', state_reason: 'completed' } as const;
   }
@@ -188,7 +219,7 @@ function entriesOf({ body, state, html_url, pull_request }: Issue, { ledger }: O
   return marker.success && marker.output.ledger === ledger ? marker.output.entries : [];
 }
 
-function issueBody(entries: readonly LedgerEntry[], nightly: NightlyRecord, origin: Origin): string {
+function issueBody(entries: readonly LedgerEntry[], nightly: ReportedNight, origin: Origin): string {
   const data = JSON.stringify(v.parse(markerSchema, { ...origin, entries }));
   const parts = [
     `<!-- raft-chaos: ${Buffer.from(data).toString('base64')} -->`,
@@ -198,7 +229,7 @@ function issueBody(entries: readonly LedgerEntry[], nightly: NightlyRecord, orig
   return truncateText(parts.join('\n\n'), maxBodyChars);
 }
 
-function describe(entries: readonly LedgerEntry[], nightly: NightlyRecord, { runUrl }: Origin): string {
+function describe(entries: readonly LedgerEntry[], nightly: ReportedNight, { runUrl }: Origin): string {
   const footer = [`As of ${formatNightlyRun(nightly)}.`];
   if (runUrl !== null) {
     footer.push(`The report is among the artifacts of [this run](${runUrl}).`);

@@ -1,12 +1,12 @@
 // Reads a nightly run, and matches its invalid runs with the signatures of known bugs.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readNightly, readNightlyRecord } from '../../../dist/nightly/folder.js';
+import { readJsonFile, readNightly } from '../../../dist/nightly/folder.js';
 
 /** The result has the first find of each row, and the invalid runs that match none. */
 export function matchNightly(nightlyDir, { version, rows }) {
   const { folder, manifest, batches } = readSingleNightly(nightlyDir, version);
-  const { valid, startedAt, endedAt, tests } = readNightlyRecord(folder);
+  const { valid, startedAt, endedAt, tests } = readJsonFile(folder, 'nightly.json');
   const minutesUntil = (time) => (Date.parse(time) - Date.parse(startedAt)) / 60_000;
   const invalidRuns = batches.flatMap((batch) => {
     const minute = Math.ceil(minutesUntil(batch.startedAt) + batch.seconds / 60);
