@@ -37,7 +37,14 @@ import {
 import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
 import { exitStatus, mergeStatuses } from './status.ts';
-import { commandWith, loadStoredCode, requireNamedCode, resolveSymlinks, restoreSpec } from './stored-code.ts';
+import {
+  commandWith,
+  loadStoredCode,
+  requireNamedCode,
+  resolveSymlinks,
+  restoreSpec,
+  withNamedModules,
+} from './stored-code.ts';
 
 /** `original` is the folder or report of the original run, and `runs` are the replays. */
 export type ReplayResult = {
@@ -76,10 +83,11 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const values = withDefaults(replayOptions, parseOptions(replayOptions, options));
   const { times, runsDir: runsDirectory } = values;
   const source = resolveSymlinks(path);
-  const test = withKubernetes(readTestToReplay(source), values.kubernetes);
-  const code = await loadStoredCode(test, values, context);
+  const recorded = withKubernetes(readTestToReplay(source), values.kubernetes);
+  const code = await loadStoredCode(recorded, values, context);
+  const test = withNamedModules(recorded, code, source);
   const definitions = definitionsOf(code);
-  const original = readRunToReplay(source, definitions);
+  const original = { ...readRunToReplay(source, definitions), test };
   const commandOf = commandWith('replay', source, replayOptions, values);
   const repetition = { commandOf, values, code, faults: 'history' in original ? [] : original.faults };
   const spec = restoreSpec(test.options, repetition, context);

@@ -22,7 +22,7 @@ import { redactSpec, revealOptions, storedOptionsOf, variableOfOption } from '..
 import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, type LoadedCode, loadCode } from '../controller/spec/user-module.ts';
 import { validateSpec } from '../controller/spec/validate-spec.ts';
-import type { TestRecord } from '../controller/store/run-folder.ts';
+import { type TestRecord, withSafeCommand } from '../controller/store/run-folder.ts';
 import { optionsOfTarget } from '../nemesis/define-nemesis.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import { isModule } from '../nemesis/spec.ts';
@@ -126,6 +126,26 @@ export async function loadStoredCode(
   return { ...(await loadCode(values)), environment };
 }
 
+/**
+ * Replaces the modules in the record of the run at `path` with those that the user has named.
+ * Otherwise a forged module would appear in the commands of new runs and reports, and a run that
+ * claimed to have none would be stored with its secrets. Nemeses are looked up by their modules, so
+ * theirs cannot differ.
+ */
+export function withNamedModules(test: TestRecord, code: LoadedCode, path: string): TestRecord {
+  const replace = (spec: RunSpec): RunSpec => ({
+    ...spec,
+    ...(definitionsOf(code).system?.name === spec.system.name && {
+      system: { ...spec.system, module: code.system.module },
+    }),
+    ...(code.workload?.definition.name === spec.workload.name && {
+      workload: { ...spec.workload, module: code.workload.module },
+    }),
+  });
+  const shrunkFrom = test.shrunkFrom && { ...test.shrunkFrom, options: replace(test.shrunkFrom.options) };
+  return withSafeCommand({ ...test, options: replace(test.options), ...(shrunkFrom && { shrunkFrom }) }, path);
+}
+
 /** Returns a function that gives the words of the user's command, with some options replaced. */
 export function commandWith(name: string, path: string, table: OptionTable, values: object) {
   const chosen = Object.fromEntries(Object.entries(values).filter(([key, value]) => value !== table[key]?.default));
@@ -149,9 +169,7 @@ export function restoreSpec(recorded: RunSpec, repetition: Repetition, context: 
   const { code, values } = repetition;
   const system = requireSystem(recorded, definitionsOf(code));
   const options = restoreSystemOptions(recorded, system, values.systemOptions ?? {}, context);
-  // A run that claimed to have no module would be stored with its secrets.
-  const module = recorded.system.module ?? code.system.module;
-  const stored = { ...recorded, system: { ...recorded.system, module, options } };
+  const stored = { ...recorded, system: { ...recorded.system, options } };
   requireConfirmation(stored, repetition);
   requireKnownNames(stored, code);
 

@@ -3,6 +3,7 @@
 // Forges the fields of stored files, one at a time. The project's modules create the file `ran` if
 // they receive forged text, and so does a forged command or module if it is executed.
 
+import { createHash } from 'node:crypto';
 import {
   cpSync,
   existsSync,
@@ -30,6 +31,7 @@ import { decodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
 import { createManifest } from '../../src/nightly/manifest.ts';
 import { nightlyOptions } from '../../src/nightly/options.ts';
 import { runInProcess, writeFiles } from '../cli/command-line.ts';
+import { withGitHub } from '../nightly/report/github-api.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { moduleOf } from '../support/tiny-service.ts';
 
@@ -193,6 +195,23 @@ it.each([
   expect([status, stderr, existsSync(marker)]).toEqual([254, expect.stringContaining('FORGED'), false]);
 });
 
+it.each([
+  ['replay', 'system', { ...code, runsDir: runs }],
+  ['replay', 'workload', { ...code, runsDir: runs, workload: 'unique-ids' }],
+  ['shrink', 'system', { ...code, runsDir: runs }],
+  ['report', 'system', { system }],
+])('%s writes commands with the named %s, not the stored one', async (name, part, options) => {
+  rmSync(runs, { recursive: true, force: true });
+  const folder = storeRun(forge(readJson(original, 'test.json'), ['options', part, 'module'], './FORGED.mjs'));
+  rmSync(join(folder, 'report.html'));
+  const { status, stdout, stderr } = await runInProcess([name, folder, ...flagsOf(options)]);
+  expect(status, stderr).toBeLessThan(2);
+  const written = readdirSync(runs, { recursive: true, encoding: 'utf8' }).find((path) => path.endsWith('report.html'));
+  const report = readFileSync(join(runs, written!), 'utf8');
+  expect(report).toContain(`--system ${system}`);
+  expect(`${stdout}${stderr}${report}`.match(/.{0,80}FORGED/g)).toBeNull();
+});
+
 it('a forged run executes nothing, and writes only runs', () =>
   fuzz(readJson(original, 'test.json'), /^environment|\.(version|label|file|name|bug|guarantee)$/, async (test) => {
     const folder = storeRun(test);
@@ -208,6 +227,51 @@ it('so does the forged report of a shrunk run', () => {
     [plannedFault],
   );
   return fuzz(run, /\.label$|target\.options/, (forged) => replay(storeReport(forged)));
+});
+
+it('so does a forged history, even with a matching hash', () => {
+  const lines = readFileSync(join(original, 'history.jsonl'), 'utf8').trim().split('\n');
+  const history: object[] = lines.map((line) => JSON.parse(line));
+  const faultOption = /target\.options/;
+  return fuzz(history, faultOption, async (forged, field) => {
+    const test = readJson(original, 'test.json');
+    // Only the replay of a Docker run takes its faults from the history.
+    const isFault = faultOption.test(field);
+    Object.assign(test.options, isFault && { backend: 'docker', latencyUs: null });
+    const text = forged.map((operation) => `${JSON.stringify(operation)}\n`).join('');
+    const folder = storeRun(forge(test, ['ending', 'historySha256'], createHash('sha256').update(text).digest('hex')));
+    writeFiles(folder, { 'history.jsonl': text });
+    if (isFault) {
+      expect((await replay(folder)).stderr, field).toMatch(/FORGED|target/);
+    }
+    await runInProcess(['check', folder]);
+    await runInProcess(['report', folder, '--system', system]);
+  });
+});
+
+it('so does a forged nightly.json, when its issues are opened', async () => {
+  const record = readJson(night.folder, 'nightly.json');
+  await withGitHub(async ({ api, name, token }, issues) => {
+    const openIssues = async (document: object) => {
+      issues.length = 0;
+      writeFiles(runs, { 'sent/nightly.json': JSON.stringify(document) });
+      const environment = { GITHUB_API_URL: api, GITHUB_REPOSITORY: name, GITHUB_TOKEN: token };
+      return (await runInProcess(['nightly', 'issues', join(runs, 'sent')], environment)).status;
+    };
+    // The schema must keep `subsumed`, by which two failures share an issue.
+    const [cause] = record.failures;
+    const effect = { ...cause, signature: { ...cause.signature, id: 'effect', symptom: 'effect' } };
+    const failures = [forge(cause, ['signature', 'subsumed'], [effect.signature]), effect];
+    expect([await openIssues({ ...record, failures }), issues.length]).toEqual([0, 1]);
+    expect(issues[0]!.body).not.toContain('**caution:**');
+    await openIssues(forge(record, ['failures', '0', 'example'], null));
+    expect(issues[0]!.body).toContain('**caution:**');
+
+    await fuzz(record, /^(commit|startedAt|accept)|^failures\.0\.(stat|example\.folder)/, async (forged, field) => {
+      const statuses = /^(commit|startedAt|accept)/.test(field) ? [254] : [0, 254];
+      expect(statuses, field).toContain(await openIssues(forged));
+    });
+  });
 });
 
 it('so does a forged ledger', async () => {

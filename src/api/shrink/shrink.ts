@@ -33,7 +33,7 @@ import {
 } from '../check/options.ts';
 import { type ShrinkOptions, shrinkOptions, storedCodeOptions } from '../options.ts';
 import { type Context, loggerOf } from '../progress.ts';
-import { commandWith, loadStoredCode, resolveSymlinks, restoreSpec } from '../stored-code.ts';
+import { commandWith, loadStoredCode, resolveSymlinks, restoreSpec, withNamedModules } from '../stored-code.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
 import { type RunShrinkResult, shrinkRun } from './run.ts';
 
@@ -157,14 +157,16 @@ interface SimulatedInput {
 }
 
 async function shrinkSimulated(
-  { test, report, stored }: SimulatedInput,
+  { test: recorded, report, stored }: SimulatedInput,
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult> {
   const { budgetMs, runsDir: runsDirectory, signature } = values;
   rejectOptions(limitOptions, values, 'a history that cannot be replayed');
-  const code = await loadStoredCode(test, values, context);
-  const commandOf = commandWith('shrink', stored === null ? report : dirname(report), shrinkOptions, values);
+  const code = await loadStoredCode(recorded, values, context);
+  const source = stored === null ? report : dirname(report);
+  const test = withNamedModules(recorded, code, source);
+  const commandOf = commandWith('shrink', source, shrinkOptions, values);
   const spec = restoreSpec(test.options, { commandOf, values, code }, context);
   const { results, operations } = stored ?? (await simulateRun(spec, definitionsOf(code)));
   requireInvalid(`the replay of ${report}`, results);

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import { withNamedModules } from '../../api/stored-code.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
@@ -29,8 +30,9 @@ async function regenerateReport(
   args: { readonly system?: string; readonly json?: boolean },
 ): Promise<void> {
   const terminal = new Terminal();
-  const test = readTestRecord(folder);
+  const recorded = readTestRecord(folder);
   const loaded = args.system === undefined ? undefined : await loadSystem(args.system);
+  const test = loaded ? withNamedModules(recorded, { system: loaded }, folder) : recorded;
   const system = loaded && systemOf(test.options, { system: loaded.definition });
   const { operations, warnings } = readRunHistory(folder);
   for (const warning of warnings) {

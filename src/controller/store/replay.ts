@@ -63,7 +63,7 @@ function remedyWithoutHistory({ command, options }: TestRecord): string {
   const isUnrepeatable = options.backend !== 'sim' && command.startsWith('raft-chaos replay ');
   return isUnrepeatable
     ? 'The run cannot be replayed, because its faults were recorded only in this file. Restore the file.'
-    : `Run the test again: ${command}`;
+    : `If you trust its command, run the test again: ${command}`;
 }
 
 type OriginalResults = EmbeddedRun['results'];
