@@ -9,7 +9,7 @@ import { describeSize } from '../controller/store/shrink-record.ts';
 import type { BatchRecord } from '../nightly/batch-record.ts';
 import type { ProgressEvent } from '../nightly/progress.ts';
 import { formatRunCounts } from '../nightly/report/format.ts';
-import { EpisodePrinter } from './print-episodes.ts';
+import { IncidentPrinter } from './print-incidents.ts';
 import { printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
@@ -19,8 +19,8 @@ import { defaultServePort, type Terminal } from './terminal.ts';
  * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
-  // An episode is one fault or hard case, together with the cluster's reaction to it.
-  const episodes = new EpisodePrinter(terminal);
+  // An incident is one fault or hard case, together with the cluster's reaction to it.
+  const incidents = new IncidentPrinter(terminal);
   let phase = '';
   let test = '';
   let isSwarm = false;
@@ -48,16 +48,16 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
           announcePhase(terminal, event);
         }
         if (!isSwarm) {
-          episodes.add(event.episodes, event.elapsedMs * 1e6);
+          incidents.add(event.incidents, event.elapsedMs * 1e6);
         }
         if (event.phase === 'collecting logs') {
-          episodes.flush();
+          incidents.flush();
         }
         terminal.setStatus(describeStatus(event));
         phase = event.phase;
         return;
       case 'run':
-        episodes.flush();
+        incidents.flush();
         printEnded();
         phase = '';
         ended = event.result;

@@ -3,11 +3,11 @@
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
-import { nameEpisodes } from '../checker/episodes.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
 import { describePlainActions } from '../checker/health/actions.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
+import { nameIncidents } from '../checker/incidents.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import {
   type Anomaly,
@@ -149,7 +149,7 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
 }
 
 /**
- * Returns notes with an example of a finding, the Raft rule that was violated, and the episodes
+ * Returns notes with an example of a finding, the Raft rule that was violated, and the incidents
  * that coincided with it. `cause` has already been printed, so notes that would repeat it are left
  * out.
  */
@@ -168,7 +168,7 @@ function describeFinding(results: Results, finding: Finding, { cause, causeRule 
     notes.push(['violation', violation.sentence]);
   }
 
-  const names = nameEpisodes(results, finding.faults);
+  const names = nameIncidents(results, finding.faults);
   const active = names.slice(0, maxListed);
   if (names.length > maxListed) {
     active.push(`and ${names.length - maxListed} more that coincided with these anomalies`);

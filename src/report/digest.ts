@@ -8,11 +8,11 @@ import { shellQuote, shellSplit } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
-import { type Episode, findEpisodes, formatWait } from '../checker/episodes.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
+import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
 import { checkedTraces } from '../checker/protocol.ts';
 import {
   type CheckerResult,
@@ -64,7 +64,7 @@ export interface RunDigest {
 
 type CheckLine = RunDigest['checks'][number];
 
-export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisodes(run.operations)): RunDigest {
+export function digestOf(run: RunData, incidents: readonly Incident[] = findIncidents(run.operations)): RunDigest {
   const { test, results } = run;
   const untested = untestedFaults(test.options, results);
   const unlisted = untested.filter((kind) => test.options.system.unlistedNemeses?.includes(kind));
@@ -72,7 +72,7 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
   const unlistedGap =
     unlisted.length === 0 ? [] : [`faults that the system does not list in "survives" (${unlisted.join(', ')})`];
   return {
-    activity: describeActivity(run, episodes),
+    activity: describeActivity(run, incidents),
     checks: checkLines(run),
     errors: describeErrors(results.errors, rulesOf(test.options.system.kind)),
     warnings: warningsOf(results, 'behaviour', 'unavailable-fault', 'restarts', 'coverage'),
@@ -88,16 +88,21 @@ export function digestOf(run: RunData, episodes: readonly Episode[] = findEpisod
 
 /**
  * Sums up the faults and the cluster's reactions. A hard case counts once, and the faults within it
- * are not counted, so that the numbers match the printed list of episodes.
+ * are not counted, so that the numbers match the printed list of incidents.
  */
-function describeActivity({ results: { faults, hardCases = [] }, operations }: RunData, episodes: readonly Episode[]) {
+function describeActivity(
+  { results: { faults, hardCases = [] }, operations }: RunData,
+  incidents: readonly Incident[],
+) {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
   const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
   const tried = unreachedCases(hardCases).filter(({ isTried }) => isTried).length;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
-  const failoverNs = episodes.reduce((max, episode) => Math.max(max, episode.failoverNs ?? 0), 0);
-  const singleFaults = episodes.flatMap((episode) => (episode.isHardCase ? [] : (faults[episode.faults[0]!] ?? [])));
-  const attempts = episodes.length - singleFaults.length;
+  const failoverNs = incidents.reduce((max, incident) => Math.max(max, incident.failoverNs ?? 0), 0);
+  const singleFaults = incidents.flatMap((incident) =>
+    incident.isHardCase ? [] : (faults[incident.faults[0]!] ?? []),
+  );
+  const attempts = incidents.length - singleFaults.length;
   const actions = faults.filter(isPlainAction);
   const retries = attempts > reached + tried ? ` in ${plural(attempts, 'attempt')}` : '';
   const parts = [

@@ -88,8 +88,8 @@ export interface NetworkData {
   readonly nodes: readonly string[];
   readonly links: readonly (readonly [string, string])[];
   readonly leaders: During<{ node: string }>;
-  /** An episode is one fault or hard case, together with the cluster's recovery from it. */
-  readonly episodes: During<{ title: string; outcome: string }>;
+  /** An incident is one fault or hard case, together with the cluster's recovery from it. */
+  readonly incidents: During<{ title: string; outcome: string }>;
   /**
    * `cut` lists links, such as `n1 n2` for the link from n1 to n2. The other two list node names.
    */

@@ -2,7 +2,7 @@
 // script and data are embedded. Text and tables are rendered here. The script (browser/report)
 // draws the charts, the diagram and the long lists, and makes them follow one time cursor.
 
-import { findEpisodes } from '../checker/episodes.ts';
+import { findIncidents } from '../checker/incidents.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
 import { digestOf } from './digest.ts';
@@ -33,10 +33,10 @@ export function renderReport(input: ReportInput): string {
   const { test, results } = input;
   const pairs = clientOperations(input.operations);
   const timeline = buildTimeline(input);
-  // An episode is a fault together with the cluster's reaction. The digest is a short summary of
+  // An incident is a fault together with the cluster's reaction. The digest is a short summary of
   // the run. A finding is a group of anomalies with one cause.
-  const episodes = findEpisodes(input.operations);
-  const digest = digestOf(input, episodes);
+  const incidents = findIncidents(input.operations);
+  const digest = digestOf(input, incidents);
   const findings = findingsSection(input, timeline, input.explanations, findTwoLeaders(input, timeline), {
     // If the nodes' roles are drawn below, collapse the findings' details to keep them in view.
     isBrief: hasRoles(input),
@@ -46,7 +46,7 @@ export function renderReport(input: ReportInput): string {
   const status = input.live === 'running' ? 'running' : verdictLabel(results.valid);
   const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);
   const details = html`<div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}</div>`;
-  const faults = faultsSection(input, timeline, systemMap(input, timeline), episodes);
+  const faults = faultsSection(input, timeline, systemMap(input, timeline), incidents);
   const charts = chartsSection(results, pairs, timeline);
 
   // The first screen has the verdict, its cause, and the nodes' timelines. The details (the
@@ -58,7 +58,7 @@ export function renderReport(input: ReportInput): string {
 ${shrunkRunNotice(input)}
 ${findings ?? summarySection(input, digest)}
 ${overview(timeline, results.outages)}
-${nodesSection(input, timeline, episodes)}
+${nodesSection(input, timeline, incidents)}
 ${results.valid === true ? [faults, charts, details] : [details, faults, charts]}
 ${checks}
 ${statisticsSection(input, pairs)}

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { SwarmTally } from '../../src/api/swarm-tally.ts';
-import { EpisodePrinter } from '../../src/cli/print-episodes.ts';
+import { IncidentPrinter } from '../../src/cli/print-incidents.ts';
 import { describeStatus, progressPrinter } from '../../src/cli/print-progress.ts';
 import { Terminal } from '../../src/cli/terminal.ts';
 
@@ -16,7 +16,7 @@ const event = {
   counts: { ok: 0, fail: 0, info: 0 },
   fault: '',
   lastError: '',
-  episodes: [],
+  incidents: [],
 } as const;
 
 it('shows the time limit only until it has passed', () => {
@@ -41,7 +41,7 @@ it('leaves the final counts of a swarm to its verdict', () => {
 
 it('lets the repeats of a fault share a line, before the next kind of fault', () => {
   const texts: string[] = [];
-  const printer = new EpisodePrinter({ logClauses: (_, text) => void texts.push(text) });
+  const printer = new IncidentPrinter({ logClauses: (_, text) => void texts.push(text) });
   for (const [index, kind] of [...Array<string>(9).fill('kill'), 'pause'].entries()) {
     printer.add([{ startNs: index * 1e9, kind, title: kind, outcome: '', stallNs: 0 }], index * 1e9);
   }
@@ -59,7 +59,7 @@ it('wraps the title of a failure instead of cutting it', () => {
 
 it('prints the repeats of a fault every 30 s', () => {
   const texts: string[] = [];
-  const printer = new EpisodePrinter({ logClauses: (_, text) => void texts.push(text) });
+  const printer = new IncidentPrinter({ logClauses: (_, text) => void texts.push(text) });
   for (let startNs = 0; startNs <= 100e9; startNs += 10e9) {
     printer.add([{ startNs, kind: 'kill', title: 'kill', outcome: '', stallNs: 0 }], startNs);
   }

@@ -41,9 +41,9 @@ function draw(data: NetworkData, at: number): void {
     return `${node} reaches ${peers.filter((peer) => peer !== node && reaches(node, peer)).join(', ') || 'nobody'}`;
   });
 
-  // An episode describes a fault and how the cluster reacted to it.
-  const episodes = data.episodes.filter(isCurrent).slice(-maxCaptions);
-  const captions = episodes.map(({ title, outcome }) => html`<p><b>${title}</b><br>${outcome}</p>`);
+  // An incident describes a fault and how the cluster reacted to it.
+  const incidents = data.incidents.filter(isCurrent).slice(-maxCaptions);
+  const captions = incidents.map(({ title, outcome }) => html`<p><b>${title}</b><br>${outcome}</p>`);
   const state = faults.length === 0 && ' (no fault is active)';
   byId('network').innerHTML = html`<svg viewBox="-90 -76 180 152" role="img" aria-label="${sentences.join('; ')}">
 <marker id="reaches" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="5" markerHeight="5" orient="auto"><path d="M0 0L8 4L0 8z"/></marker>

@@ -10,7 +10,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
-import { nameEpisodes } from '../episodes.ts';
+import { nameIncidents } from '../incidents.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
 import { mayHaveEffect } from './faults.ts';
@@ -82,7 +82,7 @@ export function describeNoFault(results: Results, { nearby }: Finding): string {
   if (nearby === undefined) {
     return 'none was active at the time of the anomaly';
   }
-  const names = abbreviate(nameEpisodes(results, nearby.faults), 3, String).join('; ');
+  const names = abbreviate(nameIncidents(results, nearby.faults), 3, String).join('; ');
   switch (nearby.when) {
     case 'final-power-cut':
       return `the final power cut of all nodes${names && `; before it: ${names}`}`;

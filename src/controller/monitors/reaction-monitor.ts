@@ -1,4 +1,4 @@
-// Records how the nodes react to faults, so that `checker/episodes.ts` can describe the reactions
+// Records how the nodes react to faults, so that `checker/incidents.ts` can describe the reactions
 // from the history alone. No verdict depends on these events.
 
 import type { Clock } from '../../base/ports/clock.ts';

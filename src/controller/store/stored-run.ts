@@ -31,8 +31,8 @@ import { searchNodeLogs } from '../check/check-logs.ts';
 import { checkRun } from '../check/check-run.ts';
 import { recordRuleViolations } from '../check/check-traces.ts';
 import { driveRun } from '../drive.ts';
-import { type EndedEpisode, EpisodeFeed } from '../episode-feed.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
+import { type EndedIncident, IncidentFeed } from '../incident-feed.ts';
 import { mayHaveSecrets, operationRedactor, redactResults, withRunSecrets } from '../redaction.ts';
 import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
@@ -95,7 +95,7 @@ export interface RunProgress {
    * The faults and hard cases that have ended since the last update. If a nemesis injects faults in
    * quick succession (`every=dense`), they are all reported at the end of the run instead.
    */
-  readonly episodes: readonly EndedEpisode[];
+  readonly incidents: readonly EndedIncident[];
 }
 
 export interface StoredRun {
@@ -356,7 +356,7 @@ class Recorder {
   readonly #cluster: Cluster;
   readonly #request: StoredRunRequest;
   readonly #counters = new RunCounters();
-  readonly #episodes = new EpisodeFeed();
+  readonly #incidents = new IncidentFeed();
   readonly #hash = createHash('sha256');
   #writer: HistoryWriter | null = null;
   #driverErrorCount = 0;
@@ -514,7 +514,7 @@ class Recorder {
     this.#requireHistory();
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
-    const reportsEpisodes = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
+    const reportsIncidents = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
     const { system, workload, seed } = options;
     const facts = [
       system.name,
@@ -533,7 +533,7 @@ class Recorder {
       counts: this.#counters.counts,
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
-      episodes: reportsEpisodes ? this.#episodes.take(this.operations ?? [], { isComplete }) : [],
+      incidents: reportsIncidents ? this.#incidents.take(this.operations ?? [], { isComplete }) : [],
     });
   }
 }

@@ -1,7 +1,7 @@
 import { formatElapsed } from '../../base/format.ts';
-import type { Episode } from '../../checker/episodes.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeImpact, describeQuorum } from '../../checker/health/outages.ts';
+import type { Incident } from '../../checker/incidents.ts';
 import { faultPeriod } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { AnalyzedHistory } from '../input.ts';
@@ -10,14 +10,14 @@ import { type FaultSpan, faultLink, momentLink, type Timeline } from '../timelin
 /**
  * Renders a table of the faults, with what clients noticed of each and the evidence that it took
  * effect. `timeline.bands` has one entry for each fault. `map` is a diagram of the system's
- * connections. If there are `episodes` (faults together with the cluster's reactions), they are
+ * connections. If there are `incidents` (faults together with the cluster's reactions), they are
  * listed first, and the table is collapsed.
  */
 export function faultsSection(
   { results }: AnalyzedHistory,
   timeline: Timeline,
   map: Content = null,
-  episodes: readonly Episode[] = [],
+  incidents: readonly Incident[] = [],
 ): Content {
   if (timeline.bands.length === 0 && map === null) {
     return null;
@@ -40,16 +40,16 @@ A node that bridges them reaches both sides, but forwards nothing.</p>`;
   const details = rows.length > 0 && [hasCuts && notation, table];
   const folded = html`<details><summary>Each fault in detail: what clients saw, and evidence that it took effect</summary>${details}</details>`;
   return html`<section id="faults" aria-labelledby="faults-title"><h2 id="faults-title">Faults</h2>
-${episodes.length > 0 ? [episodeTable(episodes, timeline), folded] : details}${map}</section>`;
+${incidents.length > 0 ? [incidentTable(incidents, timeline), folded] : details}${map}</section>`;
 }
 
-function episodeTable(episodes: readonly Episode[], { bands }: Timeline): Html {
-  const rows = episodes.map(({ startNs, title, outcome, faults }) => {
+function incidentTable(incidents: readonly Incident[], { bands }: Timeline): Html {
+  const rows = incidents.map(({ startNs, title, outcome, faults }) => {
     const ids = faults.flatMap((index) => bands[index]?.id ?? []);
     return html`<tr><td class="num">${formatElapsed(startNs)}</td><td class="wide"><a href="${momentLink(startNs, ids[0])}">${title}</a>
 <span class="note">${ids.join(' ')}</span></td><td class="wide">${outcome}</td></tr>`;
   });
-  return html`<div class="scroll" id="episodes" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
+  return html`<div class="scroll" id="incidents" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
 <thead><tr><th class="num">time</th><th>what the test did</th><th>what the cluster did</th></tr></thead><tbody>${rows}</tbody></table></div>`;
 }
 

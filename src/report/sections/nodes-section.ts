@@ -1,5 +1,5 @@
 import { plural } from '../../base/format.ts';
-import type { Episode } from '../../checker/episodes.ts';
+import type { Incident } from '../../checker/incidents.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { type Content, type Html, html, scriptJson } from '../html.ts';
 import type { ReportInput } from '../input.ts';
@@ -13,7 +13,7 @@ import { findTwoLeaders } from '../timeline/two-leaders.ts';
  * that shows its roles, such as leader, and the faults (`timeline.bands`) that hit it. Most
  * services have no roles. A graph shows which nodes can reach each other at the selected time.
  */
-export function nodesSection(input: ReportInput, timeline: Timeline, episodes: readonly Episode[]): Content {
+export function nodesSection(input: ReportInput, timeline: Timeline, incidents: readonly Incident[]): Content {
   const notes = traceNotes(input).map((note) => html`<p class="note">${note}</p>`);
   const [first] = timeline.bands;
   if (!hasRoles(input) && (first === undefined || machinesOf(input.test.options).length === 1)) {
@@ -34,7 +34,7 @@ export function nodesSection(input: ReportInput, timeline: Timeline, episodes: r
   const lanes = nodeLanes(input, timeline);
   return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes}
 <div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div><div id="network"></div>${hatchPattern}
-<script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, episodes))}</script></section>`;
+<script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, incidents))}</script></section>`;
 }
 
 /** The hatch pattern for periods in which a node was unresponsive. */

@@ -1,5 +1,5 @@
-import type { Episode } from '../../checker/episodes.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
+import type { Incident } from '../../checker/incidents.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { ReportInput } from '../input.ts';
@@ -10,15 +10,19 @@ import { findLeaderships } from './two-leaders.ts';
 
 /**
  * Collects what browser/report/network.ts needs to draw the cluster at any moment. Times are in
- * seconds. `bands` are the periods of the faults, and an episode is a hard case or a single fault.
+ * seconds. `bands` are the periods of the faults, and an incident is a hard case or a single fault.
  */
-export function networkData(input: ReportInput, { bands, endNs }: Timeline, episodes: readonly Episode[]): NetworkData {
+export function networkData(
+  input: ReportInput,
+  { bands, endNs }: Timeline,
+  incidents: readonly Incident[],
+): NetworkData {
   const period = (fromNs: number, toNs: number) => ({ from: fromNs / 1e9, to: Math.min(toNs, endNs) / 1e9 });
   return {
     nodes: machinesOf(input.test.options),
     links: usedLinks(input),
     leaders: findLeaderships(input, endNs).map(({ node, fromNs, toNs }) => ({ node, ...period(fromNs, toNs) })),
-    episodes: episodes.map(({ title, outcome, startNs, endNs: toNs }) => ({
+    incidents: incidents.map(({ title, outcome, startNs, endNs: toNs }) => ({
       title,
       outcome,
       ...period(startNs, toNs),

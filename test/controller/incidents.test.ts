@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
-import { findEpisodes, nameEpisodes } from '../../src/checker/episodes.ts';
 import { countFaultsAndActions, describePlainActions } from '../../src/checker/health/actions.ts';
-import { EpisodeFeed } from '../../src/controller/episode-feed.ts';
+import { findIncidents, nameIncidents } from '../../src/checker/incidents.ts';
+import { IncidentFeed } from '../../src/controller/incident-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
 import { eventsOf } from '../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
@@ -41,7 +41,7 @@ const history = [
   .map((operation, index) => ({ ...operation, index }));
 
 it('reports overlapping faults, hard cases, and faults of systems without a leader', () => {
-  expect(findEpisodes(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
+  expect(findIncidents(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
     ['kill n4', 'no request ended meanwhile', null],
     ['kill the leader n1', 'n2 took over in 0.5 s; n1 caught up 0.3 s after the heal', 0.5e9],
     ['hard case: n3 lags', 'not reached, because no leader', null],
@@ -54,19 +54,19 @@ it('reports the writes that a power cut has lost', () => {
   const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
   const lostWrites = { n1: 12, n2: 0 };
   const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, lostWrites })];
-  const [episode] = findEpisodes(cut.map((operation, index) => ({ ...operation, index })));
-  expect(episode?.outcome).toMatch(/12 unsynced disk writes on n1;/);
+  const [incident] = findIncidents(cut.map((operation, index) => ({ ...operation, index })));
+  expect(incident?.outcome).toMatch(/12 unsynced disk writes on n1;/);
 });
 
-it('reports the same while the history grows, each episode once and in the order of time', () => {
-  const feed = new EpisodeFeed();
+it('reports the same while the history grows, each incident once and in the order of time', () => {
+  const feed = new IncidentFeed();
   const streamed = history.flatMap((_, index) => feed.take(history.slice(0, index + 1), { isComplete: false }));
-  expect(findEpisodes(history)).toMatchObject(streamed);
+  expect(findIncidents(history)).toMatchObject(streamed);
   expect(feed.take(history, { isComplete: true })).toEqual([]);
 });
 
 it('names a fault within a hard case by that case', () => {
-  expect(nameEpisodes(analyzeHistory(history, {}), [4])).toEqual(['at 11.0 s, hard case: n3 lags']);
+  expect(nameIncidents(analyzeHistory(history, {}), [4])).toEqual(['at 11.0 s, hard case: n3 lags']);
 });
 
 it("counts an operator's action as a fault only if a fault interrupts it", () => {
@@ -78,7 +78,7 @@ it("counts an operator's action as a fault only if a fault interrupts it", () =>
   ];
   const operations = records.flat().map((operation, index) => ({ ...operation, index }));
   const { faults } = analyzeHistory(operations, {});
-  expect(findEpisodes(operations)).toMatchObject([{ startNs: 5e9 }]);
+  expect(findIncidents(operations)).toMatchObject([{ startNs: 5e9 }]);
   expect(countFaultsAndActions(faults)).toBe('1 fault and 2 operator actions');
   expect(describePlainActions(faults)).toEqual(['the operator action "snapshot" ran 2 times on n1']);
 });
@@ -104,7 +104,7 @@ it('does not let a long fault hold back later ones', () => {
     .flat()
     .sort((a, b) => a.time! - b.time!)
     .map((operation, index) => ({ ...operation, index }));
-  const feed = new EpisodeFeed();
+  const feed = new IncidentFeed();
   const takeAt = (nowNs: number) =>
     feed.take(
       operations.filter(({ time }) => time! <= nowNs),
@@ -115,7 +115,7 @@ it('does not let a long fault hold back later ones', () => {
 });
 
 it('does not treat a fault without an effect as a repeat of one with an effect', () => {
-  const [effective, idle] = findEpisodes(history).filter(({ title }) => title === 'kill the leader n1');
+  const [effective, idle] = findIncidents(history).filter(({ title }) => title === 'kill the leader n1');
   expect(idle!.kind).not.toBe(effective!.kind);
 });
 

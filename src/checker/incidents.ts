@@ -1,9 +1,10 @@
 // Tells what a cluster did about each fault, for the terminal and the report.
 //
-// An *episode* is one fault, or all faults of a hard case (a scripted sequence of faults), together
-// with its *aftermath*: the time after healing in which the nodes catch up. An episode depends only
-// on the operations from its start on, so it can be computed during a run from the tail of the
-// history. An operator's action, such as a snapshot, is an episode only if a fault interrupts it.
+// An *incident* is one fault, or all faults of a hard case (a scripted sequence of faults),
+// together with its *aftermath*: the time after healing in which the nodes catch up. An incident
+// depends only on the operations from its start on, so it can be computed during a run from the
+// tail of the history. An operator's action, such as a snapshot, is an incident only if a fault
+// interrupts it.
 
 import { binarySearch } from '../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../base/format.ts';
@@ -17,18 +18,18 @@ import { extractHardCases } from './health/hard-cases.ts';
 import { type FaultRecord, formatList, type HardCaseRecord, type Results } from './verdict.ts';
 
 /** Times are in nanoseconds since the start of the run. */
-export interface Episode {
+export interface Incident {
   /** The history index of its first operation. */
   readonly index: number;
   readonly startNs: number;
   /**
-   * The end of the aftermath, after which later operations no longer change the episode. Infinity
+   * The end of the aftermath, after which later operations no longer change the incident. Infinity
    * while a fault is unhealed.
    */
   readonly endNs: number;
   readonly isHardCase: boolean;
   /**
-   * A key for recognizing repeats. Episodes share it if they have the same nemesis and effects, or
+   * A key for recognizing repeats. Incidents share it if they have the same nemesis and effects, or
    * the same hard case and outcome.
    */
   readonly kind: string;
@@ -49,7 +50,7 @@ export interface Episode {
 
 /**
  * The maximum length of an aftermath. It ends earlier if the nodes have caught up, or the next
- * episode begins.
+ * incident begins.
  */
 const maxAftermathNs = 3e9;
 /** An outcome mentions a time without successful operations only if it is at least this long. */
@@ -61,7 +62,7 @@ const minReportedStallNs = 1e9;
 const maxOutcomeChars = 88;
 const never = Number.POSITIVE_INFINITY;
 
-/** The faults of one episode. */
+/** The faults of one incident. */
 interface Group {
   readonly indices: readonly number[];
   readonly first: FaultRecord;
@@ -78,8 +79,8 @@ interface Group {
 /** Records that a node was elected, discarded conflicting log entries, or caught up. */
 type Reaction = HarnessEvent<'reaction'>;
 
-/** Returns the episodes of a run's history, or of a tail of it, in the order of their start. */
-export function findEpisodes(history: readonly Operation[], traits = traitsOf(history)): Episode[] {
+/** Returns the incidents of a run's history, or of a tail of it, in the order of their start. */
+export function findIncidents(history: readonly Operation[], traits = traitsOf(history)): Incident[] {
   const events = history.filter(({ process }) => process === 'nemesis');
   // A tail without a nemesis invocation has no new fault. Do not pass it to `extractFaults`, which
   // would mistake it for a Jepsen history, where the nemesis records no invocations.
@@ -92,12 +93,12 @@ export function findEpisodes(history: readonly Operation[], traits = traitsOf(hi
   return groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
-    // The `- 1` also finds an episode that starts at the very moment when this one is healed.
+    // The `- 1` also finds an incident that starts at the very moment when this one is healed.
     const limitNs = Math.min(healedNs + maxAftermathNs, nextStartNs(Math.max(startNs, healedNs - 1)), restartNs);
     const endNs = Math.min(limitNs, caughtUpNs(group, between(reactions, group.stopNs, limitNs)));
     const during = between(reactions, startNs, endNs);
 
-    // Unless this fault hit the leader, attribute elections to it only until the next episode
+    // Unless this fault hit the leader, attribute elections to it only until the next incident
     // begins.
     const ownUntilNs = hitsLeader(first) ? endNs : nextStartNs(startNs);
     const elections = between(during, startNs, ownUntilNs).filter(({ value }) => value.kind === 'elected');
@@ -173,10 +174,10 @@ function titleOf(first: FaultRecord, hardCase: HardCaseRecord | undefined): stri
 }
 
 /**
- * Names the episodes that the faults at `indices` belong to, with the same titles and times as in
- * the terminal's list of episodes.
+ * Names the incidents that the faults at `indices` belong to, with the same titles and times as in
+ * the terminal's list of incidents.
  */
-export function nameEpisodes(
+export function nameIncidents(
   { faults, hardCases = [] }: Pick<Results, 'faults' | 'hardCases'>,
   indices: readonly number[],
 ): string[] {
@@ -268,7 +269,7 @@ function describeAction({ action }: FaultRecord): string | undefined {
 }
 
 /**
- * Describes an episode's elections. A failover is timed from the start of the fault. An election
+ * Describes an incident's elections. A failover is timed from the start of the fault. An election
  * after healing is timed from the start of healing.
  */
 function describeElections(
