@@ -489,6 +489,20 @@ export function checkLatestConfiguration(node: string, inUse: number | null, inL
   return { rule: 'one-change', nodes: [node], sentence };
 }
 
+/** Checks that two nodes whose logs end with the same committed entry use the same members. */
+export function checkSameMembers(
+  index: number,
+  own: { readonly node: string; readonly members: string },
+  other: typeof own,
+): Verdict {
+  if (own.members === other.members) {
+    return null;
+  }
+  const difference = `${own.node} uses the members ${own.members}, but ${other.node} used ${other.members}`;
+  const sentence = `${difference}, although both logs end at committed entry ${index}`;
+  return { rule: 'membership-change', nodes: [...new Set([own.node, other.node])], sentence, entry: index };
+}
+
 /**
  * Checks that all chunks of a snapshot come from one node. Snapshots of the same state may differ
  * in their bytes.

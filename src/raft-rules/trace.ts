@@ -174,3 +174,8 @@ export type TraceEvent =
 export function formatTracedMembers(members: readonly TracedMember[]): string {
   return members.map(formatMember).join(', ');
 }
+
+/** Formats members so that their order makes no difference. */
+export function formatMemberSet(members: readonly TracedMember[]): string {
+  return members.map(formatMember).sort().join(', ');
+}

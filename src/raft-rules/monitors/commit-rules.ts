@@ -17,7 +17,7 @@ import {
   checkSnapshotCommitted,
   missingMajority,
 } from '../invariants.ts';
-import type { CommitTrace, MessageTrace } from '../trace.ts';
+import { type CommitTrace, formatMemberSet, type MessageTrace, type TracedMember } from '../trace.ts';
 import type { TracedNode } from './traced-node.ts';
 
 /** Checks what one node commits. */
@@ -48,14 +48,21 @@ export class CommitRules {
   }
 
   /** Remembers what the old members' majority allowed, since the commit may be traced later. */
-  beforeMembersChange(): void {
+  onMembers(members: readonly TracedMember[]): void {
+    const { role, term, newMembers, cluster } = this.#node;
     this.#provenIndex = this.#committableIndex();
+    const isUncommitted =
+      role === 'leader' && this.#lastChange.term === term && this.#lastChange.index > this.#provenIndex;
+    const [before, appended, after] = [this.#node.members, newMembers, members].map(formatMemberSet);
+    if (isUncommitted && after === appended && after !== before) {
+      cluster.findings.note('members before their commit');
+    }
   }
 
   /** Checks a configuration entry before its members take effect. */
   onConfigurationEntry(index: number, entryTerm: number): void {
     const { name, role, term, cluster } = this.#node;
-    this.beforeMembersChange();
+    this.#provenIndex = this.#committableIndex();
     if (role === 'leader' && entryTerm === term) {
       const isOverlapping = this.#lastChange.term === term && this.#lastChange.index > this.#provenIndex;
       // The last argument is the number of uncommitted configurations, including this one.

@@ -12,6 +12,7 @@ import type { MessageTrace, TraceEvent } from '../trace.ts';
  * its direction (`send vote`), or one of these optional details:
  * - `position`: how many broadcast messages the node has delivered up to some log index.
  * - `configuration entry`: a log entry that lists the members.
+ * - `members before their commit`: a leader uses a configuration as soon as it has appended it.
  * - `read without a lease`: a read for which the leader must first hear from a majority.
  */
 type Evidence =
@@ -19,6 +20,7 @@ type Evidence =
   | `${MessageTrace['event']} ${string}`
   | 'position'
   | 'configuration entry'
+  | 'members before their commit'
   | 'read without a lease';
 
 /** These events show a node's log. */
@@ -42,6 +44,10 @@ const requiredEvents = new Map<ProtocolRule, readonly Evidence[]>([
   ['current-term', ['role', 'send', 'receive']],
   ['snapshot', [...logEvents, 'commit', 'snapshot']],
   ['one-change', [...logEvents, 'commit', 'members', 'receive append-accepted', 'configuration entry']],
+  [
+    'membership-change',
+    [...logEvents, 'commit', 'send append-accepted', 'receive append-accepted', 'members before their commit'],
+  ],
   ['fresh-read', [...logEvents, 'commit', 'read']],
   ['current-leader', ['role', 'members', 'send', 'receive', 'read', 'read without a lease']],
   ['same-delivery', ['recovered', 'position']],
@@ -51,7 +57,13 @@ const requiredEvents = new Map<ProtocolRule, readonly Evidence[]>([
  * Features that many runs never use. If one is absent from the traces, the rules that need it are
  * not listed as unchecked.
  */
-const optionalFeatures: readonly Evidence[] = ['snapshot', 'configuration entry', 'read', 'position'];
+const optionalFeatures: readonly Evidence[] = [
+  'snapshot',
+  'configuration entry',
+  'members before their commit',
+  'read',
+  'position',
+];
 
 /** Collects violations, and the kinds of events that any node has traced. */
 export class TraceFindings {

@@ -10,7 +10,7 @@
 //   comes after its causes, but perhaps long after. So a rule must accept any state that the node
 //   was in during that delay.
 //
-// This file passes each line to the rules about elections, terms, logs, commits and reads.
+// This file passes each line to the rules about elections, terms, logs, commits, members and reads.
 //
 // A system need not trace every kind of event. `findings` collects the violations, and
 // `findings.note` records which kinds of events were seen, to tell which rules could be checked.
@@ -24,6 +24,7 @@ import type { AppendTrace, MessageTrace, RecoveredTrace, RoleTrace, TracedEntry,
 import { CommitRules } from './commit-rules.ts';
 import { Ballots, ElectionRules } from './election-rules.ts';
 import { LogRules } from './log-rules.ts';
+import { MemberRules } from './member-rules.ts';
 import { ReadRules } from './read-rules.ts';
 import { TermRules } from './term-rules.ts';
 import { TraceFindings } from './trace-findings.ts';
@@ -40,6 +41,7 @@ export class TraceMonitor implements TraceChecker {
   readonly #findings = new TraceFindings();
   /** The votes of all nodes, which are checked once all traces have been read. */
   readonly #ballots = new Ballots();
+  readonly #members = new MemberRules();
   readonly #cluster: TracedCluster;
   readonly #monitors = new Map<string, NodeMonitor>();
 
@@ -81,6 +83,9 @@ export class TraceMonitor implements TraceChecker {
     const monitor = this.#monitorOf(event.node);
     if (event.event === 'recovered' && this.#mayHaveLostData(event)) {
       monitor.forgetPromises();
+    }
+    if (monitor.knowsStateAt(event)) {
+      this.#members.beforeLine(monitor.node, event);
     }
     if (!monitor.add(event)) {
       this.markGap(event.node, true);
@@ -174,6 +179,11 @@ class NodeMonitor {
     this.#log = new LogRules(this.node);
   }
 
+  /** The state is also unknown if a new boot has begun, but has no `recovered` line yet. */
+  knowsStateAt({ boot }: TraceEvent): boolean {
+    return !this.isSuspended && (this.#boot ?? boot) === boot;
+  }
+
   /** Returns false if the line cannot be checked fully, because earlier ones are missing. */
   add(event: TraceEvent): boolean {
     if (event.event === 'start') {
@@ -184,8 +194,7 @@ class NodeMonitor {
       this.#onRecovered(event);
       return true;
     }
-    // The state is also unknown if a new boot has begun, but has no `recovered` line yet.
-    if (this.isSuspended || (this.#boot ?? event.boot) !== event.boot) {
+    if (!this.knowsStateAt(event)) {
       return this.#addWithoutState(event);
     }
     this.#applyRulesWithoutLog(event);
@@ -222,7 +231,7 @@ class NodeMonitor {
       this.#elections.onSend(event);
       this.#reads.onSend(event);
     } else if (event.event === 'members') {
-      this.#commits.beforeMembersChange();
+      this.#commits.onMembers(event.members);
       node.members = event.members;
       node.newMembers = event.members;
     } else if (event.event === 'read' && event.index === null) {
@@ -272,6 +281,7 @@ class NodeMonitor {
     node.leader = node.highestTerm === event.term ? node.leader : null;
     node.highestTerm = event.term;
     node.commitIndex = node.log.start;
+    node.recoveredStart = node.log.start;
     const members = event.configurations.at(-1)?.members;
     if (members !== undefined) {
       node.cluster.findings.note('members');

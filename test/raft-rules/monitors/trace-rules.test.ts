@@ -315,3 +315,39 @@ it('refuses an unknown role of a member', () => {
   const line = { event: 'members', members: [{ id: 'n1', role: 'nonvoter' }] };
   expect(() => check([line])).toThrow('wrong fields');
 });
+
+describe('the members of nodes with the same committed log', () => {
+  const members = (...ids: string[]) => ({ event: 'members', members: voters(...ids) });
+  const committed = [ackFrom('n3', 6), commit(6)];
+  const onAppend = on('n2', ...leader, change(6), members('n1', 'n3'), ackFrom('n1', 6), ...committed, heartbeat);
+  const behind = [recovered(3, 2), members('n1', 'n2', 'n3'), offer(6)];
+  const installed = [...behind, snapshot(6, 3, true)];
+
+  it('must be the same', () => {
+    expect(check([...onAppend, ...installed, ack(6)])).toMatchSnapshot();
+    expect(rulesOf([...installed, ack(6), ...onAppend])).toEqual(['membership-change']);
+  });
+
+  it.each<[string, Line[]]>([
+    ['in their order', [...installed, members('n3', 'n1'), ack(6)]],
+    ['while another thread answers heartbeats', [...installed, offer(0), ack(0), members('n1', 'n3'), ack(6)]],
+    ['within a step', [...installed, append(7, 3), members('n1', 'n3'), ack(7)]],
+    ['on a node that knows none', [...installed, members(), ack(6)]],
+    ['until a follower applies them', [...behind, append(3, 1, 1, 1), change(6), commit(6), ack(6)]],
+    ['beside a replaced log', [Object.assign(recovered(3, 6), { terms: [[6, 3]] }), alone, offer(6), ack(6)]],
+  ])('may differ %s', (_, lines) => {
+    expect(check([...onAppend, ...lines])).toEqual([]);
+  });
+
+  it('may lag in a system that applies them after the commit', () => {
+    const onCommit = on('n2', ...leader, change(6), ...committed, members('n1', 'n3'), heartbeat);
+    expect(check([...onCommit, ...installed, ack(6)])).toEqual([]);
+  });
+
+  it('may be those that each node was started with', () => {
+    const caughtUp = [offer(1), append(1, 1), commit(1), ack(1)];
+    const founder = [...onAppend, ...on('n3', recovered(3, 0), members('n2', 'n3'), ...caughtUp)];
+    expect(check([...founder, recovered(3, 0), alone, ...caughtUp])).toEqual([]);
+    expect(rulesOf([...founder, recovered(3, 0), ...caughtUp, alone, ack(1)])).toEqual(['membership-change']);
+  });
+});
