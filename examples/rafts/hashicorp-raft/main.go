@@ -133,11 +133,13 @@ func main() {
 		term := node.CurrentTerm()
 		// The role belongs to this term only if the term is still the same afterwards.
 		isLeader := node.State() == raft.Leader && node.CurrentTerm() == term
+		isCandidate := node.State() == raft.Candidate && node.CurrentTerm() == term
 		members := describeMembers(node.GetConfiguration().Configuration().Servers)
 		messages := state.from(1)
 		digest := fmt.Sprint(crc32.ChecksumIEEE([]byte(strings.Join(messages, " "))))
 		return map[string]any{
-			"isLeader": isLeader, "term": term, "commitIndex": node.CommitIndex(), "lastIndex": node.LastIndex(),
+			"isLeader": isLeader, "isCandidate": isCandidate, "term": term,
+			"commitIndex": node.CommitIndex(), "lastIndex": node.LastIndex(),
 			"snapshotIndex": must(strconv.Atoi(node.Stats()["last_snapshot_index"])), "members": members,
 			"applied": map[string]any{"index": len(messages), "digest": digest},
 		}, nil

@@ -6,6 +6,7 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from pysyncobj import SyncObj, SyncObjConf, SyncObjConsumer, SyncObjException, replicated
+from pysyncobj.syncobj import _RAFT_STATE
 
 
 class List(SyncObjConsumer):
@@ -24,7 +25,8 @@ def update_status():
     global status
     log = node._SyncObj__raftLog
     status = {'isLeader': node._isLeader(), 'term': node.raftCurrentTerm, 'commitIndex': node.raftCommitIndex,
-              'lastIndex': log[-1][1], 'snapshotIndex': log[0][1] - 1}
+              'lastIndex': log[-1][1], 'snapshotIndex': log[0][1] - 1,
+              'isCandidate': node._SyncObj__raftState == _RAFT_STATE.CANDIDATE}
 
 
 class Handler(BaseHTTPRequestHandler):
