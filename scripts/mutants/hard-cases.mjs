@@ -1,6 +1,6 @@
 // Checks that hard cases are reported as reached only if they arose, and measures how often they
 // then expose the mistake that they aim at. Exits with 1 if the probe contradicts a run, or if a
-// case is never reached. Usage, after a build: npm run hard-cases -- [CASE...]
+// case is never reached. Usage, after a build: npm run hard-cases -- [NEMESIS:case=CASE...]
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,9 +14,14 @@ import { plantProbed, probedCases, probeRun } from './subjects/textbook-probe.mj
 
 const seeds = [1, 2, 3, 4, 5];
 const setups = [3, 5].flatMap((nodeCount) => ['yes', 'no'].map((traces) => ({ nodeCount, traces })));
-const load = { backend: 'sim', timeLimitMs: 10_000, rate: 40, concurrency: { perNode: 6 }, finalRestart: 'none' };
+const load = { backend: 'sim', timeLimitMs: 10_000, rate: 40, concurrency: { perNode: 6 } };
 
-const known = Object.keys(probedCases);
+const cases = new Map(
+  Object.entries(probedCases).flatMap(([nemesis, byName]) =>
+    Object.entries(byName).map(([name, probed]) => [`${nemesis}:case=${name}`, { ...probed, nemesis, caseName: name }]),
+  ),
+);
+const known = [...cases.keys()];
 const names = process.argv.length > 2 ? process.argv.slice(2) : known;
 if (!names.every((name) => known.includes(name))) {
   throw new Error(`expected some of these cases: ${known.join(', ')}`);
@@ -24,7 +29,7 @@ if (!names.every((name) => known.includes(name))) {
 
 const folder = mkdtempSync(join(tmpdir(), 'hard-cases-'));
 try {
-  const variants = names.map((name) => probedCases[name].mistake);
+  const variants = [...new Set(names.map((name) => cases.get(name).mistake))];
   const code = await loadCode({ system: plantProbed(folder, variants) });
   for (const name of names) {
     let reachedRuns = 0;
@@ -39,16 +44,21 @@ try {
 
 /** Prints one line of results, and resolves to the number of runs that reached the case. */
 async function measure(code, name, { nodeCount, traces }) {
-  const systemOptions = { traces, mistake: probedCases[name].mistake.name };
-  const request = { ...code, ...load, nodeCount, systemOptions, nemeses: [parseNemesis(`partition:case=${name}`)] };
+  const { nemesis, caseName, mistake, otherNemeses = [] } = cases.get(name);
+  const systemOptions = { traces, mistake: mistake.name };
+  const nemeses = [name, ...otherNemeses].map((text) => parseNemesis(text));
+  // Some cases kill all nodes, which only a run with a final restart allows.
+  const finalRestart = nemesis === 'kill' ? 'all' : 'none';
+  const request = { ...code, ...load, nodeCount, systemOptions, nemeses, finalRestart };
   const runs = [];
   for (const seed of seeds) {
     const run = await probeRun((hooks) =>
       simulateRun(resolveSpec(request, seed), { ...definitionsOf(code), ...hooks }),
     );
-    const claims = run.attempts.filter(({ reached }) => reached);
+    const attempts = run.attempts.filter((attempt) => attempt.name === caseName);
+    const claims = attempts.filter(({ reached }) => reached);
     if (claims.length === 0) {
-      print(`  seed ${seed} (valid: ${run.valid}) did not reach it: ${run.attempts[0].outcome}`);
+      print(`  seed ${seed} (valid: ${run.valid}) did not reach it: ${attempts[0]?.outcome ?? 'no attempt'}`);
     } else {
       runs.push({ ...run, claims });
     }

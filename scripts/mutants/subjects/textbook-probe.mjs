@@ -6,15 +6,20 @@ import { edit } from '../planted.mjs';
 import { mistakes, plant } from './textbook.mjs';
 
 const probeMethod = `#probe(kind, fields) {
-    const { term, lastIndex, lastTerm } = this.#storage;
-    const state = { node: this.#self, role: this.#role, term, lastIndex, lastTerm };
+    const { term, votedFor, lastIndex, lastTerm } = this.#storage;
+    const state = { node: this.#self, role: this.#role, term, votedFor, lastIndex, lastTerm };
     console.log('probe', JSON.stringify({ kind, wallMs: Date.now(), ...state, ...fields }));
   }`;
 
 /** Each pair has a text of raft.js, and the code to insert after it. */
 const insertions = [
   ['export class Raft {', probeMethod],
-  ['#onRequestVote(candidate, request) {', "if (request.term === this.#term) this.#probe('asked', { request });"],
+  [
+    '#onRequestVote(candidate, request) {',
+    "if (request.term === this.#term) this.#probe('asked', { candidate, request });",
+  ],
+  ['#become(role) {', "if (this.#role) this.#probe('state', { role });"],
+  ['this.#storage.saveVote(this.#term, candidate);', "this.#probe('state');"],
   ["this.#become('leader');", "this.#probe('elected');"],
   ['propose(command, done) {', "this.#probe('request');"],
   ['read(query, done) {', "this.#probe('request');"],
@@ -30,15 +35,27 @@ const insertions = [
   ],
 ];
 
+/** A paused node handles the messages that wait for it this close to the end of its fault. */
+const resumingNs = 50e6;
+
 const classic = (name) => mistakes.find((mistake) => mistake.name === name);
 const inRaft = (name, from, to) => ({ name, file: 'raft.js', from, to });
+
+/** Returns the state in which the last fault found its victim, unless that term had a leader. */
+function stateInElection({ before, faults }) {
+  const { hit, startTime } = faults.at(-1);
+  // The probe's clock has whole milliseconds.
+  const time = startTime + 1e6;
+  const victim = before({ time }, 'state').findLast(({ node }) => hit.includes(node));
+  return before({ time }, 'elected').some(({ term }) => term >= victim.term) ? undefined : victim;
+}
 
 /**
  * For each hard case of `partition`, the mistake that it aims at, and whether its situation arose
  * in an attempt. `during(kind)` returns the probe's events within the attempt, `before(event,
  * kind)` all those up to that event, and `faults` has the attempt's faults.
  */
-export const probedCases = {
+const partitionCases = {
   'lagging-candidate': {
     mistake: classic('vote-ignores-index'),
     arose: ({ during, before }) =>
@@ -69,9 +86,10 @@ export const probedCases = {
     mistake: inRaft('vote-ignores-log', ' && isUpToDate', ''),
     arose: ({ during, before }) =>
       during('elected').some((leader) => {
-        const committed = before(leader, 'commit').at(-1).index;
-        const lags = (node) =>
-          before(leader, 'append').findLast((append) => append.node === node).lastIndex < committed;
+        // Events of its own term may fall into the millisecond of its election.
+        const earlier = (kind) => before(leader, kind).filter(({ term }) => term < leader.term);
+        const committed = earlier('commit').at(-1).index;
+        const lags = (node) => earlier('append').findLast((append) => append.node === node).lastIndex < committed;
         return during('commit').some(({ term, replicas }) => term === leader.term && replicas.some(lags));
       }),
   },
@@ -105,6 +123,54 @@ export const probedCases = {
       ),
   },
 };
+
+/** With `pause`, `bare-majority` is never claimed. */
+const pauseCases = {
+  'deposed-leader': {
+    ...partitionCases['deposed-leader'],
+    // It handles the requests only when the fault has ended, and may read the new term first.
+    arose: ({ during, onResuming, before, faults: [{ hit, startTime }] }) => {
+      const old = before({ time: startTime }, 'elected').at(-1);
+      const isReplaced = hit.includes(old.node) && during('commit').some(({ term }) => term > old.term);
+      return isReplaced && onResuming('request').some(({ node }) => node === old.node);
+    },
+  },
+  'rival-candidates': {
+    mistake: classic('votes-twice'),
+    // The case needs this nemesis, which must then play a case of its own.
+    otherNemeses: ['partition:case=deposed-leader'],
+    arose: ({ during }) =>
+      during('asked').some((first, _, all) =>
+        all.some(
+          ({ node, term, candidate }) => node === first.node && term === first.term && candidate !== first.candidate,
+        ),
+      ),
+  },
+  'interrupted-election': {
+    mistake: inRaft(
+      'counts-late-votes',
+      "this.#role !== 'candidate' || term !== this.#term",
+      "this.#role === 'leader'",
+    ),
+    arose: (attempt) => stateInElection(attempt)?.role === 'candidate',
+  },
+};
+
+const killCases = {
+  'lagging-candidate': partitionCases['lagging-candidate'],
+  'interrupted-election': {
+    mistake: classic('vote-not-persisted'),
+    arose: (attempt) => Boolean(stateInElection(attempt)?.votedFor),
+  },
+  'bare-majority': partitionCases['bare-majority'],
+  'interrupted-catch-up': {
+    ...partitionCases['interrupted-catch-up'],
+    arose: ({ during, faults }) =>
+      during('install').some(({ node, time }) => faults.at(-1).hit.includes(node) && time <= faults.at(-1).startTime),
+  },
+};
+
+export const probedCases = { partition: partitionCases, pause: pauseCases, kill: killCases };
 
 /**
  * Like `plant`, but every copy has the probe. So that short runs suffice, nodes take snapshots more
@@ -145,9 +211,15 @@ export async function probeRun(simulate) {
   const before = ({ time }, kind) => between(Number.NEGATIVE_INFINITY, time, kind);
 
   const attempts = results.hardCases.map((attempt) => {
+    if (!attempt.reached) {
+      return { ...attempt, isConfirmed: false };
+    }
     const faults = attempt.faults.map((index) => results.faults[index]);
-    const during = (kind) => between(faults[0].startTime, Math.max(...faults.map(({ endTime }) => endTime)), kind);
-    return { ...attempt, isConfirmed: attempt.reached && probedCases[attempt.name].arose({ during, before, faults }) };
+    const endNs = Math.max(...faults.map(({ endTime }) => endTime));
+    const during = (kind) => between(faults[0].startTime, endNs, kind);
+    const onResuming = (kind) => between(endNs - resumingNs, endNs + resumingNs, kind);
+    const { arose } = faults.map(({ nemesis }) => probedCases[nemesis][attempt.name]).find(Boolean);
+    return { ...attempt, isConfirmed: arose({ during, onResuming, before, faults }) };
   });
   return { valid: results.valid, attempts };
 }
