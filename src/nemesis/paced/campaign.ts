@@ -3,7 +3,7 @@
 // A new term does not show who campaigned, and a node that knows no leader may never ask for a
 // vote. So only these observations count:
 //
-// - The candidate is elected.
+// - The candidate is elected, unless the logs' lengths have only shown it to be fit.
 // - It alone reports `isCandidate` in a new term, and a voter has adopted that term.
 // - Pre-votes change no term. For them, it reports `isCandidate` for a whole election timeout, in
 //   which it must ask again, while it reaches voters that have all given up on their leader.
@@ -43,6 +43,8 @@ export class Campaign {
   /** Whether the candidate has yet to be seen to step down. */
   #claimsOldTerm: boolean;
   #votersHaveLeader = true;
+  /** Undefined until its log has been compared with a voter's, which must precede its election. */
+  #wasUnfit: boolean | undefined;
 
   constructor(context: CaseContext, candidate: string, leader: ReportedStatus) {
     this.#context = context;
@@ -169,6 +171,9 @@ export class Campaign {
         return false;
       }
       this.#claimsOldTerm &&= own.isLeader && own.term <= this.#leader.term;
+      if (!own.isLeader && voters.length > 0) {
+        this.#wasUnfit ||= voters.some((voter) => this.#isUnfit(own, voter));
+      }
       // A voter without a leader campaigns too, and may learn the term of an earlier, unheard
       // campaign from the candidate's refusal. Then only a term that has just begun counts.
       sighting = this.#interpret(own, voters, this.#votersHaveLeader ? this.#leader.term : previousTerm);
@@ -209,7 +214,9 @@ export class Campaign {
       }
       load.restrict(null);
       await watch.forWrites(fewWrites, [candidate], 3 * watch.electionMs);
-      return reached(`${candidate} was elected`);
+      return this.#wasUnfit === false
+        ? missed(`the log of ${candidate} was not ${this.#isOldLeader ? 'longer' : 'shorter'} than a voter's`)
+        : reached(`${candidate} was elected`);
     }
     if (this.#showsCandidates) {
       return missed(`${candidate} was not seen to ask for votes`);

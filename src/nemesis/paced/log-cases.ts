@@ -64,10 +64,16 @@ const bareMajority: HardCase = {
     await context.disable(...current);
     await lag.heal();
     const successor = await watch.forLeaderThatCommits(watch.except(...current));
-    const recovery = { partition: '', pause: ' and resumed', kill: ' and restarted' }[nemesis];
+    const recovery = nemesis === 'kill' ? ' and restarted' : '';
     const situation = `${formatList(lagging.toSorted())} had been ${faultVerbs[nemesis]}${recovery}`;
     if (successor === null) {
       return noWrites;
+    }
+    if (nemesis === 'pause') {
+      return {
+        kind: 'tried',
+        outcome: 'paused nodes may catch up from their socket buffers; add the nemesis partition or kill',
+      };
     }
     return watch.knowsLeader
       ? reached(`${situation}; ${successor.node} was elected, and committed new writes`)

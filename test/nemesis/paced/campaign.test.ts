@@ -7,7 +7,7 @@ import { withDirectory } from '../../cli/command-line.ts';
 import { specOf } from '../../support/spec.ts';
 
 const probeUrl = new URL('../../../scripts/mutants/subjects/textbook-probe.mjs', import.meta.url);
-const { plantProbed, probeRun } = await import(probeUrl.href);
+const { plantProbed, probedCases, probeRun } = await import(probeUrl.href);
 
 /** This is correct too, and what etcd's raftexample does. An old leader then goes on leading. */
 const ignoresOldTerms = {
@@ -41,6 +41,24 @@ it.each([
   const claims = (await attemptsOn(variant, ...nemeses)).filter(({ reached }) => reached);
   expect(new Set(claims.map(({ isConfirmed }) => isConfirmed))).toEqual(new Set([true]));
 });
+
+it('does not count the election of a candidate whose log is as long as those of the voters', () =>
+  withDirectory(async (folder) => {
+    // After the first wrong election, the voters acknowledge entries that they do not store.
+    const { mistake } = probedCases.kill['lagging-candidate'];
+    const { system } = await loadCode({ system: plantProbed(folder, [mistake]) });
+    const load = { timeLimitMs: 10_000, rate: 40, concurrency: { perNode: 6 } };
+    const systemOptions = { mistake: mistake.name, traces: 'no' };
+    const nemeses = ['kill:case=lagging-candidate'];
+    const spec = specOf({ ...load, backend: 'sim', finalRestart: 'all', system, nemeses, systemOptions }, 1);
+    const { attempts } = await probeRun((hooks: SimulationOptions) =>
+      simulateRun(spec, { ...definitionsOf({ system }), ...hooks }),
+    );
+    expect(attempts.slice(0, 2)).toMatchObject([
+      { reached: true, isConfirmed: true },
+      { reached: false, outcome: expect.stringContaining("was not shorter than a voter's") },
+    ]);
+  }));
 
 it('says after one attempt what it needs to depose an old leader', async () => {
   expect(await attemptsOn(ignoresOldTerms.name)).toMatchObject([

@@ -36,7 +36,7 @@ it.each([
 ] as const)('%s plays all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
   const { reached, tried, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
   // After a restart, nothing shows whether a voter got a request for a pre-vote before it won.
-  expect(tried).toEqual(new Set(nemesis === 'kill' ? ['lagging-candidate'] : []));
+  expect(tried).toEqual(new Set({ partition: [], pause: ['bare-majority'], kill: ['lagging-candidate'] }[nemesis]));
   expect(new Set([...reached, ...tried])).toEqual(
     new Set(
       hardCases
@@ -74,7 +74,7 @@ it('keeps to the options of a nemesis, and makes some faults long', async () => 
 it('measures a failover of an unknown system, and then plays hard cases by its status', async () => {
   const { faults, reached } = await run('pause', { system: systemOf(opaque), nodeCount: 3, timeLimitMs: 15_000 });
   expect(secondsOf(faults[0]!)).toBeGreaterThan(4.9);
-  expect(reached.size).toBe(3);
+  expect(reached).toEqual(new Set(['deposed-leader', 'interrupted-election']));
 });
 
 it('leaves the test of failover to an earlier nemesis with a schedule', async () => {
