@@ -11,6 +11,9 @@
 //
 // Three groups of nemeses run side by side, each with its own timer: those that stop or cut off
 // nodes, those that make planned changes such as transfers, and those that degrade links.
+//
+// Now and then, all three rest and the cluster must settle without writes. Otherwise the next fault
+// or write would cure a stuck node before anybody has noticed it.
 
 import type { Random } from '../base/random.ts';
 import { type DenseTriggerKind, denseTriggerKinds, type Trigger } from '../system/observer.ts';
@@ -27,6 +30,9 @@ const changeDurations = [0.1, 0.7, 2.5];
 const meanFaultGaps = [0.7, 1.5, 3, 6];
 const meanLinkGap = 1;
 const meanChangeGaps = [0.5, 1.5];
+/** The range of the time between two settles, and the longest wait for a leader before one. */
+const settleGaps = [10, 50] as const;
+const maxElection = 5;
 /** The longest delay between a trigger and its fault: the time of a few messages and syncs. */
 const maxTriggerDelay = 0.15;
 /**
@@ -79,6 +85,7 @@ export class DenseScheduler {
   readonly #unitMs: number;
   readonly #odds = new Map<DenseTriggerKind, { readonly chance: number; count: number }>();
   readonly #attempts: Promise<void>[] = [];
+  #isSettling = false;
 
   constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, wait: Waits, settings: SchedulerSettings) {
     const sources = nemeses.map((nemesis) => ({ ...nemesis, activeFaults: new Set<Fault>() }));
@@ -102,6 +109,7 @@ export class DenseScheduler {
       this.#runTimer(this.#faultSources, this.#random.pick(meanFaultGaps)),
       this.#runTimer(this.#changeSources, this.#random.pick(meanChangeGaps)),
       this.#runTimer(this.#linkSources, meanLinkGap),
+      this.#settleNowAndThen(),
     ]);
     unsubscribe();
     await Promise.all(this.#attempts);
@@ -112,6 +120,31 @@ export class DenseScheduler {
       const gapMs = this.#toMs(2 * meanGap * this.#random.fraction());
       await this.#wait.sleep(Math.min(gapMs, ...sources.map((source) => this.#maxGapMs(source))));
       this.#startAttempt(sources, null);
+    }
+  }
+
+  async #settleNowAndThen(): Promise<void> {
+    const { cluster, load, staysStuck } = this.#ports;
+    const sources = [...this.#faultSources, ...this.#changeSources, ...this.#linkSources];
+    // A nemesis with a number of faults may end the run at any time.
+    const remainingMs = () => Math.max(...sources.map((each) => (each.schedule.times ? 0 : this.#remainingMs(each))));
+    const random = this.#random.fork('settles');
+    while (cluster.view.hasStatus) {
+      const gapMs = this.#toMs(random.integer(...settleGaps));
+      if (gapMs + this.#toMs(2 * maxElection) > remainingMs()) {
+        return;
+      }
+      await this.#wait.sleep(gapMs);
+
+      this.#isSettling = true;
+      load?.restrict({ nodes: [] });
+      await Promise.all(this.#attempts);
+      await this.#wait.poll(this.#toMs(maxElection), () => cluster.view.leader('normal'), this.#toMs(0.25));
+      if (remainingMs() > 0 && (await staysStuck?.(false))) {
+        this.#wait.stop();
+      }
+      load?.restrict(null);
+      this.#isSettling = false;
     }
   }
 
@@ -219,7 +252,7 @@ export class DenseScheduler {
     const { beginNs, activeFaults } = source;
     // Only nemeses that stop or cut off nodes may have several faults at once. Two planned changes
     // of one kind would undo each other, and two link faults together would degrade most links.
-    const isBusy = !this.#faultSources.includes(source) && activeFaults.size > 0;
+    const isBusy = this.#isSettling || (!this.#faultSources.includes(source) && activeFaults.size > 0);
     return !isBusy && this.#ports.cluster.clock.nowNs() >= beginNs && this.#remainingMs(source) > 0;
   }
 

@@ -137,7 +137,7 @@ export function createNemesis(
       return { target, fault: kind.createFault(target, cluster) };
     },
     stopsNodes: kind.stopsNodes === true && !pausesThread(spec),
-    impact: kind.impact ?? 'outage',
+    impact: kind.impact ?? (kind.injectsFaults?.(spec.options) === false ? 'planned-change' : 'outage'),
     createFault: kind.createFault,
   };
 }

@@ -22,7 +22,7 @@ import { upgradeImageOf } from '../system/image.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import { listedFaults } from '../system/scenarios.ts';
 import type { SystemOptions } from '../system/tuning.ts';
-import { machineCountOf, type Need, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
+import { hasSpareReplica, machineCountOf, type Need, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
 import { repeatSchedule } from './schedules.ts';
 
 /** The nemeses that a system is expected to survive if its definition lists none. */
@@ -76,6 +76,16 @@ export function allowedActions(context: ScenarioContext): readonly NemesisSpec[]
 /** Whether a scenario may use this kind of fault with whatever options it likes. */
 export function allows(context: ScenarioContext, nemesis: string): boolean {
   return allowedFaults(context).some(({ name, options }) => name === nemesis && Object.keys(options).length === 0);
+}
+
+/**
+ * Whether a run may have another number of nodes. A system that sets `nodes` is assumed to need
+ * exactly that many, unless it also sets `minNodes`, or supports membership changes.
+ */
+export function mayChooseSize(context: ScenarioContext): boolean {
+  const { system, given } = context;
+  const isFlexible = hasSpareReplica(context) && (system.minNodes !== undefined || allows(context, 'membership'));
+  return given.nodeCount === undefined && (system.nodes === undefined || isFlexible);
 }
 
 /** The need of a scenario that chooses all options of this nemesis. */
@@ -190,10 +200,11 @@ export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpe
 /**
  * By default, the `action` nemesis interrupts its action with a fault, at a moment that the options
  * `before`, `after` and `nth` select. This returns the actions without that fault. They run beside
- * other nemeses, which gives, say, a compaction while a replica is behind.
+ * other nemeses, which gives, say, a compaction while a replica is behind. Without `everyS`, the
+ * caller schedules them.
  */
-export function plainActions(run: ScenarioRun, everyS: number): readonly NemesisSpec[] {
+export function plainActions(run: ScenarioRun, everyS?: number): readonly NemesisSpec[] {
   return allowedActions(run).map(({ options: { before, after, nth, ...options } }) =>
-    nemesisSpec('action', { ...options, fault: 'none', ...repeatSchedule(run, everyS, 0.1) }),
+    nemesisSpec('action', { ...options, fault: 'none', ...(everyS && repeatSchedule(run, everyS, 0.1)) }),
   );
 }

@@ -12,6 +12,7 @@ import {
   allows,
   isLimitedCrash,
   isSchedulable,
+  plainActions,
   withNemesisOptions,
 } from '../../planning/allowed-faults.ts';
 import {
@@ -180,7 +181,10 @@ export function hasStartTimes({ options }: NemesisSpec): boolean {
 /** Plans a short, light run. Its faults are dense, unless they say when they start. */
 export function densePlan(run: ScenarioRun, faults: readonly NemesisSpec[]): Plan {
   const { random } = run;
-  const nemeses = faults.map((spec) => {
+  // So light a load rarely makes a node take a snapshot by itself.
+  const addsActions = faults.every(({ name }) => name !== 'action') && random.fork('actions').integer(1, 4) > 1;
+  const actions = addsActions && !faults.some(damagesFiles) && !faults.every(hasStartTimes) ? plainActions(run) : [];
+  const nemeses = [...faults, ...actions].map((spec) => {
     const drawn = Object.keys(spec.options).length > 0 ? {} : random.pick(variants[spec.name] ?? [{}]);
     return hasStartTimes(spec) ? spec : withNemesisOptions(spec, { ...drawn, every: 'dense' });
   });

@@ -5,7 +5,7 @@
 // `given` holds the options that the user set.
 
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
-import { allows } from '../../planning/allowed-faults.ts';
+import { allows, mayChooseSize } from '../../planning/allowed-faults.ts';
 import {
   hasStatus,
   type Plan,
@@ -62,15 +62,10 @@ function otherNodeCount({ nodeCount }: ScenarioContext): number {
   return nodeCount < 5 ? 5 : 3;
 }
 
-/**
- * Whether the scenario may change the number of nodes. A system that sets `nodes` is assumed to
- * need exactly that many, unless it supports membership changes.
- */
 export function mayResize(context: ScenarioContext): boolean {
-  const { system, given } = context;
+  const { system } = context;
   return (
-    (system.nodes === undefined || allows(context, 'membership')) &&
-    given.nodeCount === undefined &&
+    mayChooseSize(context) &&
     existingNodesOf(system) === null &&
     otherNodeCount(context) >= (system.minNodes ?? 1) &&
     canPaceFaults(context) &&

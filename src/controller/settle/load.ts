@@ -78,6 +78,8 @@ class StreakSearch implements ClosingLoad {
   constructor(run: Run, deadline: Deadline) {
     const { calls, cluster, options, requiredNodes: nodes } = run;
     const { timeLimitMs, recoveryTimeoutMs, rate } = options;
+    // Episodes end long before the time limit, and use the full rate only in bursts.
+    const loadMs = options.episodes === undefined ? timeLimitMs : (1000 * calls.loadCount) / rate;
     this.nodes = nodes;
     this.eagerCount = rulesOf(options.system.kind).closingBatchSize;
     this.#run = run;
@@ -91,7 +93,7 @@ class StreakSearch implements ClosingLoad {
     // which leaves time for at least twice `minStreakSize` operations at the run's rate.
     const goal = {
       size: Math.max(minStreakSize, Math.min(maxStreakSize, calls.loadCount / 5)),
-      minDurationNs: Math.max(Math.min(maxFirstStreakMs, timeLimitMs / 20) * 1e6, 2 * calls.longestRemissionNs),
+      minDurationNs: Math.max(Math.min(maxFirstStreakMs, loadMs / 20) * 1e6, 2 * calls.longestRemissionNs),
       maxDurationNs: Math.max(recoveryTimeoutMs, (2000 * minStreakSize) / rate) * 1e6,
       minSize: 0,
       nodes,

@@ -10,7 +10,7 @@ import { type RunRequest, resolveSpec, scenarioContext } from '../../controller/
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
-import { isSchedulable, survivesFullRestart } from '../../planning/allowed-faults.ts';
+import { isSchedulable, mayChooseSize, survivesFullRestart } from '../../planning/allowed-faults.ts';
 import { drawRate } from '../../planning/random-faults.ts';
 import { isApplicable, type ScenarioContext } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
@@ -41,9 +41,10 @@ export function drawSpec(request: RunRequest, seed: number): RunSpec {
   };
 
   // Some faults need a cluster of a certain size, so the run gets the first size that works.
-  const fixedCount = request.nodeCount ?? context.system.nodes;
+  const { nodes, minNodes = nodes ?? 1 } = context.system;
   const drawnCounts = [isDense ? denseNodeCounts : [], usualNodeCounts].flatMap(random.fork('nodes').shuffle);
-  const nodeCounts = [...new Set(fixedCount === undefined ? drawnCounts : [fixedCount])].filter(
+  const otherCounts = mayChooseSize(context) ? drawnCounts.filter((count) => count >= minNodes) : [];
+  const nodeCounts = [...new Set([...otherCounts, context.nodeCount])].filter(
     (nodeCount) => choice === null || isApplicable(choice.scenario, { ...context, nodeCount }),
   );
   const spec = firstFeasible(nodeCounts, (nodeCount) =>
