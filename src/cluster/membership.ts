@@ -15,7 +15,8 @@ export interface MemberNames {
   readonly learners: readonly string[];
 }
 
-const callTimeoutMs = 3000;
+/** The timeout of an operator's request, before the cluster's time scale is applied. */
+export const callTimeoutMs = 3000;
 const pollIntervalMs = 50;
 
 /**

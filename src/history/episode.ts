@@ -46,12 +46,18 @@ const fraction = v.pipe(v.number(), v.minValue(0), v.ltValue(1));
 const durationMs = v.pipe(v.number(), v.minValue(0), v.maxValue(3_600_000));
 const nth = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 
+const eventTopics = ['election', 'catch-up'] as const;
+export type EventTopic = (typeof eventTopics)[number];
+
 const stepWait = v.variant('for', [
   v.object({ for: v.literal('time'), delayMs: durationMs }),
   /** A leader commits, or cannot be expected to. */
   v.object({ for: v.literal('progress') }),
-  /** The focus takes its nth unusual step, such as a change of role, and then some time passes. */
-  v.object({ for: v.literal('event'), nth, delayMs: durationMs }),
+  /**
+   * The focus takes its nth unusual step, such as a change of role, and then some time passes. With
+   * `topic`, only such steps count.
+   */
+  v.object({ for: v.literal('event'), topic: v.exactOptional(v.picklist(eventTopics)), nth, delayMs: durationMs }),
   /**
    * The focus reaches its nth file operation or line of output. With `isUnusual`, those that every
    * client's write causes do not count.
@@ -66,7 +72,7 @@ const step = v.object({
   kind: v.picklist([...faultSteps, ...plainSteps]),
   /**
    * `other` is a node that is neither the focus nor the leader. `followers` is the largest minority
-   * of such nodes, and `leader-side` is one that includes the leader.
+   * of such nodes, and `leader-side` is one that includes the leader. `all` omits absent nodes.
    */
   target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'all']),
   /** Chooses among equal nodes, and among the system's actions. */

@@ -255,7 +255,7 @@ export class Clients {
       this.#pausedSinceNs = nowNs;
     }
     this.#limit = limit && { ...limit, count: limit.maxWrites ?? Number.POSITIVE_INFINITY };
-    if (limit?.onlyReads) {
+    if (limit?.onlyReads || this.#rateShare < 1) {
       this.#dueCount = 0;
     }
   }

@@ -7,7 +7,7 @@ import { allowedFaults } from '../../planning/allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
 
 /** With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs. */
-const episodesPerRun = 6;
+const episodesPerRun = 10;
 /** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
 export const maxEpisodeMs = 60_000;
 
@@ -32,9 +32,9 @@ export function episodes(run: ScenarioRun): Plan {
     return [Math.ceil(maxUs / 10), maxUs] as const;
   };
   return {
-    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.8),
+    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.85),
     ...length,
-    rate: electionMs === undefined ? random.pick([40, 80]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
+    rate: electionMs === undefined ? random.pick([25, 50]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
     concurrency: { perNode: random.pick([3, 4]) },
     latencyUs: {
       link: latencyUs(random.pick([0.002, 0.01])),

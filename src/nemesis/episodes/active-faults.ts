@@ -1,6 +1,7 @@
 // The faults of one episode. They are injected and healed in the background, because the next step
 // may have to strike before a request has its response, or a container's fault has been verified.
 
+import { callTimeoutMs } from '../../cluster/membership.ts';
 import { healFault, type Injection, injectFault } from '../inject.ts';
 import type { FaultDeps } from '../ports.ts';
 import type { StepEffect } from './steps.ts';
@@ -16,8 +17,10 @@ export class ActiveFaults {
   readonly names: string[] = [];
   /** Whether a fault could not be healed. */
   hasFailedToHeal = false;
-  /** Whether a change of members has failed after it had begun, so that it may yet take effect. */
+  /** Whether a change of members has failed, so that its entry may still be committed. */
   hasIndeterminateChange = false;
+  /** Whether such a request has timed out, so that an absent node may yet forward it. */
+  hasUnansweredChange = false;
   readonly #ports: FaultDeps;
   /** The injection of each fault whose healing has not begun, oldest first. */
   readonly #active = new Map<ActiveFault, Promise<void>>();
@@ -45,9 +48,12 @@ export class ActiveFaults {
   inject(fault: ActiveFault): Promise<void> {
     this.names.push(fault.name);
     this.#injecting.add(fault);
-    const injection = injectFault(this.#ports, fault).then(({ effective, observed }) => {
+    const injection = injectFault(this.#ports, fault).then(({ observed: { error, elapsedMs } }) => {
       this.#injecting.delete(fault);
-      this.hasIndeterminateChange ||= fault.effect === 'members' && effective && observed['error'] !== null;
+      if (fault.effect === 'members' && error !== null) {
+        this.hasIndeterminateChange = true;
+        this.hasUnansweredChange ||= Number(elapsedMs) >= Math.floor(callTimeoutMs * this.#ports.cluster.timeScale);
+      }
     });
     this.#active.set(fault, injection);
     return this.track(injection);

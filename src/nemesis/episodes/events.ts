@@ -6,14 +6,17 @@ import { recordOf } from '../../base/value-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
+import type { EventTopic } from '../../history/episode.ts';
 import type { DenseTriggerKind } from '../../system/observer.ts';
 import { quote } from '../nemesis.ts';
 import type { Waits } from '../waits.ts';
 
-/** Gets what the node does, as in `starts an election`, or undefined if that is routine. */
-type Listener = (event: string | undefined) => void;
+/** What a node does, as in `starts an election`. */
+type NodeEvent = readonly [deed: string, topic?: EventTopic];
+/** Gets undefined for routine work. */
+type Listener = (event: NodeEvent | undefined) => void;
 
-const pollsPerElection = 25;
+const pollsPerElection = 16;
 
 /** Whether single steps of the protocol are seen as they happen. */
 export function seesProtocol(cluster: Cluster): boolean {
@@ -22,17 +25,25 @@ export function seesProtocol(cluster: Cluster): boolean {
   return isMonitored(cluster) || (cluster.inspector !== null && hasTraces);
 }
 
+interface AwaitedEvent {
+  readonly node: string;
+  readonly topic?: EventTopic;
+  readonly nth: number;
+  readonly timeoutMs: number;
+  readonly electionMs: number;
+}
+
 /** Resolves to the node's nth event from now, or to null after `timeoutMs`. */
 export async function awaitEvent(
   cluster: Cluster,
   wait: Waits,
-  { node, nth, timeoutMs, electionMs }: { node: string; nth: number; timeoutMs: number; electionMs: number },
+  { node, topic, nth, timeoutMs, electionMs }: AwaitedEvent,
 ): Promise<string | null> {
   const { inspector, view } = cluster;
   const timeout = wait.fork();
   const events: string[] = [];
   const listener: Listener = (event) => {
-    if (event !== undefined && events.push(event) === nth) {
+    if (event !== undefined && (topic === undefined || topic === event[1]) && events.push(event[0]) === nth) {
       timeout.stop();
     }
   };
@@ -53,19 +64,19 @@ export async function awaitEvent(
   return events[nth - 1] ?? null;
 }
 
-const triggerEvents: Readonly<Partial<Record<DenseTriggerKind, string>>> = {
-  start: 'starts',
-  candidacy: 'starts an election',
-  elected: 'becomes leader',
-  snapshot: 'stores a snapshot',
-  'catch-up': 'transfers a part of a snapshot',
-  install: 'installs a snapshot',
-  truncation: 'truncates its log',
-  'config-change': 'changes its members',
+const triggerEvents: Readonly<Partial<Record<DenseTriggerKind, NodeEvent>>> = {
+  start: ['starts'],
+  candidacy: ['starts an election', 'election'],
+  elected: ['becomes leader', 'election'],
+  snapshot: ['stores a snapshot'],
+  'catch-up': ['transfers a part of a snapshot', 'catch-up'],
+  install: ['installs a snapshot', 'catch-up'],
+  truncation: ['truncates its log', 'catch-up'],
+  'config-change': ['changes its members'],
 };
 
 /** The line has the format of docs/reference/raft-traces.md. The trace check reports a bad one. */
-function describeTraceLine(line: string): string | undefined {
+function describeTraceLine(line: string): NodeEvent | undefined {
   let parsed: unknown;
   try {
     parsed = JSON.parse(line);
@@ -77,7 +88,7 @@ function describeTraceLine(line: string): string | undefined {
     case 'recovered':
       return triggerEvents.start;
     case 'role':
-      return quote(`becomes ${role}`);
+      return [quote(`becomes ${role}`), 'election'];
     case 'snapshot':
       return installed ? triggerEvents.install : triggerEvents.snapshot;
     case 'truncate':
@@ -85,37 +96,40 @@ function describeTraceLine(line: string): string | undefined {
     case 'members':
       return triggerEvents['config-change'];
     case 'send':
-      return kind === 'append-rejected' ? 'rejects entries' : undefined;
+      return kind === 'append-rejected' ? ['rejects entries'] : undefined;
     case 'receive':
-      return unusualMessages.includes(kind) ? `receives ${kind}` : undefined;
+      if (kind === 'install-snapshot') {
+        return ['receives a part of a snapshot', 'catch-up'];
+      }
+      return electionMessages.includes(kind) ? [`receives ${kind}`, 'election'] : undefined;
     default:
       return undefined;
   }
 }
 
-const unusualMessages: readonly unknown[] = ['request-vote', 'vote', 'prevote', 'install-snapshot', 'timeout-now'];
+const electionMessages: readonly unknown[] = ['request-vote', 'vote', 'prevote', 'timeout-now'];
 
 async function pollStatus({ view }: Cluster, node: string, wait: Waits, intervalMs: number, listener: Listener) {
   let before = await view.status(node, 'brief');
   while (!wait.isStopped) {
     const current = await view.status(node, 'brief');
     if (current !== null) {
-      listener(before === null ? 'responds again' : describeChange(before, current));
+      listener(before === null ? ['responds again'] : describeChange(before, current));
       before = current;
     }
     await wait.sleep(intervalMs);
   }
 }
 
-const statusEvents: readonly (readonly [keyof ReportedStatus, string])[] = [
-  ['snapshotIndex', 'reports a new snapshot'],
-  ['isLeader', 'reports a new role'],
-  ['isCandidate', 'reports a new role'],
-  ['term', 'reports a new term'],
-  ['leader', 'reports a change of leader'],
-  ['members', 'reports new members'],
+const statusEvents: readonly (readonly [keyof ReportedStatus, NodeEvent])[] = [
+  ['snapshotIndex', ['reports a new snapshot', 'catch-up']],
+  ['isLeader', ['reports a new role', 'election']],
+  ['isCandidate', ['reports a new role', 'election']],
+  ['term', ['reports a new term', 'election']],
+  ['leader', ['reports a change of leader', 'election']],
+  ['members', ['reports new members']],
 ];
 
-function describeChange(before: ReportedStatus, current: ReportedStatus): string | undefined {
+function describeChange(before: ReportedStatus, current: ReportedStatus): NodeEvent | undefined {
   return statusEvents.find(([field]) => JSON.stringify(before[field]) !== JSON.stringify(current[field]))?.[1];
 }

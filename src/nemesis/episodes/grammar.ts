@@ -13,7 +13,7 @@
 
 import type { Random } from '../../base/random.ts';
 import type { Episode, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
-import { faultStepTable, isFaultStep } from './steps.ts';
+import { isAbsence, isFaultStep } from './steps.ts';
 
 /** What the episodes of a run are made of. */
 export interface Vocabulary {
@@ -76,8 +76,9 @@ function change(draw: StepDrawer): Step[] {
     ...draw.maybe(0.3, () => draw.step(['restore-members'], ['all'], progress)),
     // Without an action, only writes can make the others compact the entries that the focus lacks.
     ...draw.maybe(draw.has('action') ? 0.05 : 0.4, () => draw.step(['fill-log'], ['all'], progress)),
-    ...draw.maybe(0.5, () => draw.step(['silence'], ['all'], progress)),
-    ...draw.maybe(0.7, () => draw.step(['action'], ['leader'], progress)),
+    ...draw.maybe(0.6, () => draw.step(['silence'], ['all'], progress)),
+    // After a short absence, the focus catches up from what is buffered in its old connections.
+    ...draw.maybe(0.8, () => draw.step(['action'], ['leader'], draw.pick([progress, draw.longTime()]))),
   ];
 }
 
@@ -85,14 +86,14 @@ function comeBack(draw: StepDrawer): Step[] {
   const strike = () => {
     const steps = draw.firstOf(
       draw.maybe(0.2, () => draw.crashInside()),
-      draw.step(strikes, anyNode, draw.event()),
+      draw.step(strikes, ['focus', ...anyNode], draw.event()),
     );
     return draw.briefly(steps);
   };
   return [
     ...draw.pick([
       [],
-      draw.step(slowdowns, ['focus', 'focus', 'leader'], progress),
+      ...times(2, draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
       draw.step(absences, ['leader', 'leader-side', 'leader-side', 'followers'], progress),
     ]),
     ...draw.step(['return'], ['focus'], draw.pick([draw.moment(), progress])),
@@ -141,7 +142,7 @@ class StepDrawer {
       return [];
     }
     const kind = this.pick(available);
-    const target = kind === 'action' && this.fraction() < 0.5 ? 'all' : this.pick(targets);
+    const target = kind === 'action' && wait?.for !== 'event' && this.fraction() < 0.5 ? 'all' : this.pick(targets);
     return [{ ...(wait && { wait }), kind, target, choice: this.fraction(), size: this.fraction() }];
   }
 
@@ -159,8 +160,7 @@ class StepDrawer {
       if (crashes.includes(kind) || kind === 'reset-connections') {
         return { ...step, forMs: this.#shortMs(0.5) };
       }
-      const isAbsence = isFaultStep(kind) && ['cut', 'stop'].includes(faultStepTable[kind].effect);
-      return isAbsence && this.fraction() < 0.5 ? { ...step, forMs: this.#shortMs(3) } : step;
+      return isAbsence(kind) && this.fraction() < 0.5 ? { ...step, forMs: this.#shortMs(3) } : step;
     });
   }
 
@@ -168,10 +168,15 @@ class StepDrawer {
     return { for: 'time', delayMs: this.#shortMs(1) };
   }
 
+  longTime(): StepWait {
+    return { for: 'time', delayMs: Math.ceil((3 + 3 * this.fraction()) * this.#vocabulary.electionMs) };
+  }
+
   /** A status changes less often than the protocol takes a step. Time covers what lies between. */
   event(): StepWait {
+    const topic = this.pick([{}, { topic: 'election' }, ...times(2, { topic: 'catch-up' })] as const);
     return this.#vocabulary.seesProtocol
-      ? { for: 'event', nth: this.#skewed(6), delayMs: this.pick([0, this.#shortMs(0.1)]) }
+      ? { for: 'event', ...topic, nth: this.#skewed(5), delayMs: this.pick([0, 0, this.#shortMs(0.1)]) }
       : this.pick([this.moment(), ...times(2, { for: 'event', nth: this.#skewed(2), delayMs: this.#shortMs(0.3) })]);
   }
 

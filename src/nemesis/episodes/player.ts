@@ -17,17 +17,18 @@ import type { Waits } from '../waits.ts';
 import { type ActiveFault, ActiveFaults } from './active-faults.ts';
 import { awaitEvent } from './events.ts';
 import { Roles } from './roles.ts';
-import { faultStepTable, isFaultStep } from './steps.ts';
+import { faultStepTable, isAbsence, isFaultStep } from './steps.ts';
 
 /** Outside the steps that write, clients send only this share of the run's rate. */
 export const idleLoadShare = 1 / 8;
 
 /** The timeouts of the waits, in election timeouts. */
-const timeouts = { injection: 0.1, request: 0.3, write: 0.6, event: 1.5, progress: 3, fillLog: 8, liveness: 7 };
+const timeouts = { injection: 0.1, request: 0.3, write: 0.6, event: 2, progress: 3, fillLog: 8, liveness: 7 };
 /** This outlasts the outage that the check `progress` allows a system without `failoverMs`. */
 const minLivenessTimeoutMs = 5000;
-const pollsPerElection = 8;
-const maxWritesPerStep = 20;
+/** Polls begin this often, and slow down, because requests take most of a simulation's CPU time. */
+const pollsPerElection = { first: 32, last: 4 };
+const maxWritesPerStep = 12;
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
@@ -56,6 +57,9 @@ export class EpisodePlayer {
   /** Times the faults with `forMs`. */
   #timers: Waits;
   #isSilent = false;
+  /** After a wait in vain, the next one of its kind is short. */
+  #hasMissedEvent = false;
+  #hasMissedProgress = false;
   /** When the leader was lost, if no other fault has been active since. */
   #leaderLostMs: number | null = null;
 
@@ -103,6 +107,9 @@ export class EpisodePlayer {
     };
 
     const moment = step.wait === undefined ? null : await this.#await(step.wait, take);
+    if (step.wait?.for === 'progress' && isAbsence(step.kind)) {
+      await this.#endUndoneChanges();
+    }
     const deed = await take();
     if (deed !== null) {
       this.#taken.push({ index, elapsedNs, sentence: moment === null ? deed : `${deed}, ${moment}` });
@@ -113,7 +120,7 @@ export class EpisodePlayer {
   async #await(wait: StepWait, take: () => Promise<unknown>): Promise<string | null> {
     const { cluster, routine } = this.#deps;
     const { focus: node } = this.#roles;
-    const timeoutMs = this.#timeoutMs('event');
+    const timeoutMs = this.#timeoutMs(this.#hasMissedEvent ? 'request' : 'event');
     switch (wait.for) {
       case 'time':
         await this.#sleep(wait.delayMs);
@@ -122,9 +129,10 @@ export class EpisodePlayer {
         await this.#awaitProgress();
         return null;
       case 'event': {
-        void this.#faults.track(this.#roles.refresh());
+        void this.#faults.track(this.#roles.findLeader());
         const { electionMs } = this.#episode;
-        const event = await awaitEvent(cluster, this.#deps.wait, { node, nth: wait.nth, timeoutMs, electionMs });
+        const event = await awaitEvent(cluster, this.#deps.wait, { ...wait, node, timeoutMs, electionMs });
+        this.#hasMissedEvent = event === null;
         await this.#sleep(wait.delayMs);
         return event && `${wait.delayMs === 0 ? 'as' : `${wait.delayMs} ms after`} ${node} ${event}`;
       }
@@ -262,7 +270,7 @@ export class EpisodePlayer {
       return null;
     }
     const countWrites = this.#writeCounter();
-    const { leader } = await this.#roles.refresh();
+    const leader = await this.#roles.findLeader();
     const hasSnapshot = async (): Promise<boolean> =>
       leader?.snapshotIndex !== undefined &&
       ((await this.#deps.cluster.view.peek(leader.node))?.snapshotIndex ?? 0) >
@@ -283,20 +291,27 @@ export class EpisodePlayer {
     const countWrites = this.#writeCounter();
     let goal: number | undefined;
     const commits = async (): Promise<boolean> => {
-      const { leader } = await roles.refresh();
+      const leader = await roles.findLeader();
       goal ??= leader?.lastIndex;
       return countWrites() > 0 || (leader !== undefined && (leader.commitIndex ?? goal ?? 0) >= (goal ?? 0));
     };
-    if (!((await this.#until(commits, this.#timeoutMs('progress'))) || (await this.#demandWrite()))) {
-      return;
-    }
-    if (this.#leaderLostMs !== null) {
+    const timeoutMs = this.#timeoutMs(this.#hasMissedProgress ? 'request' : 'progress');
+    this.#hasMissedProgress = !((await this.#until(commits, timeoutMs)) || (await this.#demandWrite()));
+    if (!this.#hasMissedProgress && this.#leaderLostMs !== null) {
       this.#deps.onFailover(nowMs(this.#deps.cluster.clock) - this.#leaderLostMs);
       this.#leaderLostMs = null;
     }
-    // Changes that have undone each other must no longer excuse an outage.
-    if (roles.voters.length === roles.nodes.length && !this.#faults.isBusy && !this.#faults.hasIndeterminateChange) {
-      await this.#restoreMembers();
+  }
+
+  /** Changes of members that were undone, or have failed, must not excuse the next outage. */
+  async #endUndoneChanges(): Promise<void> {
+    const faults = this.#faults;
+    const roles = this.#roles;
+    if (faults.with('members').length > 0 && roles.voters.length === roles.nodes.length && roles.hasMajority) {
+      const areAnswered = await this.#until(() => !faults.isBusy, this.#timeoutMs('event'));
+      if (areAnswered && !faults.hasUnansweredChange && !this.#hasMissedProgress) {
+        await this.#restoreMembers();
+      }
     }
   }
 
@@ -323,13 +338,6 @@ export class EpisodePlayer {
     this.#timers = this.#deps.wait.fork();
     await Promise.all(faults.with('cut', 'stop', 'slow').map((fault) => faults.heal(fault)));
     await faults.awaitTasks();
-
-    // Only a newer entry ensures that an old leader's change cannot be committed later.
-    if (faults.hasIndeterminateChange) {
-      await this.#awaitWrite();
-      this.#setSilent(true);
-      faults.hasIndeterminateChange = false;
-    }
     await this.#restoreMembers();
 
     this.isStuck ||= faults.hasFailedToHeal;
@@ -339,6 +347,13 @@ export class EpisodePlayer {
   }
 
   async #restoreMembers(): Promise<void> {
+    // Only a newer entry ensures that an old leader's change cannot be committed later.
+    if (this.#faults.hasIndeterminateChange) {
+      const wasSilent = this.#isSilent;
+      await this.#awaitWrite();
+      this.#setSilent(wasSilent);
+      this.#faults.hasIndeterminateChange = false;
+    }
     for (const fault of this.#faults.with('members')) {
       await this.#faults.heal(fault);
     }
@@ -384,8 +399,16 @@ export class EpisodePlayer {
 
   /** Resolves to false on timeout. */
   async #until(holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
-    const intervalMs = this.#episode.electionMs / pollsPerElection;
-    return (await this.#deps.wait.poll(timeoutMs, async () => (await holds()) || null, intervalMs)) !== null;
+    const { clock } = this.#deps.cluster;
+    const { electionMs } = this.#episode;
+    const endMs = nowMs(clock) + timeoutMs;
+    for (let polls = pollsPerElection.first; !(await holds()); polls = Math.max(pollsPerElection.last, polls / 4)) {
+      if (this.#isOver || nowMs(clock) >= endMs) {
+        return false;
+      }
+      await this.#sleep(electionMs / polls);
+    }
+    return true;
   }
 
   #sleep(durationMs: number): Promise<void> {

@@ -62,17 +62,28 @@ export class Roles {
       other: others.slice(0, 1),
       followers: others.slice(0, minority),
       'leader-side': [...leaders.filter((node) => node !== focus), ...others].slice(0, minority),
-      all: nodes,
+      all: this.present,
     }[target];
   }
 
+  /** Like `refresh`, but spares the other nodes a request if the known leader still leads. */
+  async findLeader(): Promise<ReportedStatus | undefined> {
+    const known = this.present.filter((node) => node === this.leader);
+    return (
+      (await this.refresh(known)).leader ??
+      (await this.refresh(this.present.filter((node) => node !== known[0]))).leader
+    );
+  }
+
   /**
-   * Asks the present nodes for their status, and resolves to the responses, and to the leader's.
+   * Asks the nodes for their status, and resolves to the responses, and to the leader's.
    * Without `status`, the node that has last acknowledged a write is taken for the leader.
    */
-  async refresh(): Promise<{ statuses: readonly ReportedStatus[]; leader: ReportedStatus | undefined }> {
+  async refresh(
+    nodes = this.present,
+  ): Promise<{ statuses: readonly ReportedStatus[]; leader: ReportedStatus | undefined }> {
     const { view } = this.#cluster;
-    const statuses = (await Promise.all(this.present.map((node) => view.peek(node)))).filter((each) => each !== null);
+    const statuses = (await Promise.all(nodes.map((node) => view.peek(node)))).filter((each) => each !== null);
     const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
     this.leader = (view.hasStatus ? leader : this.#writes.acknowledged().at(-1))?.node ?? this.leader;
 

@@ -108,7 +108,11 @@ export function stepsOf({ name, options }: NemesisSpec, { actions }: SystemDefin
 
 /** Whether a nemesis can make a node leave, as each episode requires. */
 export function allowsAbsence(spec: NemesisSpec, system: SystemDefinition): boolean {
-  return stepsOf(spec, system).some((kind) => ['cut', 'stop'].includes(faultStepTable[kind].effect));
+  return stepsOf(spec, system).some(isAbsence);
+}
+
+export function isAbsence(kind: Step['kind']): boolean {
+  return isFaultStep(kind) && ['cut', 'stop'].includes(faultStepTable[kind].effect);
 }
 
 export function isFaultStep(kind: Step['kind']): kind is FaultStepKind {
@@ -141,9 +145,9 @@ function counterpartOf({ cluster, step, nodes: [node], leader }: StepContext): s
   return others.find((other) => other === leader) ?? choose(others, step.choice)!;
 }
 
-/** Delays range from a fiftieth to half of an election timeout. Most are too short to cause one. */
+/** Delays range from a hundredth to a quarter of an election timeout. They rarely cause one. */
 function delayOf({ step: { size }, electionMs }: StepContext): FaultTarget {
-  return { delayMs: Math.ceil(electionMs * (0.02 + 0.5 * size * size * size)) };
+  return { delayMs: Math.ceil(electionMs * (0.01 + 0.25 * size * size)) };
 }
 
 function changeOfMembers(shape: 'remove' | 'demote', votersOf: (context: StepContext) => readonly string[]): FaultStep {
