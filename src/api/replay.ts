@@ -1,5 +1,5 @@
 // `raft-chaos replay`. A simulated run is deterministic, so its replay must have the same history
-// unless the code has changed. A run in Docker is not: its replays get the same faults at the same
+// unless the code has changed. A run in Docker is not: its replays get the same episodes, or the same faults at the same
 // times, and the result says how often the verdict recurred.
 //
 // Changed code may shift a simulation's timing, so that a bug is missed by chance. If the replay of
@@ -90,7 +90,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const original = { ...readRunToReplay(source, definitions), test };
   const commandOf = commandWith('replay', source, replayOptions, values);
   const repetition = { commandOf, values, code, faults: 'history' in original ? [] : original.faults };
-  const spec = restoreSpec(test.options, repetition, context);
+  const spec = restoreSpec(withKubernetes(original.test, values.kubernetes).options, repetition, context);
 
   // Only a simulated original has the field `history`. It is an error if the file is damaged.
   const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, test.options);
@@ -178,7 +178,10 @@ function caveatsOf(test: TestRecord): readonly string[] {
 
 function replayInDocker(source: string, original: DockerOriginal, spec: RunSpec): ReplayMethod {
   return {
-    request: { scriptedFaults: original.faults, command: replayCommandOf(source, spec) },
+    request: {
+      ...(spec.episodes === undefined && { scriptedFaults: original.faults }),
+      command: replayCommandOf(source, spec),
+    },
     warnings: [],
     summarize: (replays) => summarizeDockerReplays(original, replays),
   };

@@ -28,7 +28,7 @@ import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
 import { RecentWrites } from './monitors/write-monitor.ts';
 import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
-import { fullEnding, type ScriptEnding } from './script.ts';
+import { type Ending, fullEnding } from './script.ts';
 import { workloadOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -39,7 +39,7 @@ export class Run {
   readonly interrupt: Interrupt;
   readonly random: SeekableRandom;
   /** Which final phases the run has. Only a shrunk run omits any. */
-  readonly ending: ScriptEnding;
+  readonly ending: Ending;
   /** The nodes that serve clients, except those that failed the latest recovery. */
   recoveredNodes: readonly string[];
 
@@ -91,7 +91,7 @@ export class Run {
     this.cluster = cluster;
     this.interrupt = context.interrupt;
     this.random = seekableRandom(options.seed);
-    this.ending = options.script?.ending ?? fullEnding;
+    this.ending = options.ending ?? fullEnding;
     this.recoveredNodes = servingNodes(cluster);
     this.workloadDefinition = workloadOf(options, context.definitions);
     this.traits = new TraitTable(this.workloadDefinition.traits);

@@ -20,13 +20,13 @@ import { applyLoadAndFaults } from './phases/load.ts';
 import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
-import type { ScriptEnding } from './script.ts';
+import type { Ending } from './script.ts';
 
 /**
  * The phases that follow the faults. An ordinary run has the `whole` list, and a shrunk run only
  * what its failure needs. The list stops at the first failure, since a later phase could hide it.
  */
-const finalPhases: Record<ScriptEnding['kind'], readonly FinalPhase[]> = {
+const finalPhases: Record<Ending['kind'], readonly FinalPhase[]> = {
   whole: [recovery, readsBeforeClosing, closingLoad, closingActions, phaseOfKind, finalRestart],
   'without-closing': [recovery, finalReads, phaseOfKind, finalRestart],
   reads: [recovery, finalReads, commonRules.awaitPendingWork],

@@ -4,14 +4,13 @@ import type { PlannedFault } from '../nemesis/plan.ts';
 import type { SharedChoice } from './clients/bursts.ts';
 
 /**
- * A fixed list of faults and operations for a simulated run, plus how the run ends. Each operation
+ * A fixed list of faults and operations for a simulated run. Each operation
  * has its own time and random state, so any of them can be removed to shrink the run without
  * changing the others.
  */
 export interface Script {
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly ScriptedOperation[];
-  readonly ending: ScriptEnding;
 }
 
 /**
@@ -35,18 +34,18 @@ export interface ScriptedOperation {
 
 /**
  * How a run ends.
- * - `cut-off`: at the time limit, without healing active faults.
+ * - `cut-off`: at the time limit, without healing active faults; or after the last episode.
  * - `recovery`: once all faults are healed and every node has served a client.
  * - `reads`: once all faults are healed and the final reads are done. `readIndexes` selects reads
  *   by their positions in the workload's list of final reads, or is null for all of them.
  * - `without-closing`: like `whole`, but without the closing phase.
  * - `whole`: after all phases, like any unscripted run.
  */
-export type ScriptEnding =
+export type Ending =
   | { readonly kind: 'cut-off' | 'recovery' | 'without-closing' | 'whole' }
   | { readonly kind: 'reads'; readonly readIndexes: readonly number[] | null };
 
-export const fullEnding: ScriptEnding = { kind: 'whole' };
+export const fullEnding: Ending = { kind: 'whole' };
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const integer = v.pipe(v.number(), v.integer());
@@ -67,8 +66,9 @@ export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
       shared: v.optional(v.object({ position: count, seed: v.pipe(count, v.maxValue(0xffffffff)) })),
     }),
   ),
-  ending: v.variant('kind', [
-    v.object({ kind: v.picklist(['cut-off', 'recovery', 'without-closing', 'whole']) }),
-    v.object({ kind: v.literal('reads'), readIndexes: v.nullable(v.array(count)) }),
-  ]),
 });
+
+export const endingSchema: v.GenericSchema<unknown, Ending> = v.variant('kind', [
+  v.object({ kind: v.picklist(['cut-off', 'recovery', 'without-closing', 'whole']) }),
+  v.object({ kind: v.literal('reads'), readIndexes: v.nullable(v.array(count)) }),
+]);

@@ -15,6 +15,7 @@ import { hasInlineCode } from '../controller/spec/command.ts';
 import { type RunRequest, resolveSpec } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { expectedLoadMs } from '../controller/spec/run-spec.ts';
 import { formatNemeses } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/backends.ts';
@@ -164,7 +165,7 @@ export async function createTestCase(
     seed,
     name,
     options: { ...options, backend },
-    timeLimitMs: example.timeLimitMs + (example.quietTimeMs ?? 0),
+    timeLimitMs: expectedLoadMs(example) + (example.quietTimeMs ?? 0),
     recentRuns: countRecentRuns(pastRuns, name),
   };
   if (seed !== undefined) {

@@ -6,7 +6,7 @@
 // cycle. Seed 1 selects the *standard* scenario, the default one.
 
 import { type RunRequest, resolveSpec, scenarioPeriodOf } from '../controller/spec/resolve.ts';
-import { maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
+import { expectedLoadMs, maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
 import type { VariantName } from './nightly-record.ts';
 
 export interface Variant extends VariantName {
@@ -15,7 +15,7 @@ export interface Variant extends VariantName {
   readonly timeLimitMs: number;
   /** The time from the start of the load until the final reads. */
   readonly durationMs: number;
-  /** A run that goes on until its hard cases are played may take this much longer. */
+  /** A run that goes on until its hard cases or episodes are played may take this much longer. */
   readonly maxExtensionMs: number;
 }
 
@@ -84,7 +84,8 @@ export function buildQueue(
 }
 
 function variantOf(spec: RunSpec, workload: string, step: number): Variant {
-  const { scenario = null, seed, timeLimitMs, quietTimeMs = 0 } = spec;
+  const { scenario = null, seed, quietTimeMs = 0 } = spec;
+  const timeLimitMs = expectedLoadMs(spec);
   const times = { timeLimitMs, durationMs: timeLimitMs + quietTimeMs, maxExtensionMs: maxLoadMs(spec) - timeLimitMs };
   return { workload, scenario, seeds: { first: seed, step }, ...times };
 }

@@ -23,7 +23,7 @@ import {
   warningsOf,
 } from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
-import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import { isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
 import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -80,8 +80,8 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
     triedCases: describeUnreached(results, 'tried'),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
-    notTested: test.options.script === null ? [...untestedSituations(run), ...unlistedGap] : [],
-    untestedFaults: test.options.script === null ? kinds : [],
+    notTested: isShrunk(test.options) ? [] : [...untestedSituations(run), ...unlistedGap],
+    untestedFaults: isShrunk(test.options) ? [] : kinds,
     nextCommand: nextCommand(test, kinds),
   };
 }

@@ -2,7 +2,7 @@
 // and the link from a *shrunk* run, the minimized version of a failing run, to its original.
 
 import { UsageError } from '../base/errors.ts';
-import { storedFailureOf } from '../controller/store/replay.ts';
+import { storedFailureOf, testToReplay } from '../controller/store/replay.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
@@ -15,12 +15,12 @@ import type { ReportInput, RunData } from './input.ts';
  * report, which shows a run that has not finished, gets none.
  */
 export function embeddedRun(input: ReportInput): Content {
-  const { test, results, explanations, live } = input;
+  const { results, explanations, live } = input;
   if (live !== undefined) {
     return null;
   }
   const run: EmbeddedRun = {
-    test,
+    test: testToReplay(input),
     results: { valid: results.valid },
     failure: storedFailureOf(input),
     faults: faultPlanOf(input),

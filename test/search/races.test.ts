@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { LateWrites } from '../../src/cluster/sim/late-writes.ts';
 import { Bursts } from '../../src/controller/clients/bursts.ts';
-import { fullEnding, type ScriptedOperation, scriptSchema } from '../../src/controller/script.ts';
+import { type ScriptedOperation, scriptSchema } from '../../src/controller/script.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { toScriptedRun } from '../../src/search/shrink/reductions.ts';
 import { postgres } from '../../src/simulator/databases/postgres.ts';
@@ -59,7 +59,7 @@ describe('bursts', () => {
 
   it('keep their keys in a script', { tags: 'integration' }, async () => {
     const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 600 }, 1);
-    const script = { faults: [], operations: [] as ScriptedOperation[], ending: fullEnding };
+    const script = { faults: [], operations: [] as ScriptedOperation[] };
     const onNextOperation = (operation: ScriptedOperation) => script.operations.push(operation);
     const { operations } = await simulateRun({ ...spec, burst: 2 }, { onNextOperation });
     const replayed = await simulateRun(toScriptedRun(spec, v.parse(scriptSchema, script)));

@@ -1,7 +1,7 @@
 // Shrinks a simulated run, in the steps that search/shrink provides:
 //
-// 1. Record the run as a script, which lists its faults and operations.
-// 2. Search for a smaller script with the same failure.
+// 1. Record the run's episodes, or else a script, which lists its faults and operations.
+// 2. Search for a smaller run with the same failure.
 // 3. Store it with its report.
 
 import { existsSync, realpathSync } from 'node:fs';
@@ -11,13 +11,15 @@ import { Interrupt } from '../../base/interrupt.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import { targetFailureOf } from '../../controller/recurrence.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { describeSize, type RunSize } from '../../controller/store/shrink-record.ts';
+import { type RunSpec, withPlayedEpisodes } from '../../controller/spec/run-spec.ts';
+import { countSteps, describeSize, type RunSize } from '../../controller/store/shrink-record.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import type { SimulationPool } from '../../search/pool.ts';
 import { recordScriptIn } from '../../search/shrink/record-script.ts';
-import { shrinkScript } from '../../search/shrink/shrink.ts';
+import type { ShrinkProgress } from '../../search/shrink/shrink.ts';
+import { EpisodeShrinker } from '../../search/shrink/shrink-episodes.ts';
+import { ScriptShrinker } from '../../search/shrink/shrink-script.ts';
 import { sizeOf } from '../../search/shrink/trial.ts';
 import type { Context } from '../progress.ts';
 import { repeatRunIn } from '../repeat-run.ts';
@@ -67,7 +69,10 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const from = sizeOf(spec, results, operations);
 
   const lines = operations.map(formatOperation);
-  const original = await raceForcedStop(interrupt, recordScriptIn(pool, { options: spec, results, lines, signature }));
+  const original = await raceForcedStop(
+    interrupt,
+    recordScriptIn(pool, { options: withPlayedEpisodes(spec, operations), results, lines, signature }),
+  );
   if (original === null) {
     const remedy = request.mismatchRemedy;
     throw new ChaosError('replay-differs', 'the run cannot be replayed exactly, so it cannot be shrunk', { remedy });
@@ -81,20 +86,21 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   // budget before the search has begun.
   const deadlineMs = performance.now() + budgetMs;
 
-  const { smallest, attempts, isMinimal } = await raceForcedStop(
-    interrupt,
-    shrinkScript({
-      ...original,
-      pool,
-      shouldStop: () => interrupt.requested || performance.now() > deadlineMs,
-      onProgress: (progress) => emit({ type: 'shrink', ...progress }),
-    }),
-  );
+  const search = {
+    pool,
+    shouldStop: () => interrupt.requested || performance.now() > deadlineMs,
+    onProgress: (progress: ShrinkProgress) => emit({ type: 'shrink', ...progress }),
+  };
+  const shrinker =
+    'trial' in original
+      ? new EpisodeShrinker({ ...original, ...search })
+      : new ScriptShrinker({ ...original, ...search });
+  const { smallest, attempts, isMinimal } = await raceForcedStop(interrupt, shrinker.run());
   if (smallest === null || !isSmaller(smallest.size, from)) {
-    const notShrunkReason = isMinimal
-      ? `the run is already minimal (${attempts} runs tried)`
-      : `none of ${attempts} runs was smaller`;
-    const reason = smallest === null ? `the failure did not recur in ${attempts} runs` : notShrunkReason;
+    const reason =
+      isMinimal && smallest !== null
+        ? `the run is already minimal (${attempts} runs tried)`
+        : `none of ${attempts} runs was smaller and had the failure`;
     return { status: exitStatus.unknown, attempts, isMinimal, from, to: null, run: null, reason };
   }
 
@@ -124,10 +130,16 @@ function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
 
 /**
  * Whether one run is smaller than another in at least one of the displayed metrics: duration,
- * faults, operations or nodes.
+ * steps, faults, operations or nodes.
  */
 function isSmaller(size: RunSize, other: RunSize): boolean {
   const isShorter =
     size.seconds < other.seconds && formatDuration(size.seconds * 1e9) !== formatDuration(other.seconds * 1e9);
-  return isShorter || size.faults < other.faults || size.operations < other.operations || size.nodes < other.nodes;
+  return (
+    isShorter ||
+    countSteps(size) < countSteps(other) ||
+    size.faults < other.faults ||
+    size.operations < other.operations ||
+    size.nodes < other.nodes
+  );
 }

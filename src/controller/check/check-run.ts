@@ -210,8 +210,8 @@ const longerThanAnyRunMs = 1e9;
  * Whether the run must perform the system's own checks of its final state (`finalChecks`). A shrunk
  * run that ends before the final reads has no final state.
  */
-function hasFinalChecks({ system, script }: RunSpec): boolean {
-  return system.hasFinalChecks === true && script?.ending.kind !== 'cut-off' && script?.ending.kind !== 'recovery';
+function hasFinalChecks({ system, ending }: RunSpec): boolean {
+  return system.hasFinalChecks === true && ending?.kind !== 'cut-off' && ending?.kind !== 'recovery';
 }
 
 /**

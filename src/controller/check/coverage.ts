@@ -1,5 +1,5 @@
 // Did a run test what was requested? One with too few operations or faults proves nothing, even if
-// it has no anomalies. But a run with a `script` is short by design, so it owes only one fault.
+// it has no anomalies. But a shrunk run is short by design, so it owes only one fault, if it has any.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
@@ -12,11 +12,12 @@ import { type CheckerResult, type FaultRecord, type Results, toWarnings, type Wa
 import { findMalformedEvent, isEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { isFaultStep } from '../../nemesis/episodes/steps.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
 import { fallbacks } from '../scenarios/table.ts';
 import { injectsFaults } from '../scenarios/unavailable-faults.ts';
-import { machinesOf, type RunSpec } from '../spec/run-spec.ts';
+import { isShrunk, machinesOf, type RunSpec } from '../spec/run-spec.ts';
 
 /** The parts of a verdict that say where a run fell short of its request. */
 interface Shortfalls {
@@ -29,7 +30,7 @@ interface Shortfalls {
 }
 
 export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): Shortfalls {
-  if (spec.script !== null) {
+  if (isShrunk(spec)) {
     return { requireLoad: (progress) => progress, missingFaults: () => null, warnings: () => [] };
   }
   const requested = spec.nemeses.map(({ name }) => name).filter((name) => !isModule(name));
@@ -74,7 +75,8 @@ export function checkFaults(
   if (spec.unavailableFaults !== undefined && spec.scenario === fallbacks.single.name && !injectsFaults(spec.nemeses)) {
     return unknown('none of the default faults can be injected here; choose others with --nemesis');
   }
-  if (spec.nemeses.length === 0) {
+  const plansNoFault = spec.plannedEpisodes?.every(({ steps }) => !steps.some(({ kind }) => isFaultStep(kind)));
+  if (spec.nemeses.length === 0 || plansNoFault) {
     return null;
   }
 

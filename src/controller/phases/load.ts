@@ -1,5 +1,5 @@
 // The main phase of a run: clients apply load while nemeses inject faults. A scripted run, such as
-// a shrunk one, takes its operations and faults from a fixed list. Its script may also *cut off*
+// a shrunk one, takes its operations and faults from a fixed list. Its `ending` may also *cut off*
 // the run: end it at the time limit, without healing the faults.
 
 import { asChaosError } from '../../base/errors.ts';
@@ -11,7 +11,7 @@ import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import type { Run } from '../run-state.ts';
-import { maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
+import { isShrunk, maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
 
 /**
@@ -56,7 +56,7 @@ const successPollMs = 20;
  * and the verdict stays unknown.
  */
 async function extendLoad({ cluster, options, successes, interrupt, offsets }: Run): Promise<void> {
-  const choseFaults = options.script === null && options.nemeses.length > 0;
+  const choseFaults = !isShrunk(options) && options.nemeses.length > 0;
   if (cluster.backend !== 'sim' || !choseFaults || !successes.hasAny) {
     return;
   }
@@ -139,7 +139,7 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
     // These are flags rather than promises, so that the timer callback can end the phase directly.
     // Waiting for one more promise to settle would let virtual time advance.
     let isTimeUp = false;
-    let areFaultsDone = run.ending.kind === 'cut-off';
+    let areFaultsDone = run.ending.kind === 'cut-off' && !hasFixedCount;
     const endIfDone = (): void => {
       if (isTimeUp && areFaultsDone) {
         end(resolve);

@@ -4,9 +4,11 @@ import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
 import { features } from '../../cluster/features.ts';
 import { type Episode, episodeSchema } from '../../history/episode.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
 import type { RunFacts } from '../../nemesis/schedule.ts';
 import { systemKinds } from '../../system/kind.ts';
-import { scriptSchema } from '../script.ts';
+import { endingSchema, scriptSchema } from '../script.ts';
 import { derivedOptions, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
 /**
@@ -37,6 +39,29 @@ const maxExtendedLoadMs = 240_000;
 /** Returns the longest time for which clients and nemeses may run. */
 export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): number {
   return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
+}
+
+const typicalEpisodeMs = 15_000;
+
+/** Estimates how long the load lasts. For episodes, the time limit is only a generous bound. */
+export function expectedLoadMs({ timeLimitMs, episodes }: RunSpec): number {
+  return episodes === undefined ? timeLimitMs : Math.min(timeLimitMs, episodes * typicalEpisodeMs);
+}
+
+/** A shrunk run only serves to show one failure, so it owes no coverage. */
+export function isShrunk({ script, ending }: RunSpec): boolean {
+  return script !== null || ending !== undefined;
+}
+
+/** Whether flags cannot express the run, so that only `raft-chaos replay` repeats it. */
+export function needsReplay(spec: RunSpec): boolean {
+  return isShrunk(spec) || spec.plannedEpisodes !== undefined;
+}
+
+/** Returns a spec that plays the episodes of its history again, if there are any. */
+export function withPlayedEpisodes(spec: RunSpec, history: readonly Operation[]): RunSpec {
+  const plannedEpisodes = eventsOf(history, 'episode').map(({ value }) => value.episode);
+  return plannedEpisodes.length === 0 ? spec : { ...spec, episodes: plannedEpisodes.length, plannedEpisodes };
 }
 
 /** Says how long the load lasts, and how much longer its hard cases may take. */
@@ -191,6 +216,8 @@ const resolvedSchema = v.object({
   script: v.nullable(scriptSchema),
   /** The episodes to play instead of random ones, as in a shrunk run. `episodes` is their number. */
   plannedEpisodes: v.exactOptional(listOf<v.GenericSchema<unknown, Episode>>(episodeSchema)),
+  /** Which final phases a shrunk run has. Absent in any other run, which has them all. */
+  ending: v.exactOptional(endingSchema),
 });
 
 /**
@@ -220,5 +247,9 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
   v.forward(
     v.check(({ backend, script }) => backend === 'sim' || script === null),
     ['script'],
+  ),
+  v.forward(
+    v.check(({ backend, ending }) => backend === 'sim' || ending === undefined),
+    ['ending'],
   ),
 );

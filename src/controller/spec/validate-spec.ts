@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.ts';
 import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { allowsAbsence, faultStepTable, stepsOf } from '../../nemesis/episodes/steps.ts';
+import { allowsAbsence, faultStepTable, isFaultStep, stepsOf } from '../../nemesis/episodes/steps.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
@@ -53,6 +53,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   validateKubernetes(spec, system);
   validateNemeses(spec, system, definitions);
   validateEpisodes(spec, system);
+  validatePlannedEpisodes(spec, system);
 
   const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
   const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
@@ -119,6 +120,29 @@ function validateEpisodes(spec: RunSpec, system: SystemDefinition): void {
       '--episodes needs a fault by which a node can leave',
       'Add partition, kill, power or pause to --nemesis.',
     );
+  }
+}
+
+/** Stored episodes may come from anyone, and must not get a correct system blamed. */
+function validatePlannedEpisodes(
+  { plannedEpisodes, episodes, nemeses, script }: RunSpec,
+  system: SystemDefinition,
+): void {
+  const badRun = (message: string) =>
+    new UsageError('bad-run', message, { remedy: 'Restore the stored run, or run the test again.' });
+  if (plannedEpisodes !== undefined && (plannedEpisodes.length !== episodes || script !== null)) {
+    throw badRun('a run with `plannedEpisodes` must have their number in `episodes`, and no `script`');
+  }
+  for (const [index, { steps }] of plannedEpisodes?.entries() ?? []) {
+    for (const [position, { kind, target }] of steps.entries()) {
+      const where = `step ${position + 1} of episode ${index + 1}`;
+      if (isFaultStep(kind) && !nemeses.some((nemesis) => stepsOf(nemesis, system).includes(kind))) {
+        throw badRun(`${where} is ${kind}, which the run's nemeses or its system do not allow`);
+      }
+      if (kind === 'replace' && target !== 'focus') {
+        throw badRun(`${where} may replace only the focus: a correct system can lose data if several nodes are wiped`);
+      }
+    }
   }
 }
 

@@ -12,6 +12,7 @@ import { extractFaultPlan, type PlannedFault } from '../../nemesis/plan.ts';
 import { checkRun } from '../check/check-run.ts';
 import { type AnalyzedRun, recurrenceIn, type TargetFailure, targetFailureOf } from '../recurrence.ts';
 import type { Definitions } from '../spec/definitions.ts';
+import { withPlayedEpisodes } from '../spec/run-spec.ts';
 import { type EmbeddedRun, isReportPath, readEmbeddedRun } from './report-data.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
 import type { StoredRun } from './stored-run.ts';
@@ -57,6 +58,11 @@ export function storedFailureOf(run: Pick<StoredRun, 'test' | 'results' | 'opera
   return targetFailureOf({ ...run, options }, shrunkFrom?.failure.signature);
 }
 
+/** In Docker, the episodes that a seed draws depend on measured times, so a replay needs them. */
+export function testToReplay({ test, operations }: Pick<StoredRun, 'test' | 'operations'>): TestRecord {
+  return test.options.backend === 'sim' ? test : { ...test, options: withPlayedEpisodes(test.options, operations) };
+}
+
 function remedyWithoutHistory({ command, options }: TestRecord): string {
   // A Docker run that was itself a replay has no command line that can repeat it. Its faults were
   // recorded only in its history file, which is now missing or damaged.
@@ -68,7 +74,7 @@ function remedyWithoutHistory({ command, options }: TestRecord): string {
 
 type OriginalResults = EmbeddedRun['results'];
 
-/** A Docker run to replay, with the same faults at the same times. */
+/** A Docker run to replay, with the same episodes, or else the same faults at the same times. */
 export interface DockerOriginal extends Pick<OriginalRun, 'test' | 'failure' | 'faults'> {
   readonly results: OriginalResults;
 }
@@ -106,7 +112,10 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
   }
   const test = readTestRecord(path);
   if (test.options.backend !== 'sim') {
-    return readOriginal(path, definitions);
+    const original = readOriginal(path, definitions);
+    return test.options.episodes === undefined
+      ? original
+      : { ...original, test: testToReplay({ test, ...readRunHistory(path) }) };
   }
 
   // A simulation can be replayed even if its history is lost or damaged.

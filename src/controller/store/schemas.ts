@@ -53,7 +53,13 @@ export const testRecordSchema = v.object({
   shrunkFrom: v.optional(
     v.object({
       report: v.nullable(v.string()),
-      size: v.object({ faults: number, operations: number, nodes: number, seconds: number }),
+      size: v.object({
+        steps: v.optional(v.pipe(v.array(number), v.readonly())),
+        faults: number,
+        operations: number,
+        nodes: number,
+        seconds: number,
+      }),
       options: v.pipe(
         runSpecSchema,
         v.check(({ backend }) => backend === 'sim'),

@@ -38,7 +38,7 @@ import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
-import { describeDuration, describeNodes, type RunSpec } from '../spec/run-spec.ts';
+import { describeDuration, describeNodes, needsReplay, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { versions } from '../versions.ts';
 import { fetchLostWrites, storeLostWrites } from './lost-writes.ts';
@@ -373,10 +373,7 @@ class Recorder {
 
     const { options, shrunkFrom } = request;
     const stored = redactSpec(options, systemOf(options, request));
-    // `script` fixes the run's operations and faults. It cannot be passed on the command line, so
-    // such a run is replayed from its folder.
-    const command =
-      options.script === null ? request.command : replayCommandOf(relative(process.cwd(), folder), stored);
+    const command = needsReplay(options) ? replayCommandOf(relative(process.cwd(), folder), stored) : request.command;
     const startedAt = new Date().toISOString();
     this.test = {
       name: testName(request),

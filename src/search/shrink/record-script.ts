@@ -1,9 +1,10 @@
 // The first step of shrinking. An ordinary run draws its faults and operations from its seed, so
-// none can be removed without changing the rest. A script lists them, and can be edited.
+// none can be removed without changing the rest. A script lists them, and can be edited. A
+// run of episodes needs no script, because its episodes can be edited.
 
 import { stringify } from '../../base/stringify.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
-import { fullEnding, type ScriptedOperation } from '../../controller/script.ts';
+import type { ScriptedOperation } from '../../controller/script.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
@@ -14,7 +15,8 @@ import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
 import type { SimulationPool } from '../pool.ts';
 import { type ScriptedRun, toScriptedRun, withScript } from './reductions.ts';
-import { detectionTimeMs, type TargetFailure } from './trial.ts';
+import type { FailedEpisodes } from './shrink-episodes.ts';
+import { detectionTimeMs, type TargetFailure, trialOf } from './trial.ts';
 
 interface FailedRun {
   readonly options: RunSpec;
@@ -28,7 +30,13 @@ interface FailedRun {
   readonly lines: readonly string[];
 }
 
-interface FailedScript {
+type Recording = (FailedScript | FailedEpisodes) & {
+  readonly failure: TargetFailure;
+  /** A one-sentence description of the failure. */
+  readonly sentence: string;
+};
+
+export interface FailedScript {
   /** The failed run as a script that lists all of its faults and operations. */
   readonly run: ScriptedRun;
   /**
@@ -36,9 +44,6 @@ interface FailedScript {
    * and got none. Polling can change the workload's state, so this run may behave differently.
    */
   readonly withoutEmptyCalls: ScriptedRun;
-  readonly failure: TargetFailure;
-  /** A one-sentence description of the failure. */
-  readonly sentence: string;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
   /** The invocation times of the operations that probably caused the failure, in nanoseconds. */
@@ -46,7 +51,7 @@ interface FailedScript {
 }
 
 /** Executes `recordScript` in a process of the pool. */
-export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<FailedScript | null> {
+export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<Recording | null> {
   return pool.run(new URL('./record-script.js', import.meta.url), run, { timeLimitMs: maxLoadMs(run.options) });
 }
 
@@ -60,7 +65,7 @@ export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<Fa
 export default async function recordScript(
   { options, results, lines, signature }: FailedRun,
   definitions: Definitions,
-): Promise<FailedScript | null> {
+): Promise<Recording | null> {
   const recorded: ScriptedOperation[] = [];
   const emptyCalls = new Set<ScriptedOperation>();
   const { operations: history } = await simulateUnchecked(options, {
@@ -82,9 +87,14 @@ export default async function recordScript(
     return null;
   }
   const { anomaly } = failure;
+  const detectedMs = detectionTimeMs(anomaly, history);
+  const target = { failure: { signature: failure.signature.id, kind: anomaly.kind }, sentence: anomaly.sentence };
+  const { plannedEpisodes } = options;
+  if (plannedEpisodes !== undefined) {
+    const trial = trialOf({ options, results, operations: history }, detectedMs);
+    return { ...target, run: { ...options, plannedEpisodes }, trial };
+  }
 
-  // The ending says which phases follow the load. A run without a script goes through all of them.
-  const ending = options.script?.ending ?? fullEnding;
   // The load began after the check of the clients (`first-operations`). The times in `recorded`
   // count from then, whereas those in the script count from the start of the run.
   const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
@@ -93,7 +103,7 @@ export default async function recordScript(
   const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
     requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
   const run = {
-    ...toScriptedRun(options, { faults: extractFaultPlan(history), operations: offsetByLoadStart(recorded), ending }),
+    ...toScriptedRun(options, { faults: extractFaultPlan(history), operations: offsetByLoadStart(recorded) }),
     timeLimitMs: Math.max(options.timeLimitMs + Math.ceil(loadStartNs / 1e6), Math.floor(loadEndNs / 1e6)),
   };
   return {
@@ -101,9 +111,8 @@ export default async function recordScript(
     withoutEmptyCalls: withScript(run, {
       operations: offsetByLoadStart(recorded.filter((operation) => !emptyCalls.has(operation))),
     }),
-    failure: { signature: failure.signature.id, kind: anomaly.kind },
-    sentence: anomaly.sentence,
-    detectedMs: detectionTimeMs(anomaly, history),
+    ...target,
+    detectedMs,
     suspectTimesNs: findSuspects(anomaly, history),
   };
 }

@@ -6,7 +6,7 @@
 // the final reads (`reads`), or the later phases too.
 
 import { nodeNames } from '../../base/node-names.ts';
-import type { Script, ScriptedOperation } from '../../controller/script.ts';
+import { fullEnding, type Script, type ScriptedOperation } from '../../controller/script.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -38,17 +38,31 @@ export function withScript(run: ScriptedRun, change: Partial<Script>): ScriptedR
   return toScriptedRun(run, { ...run.script, ...change });
 }
 
-export function withSystemOptions(run: ScriptedRun, change: SystemOptions): ScriptedRun {
+export function withSystemOptions<Run extends RunSpec>(run: Run, change: SystemOptions): Run {
   return { ...run, system: { ...run.system, options: { ...run.system.options, ...change } } };
 }
 
 /**
+ * Variants of a run that heal its faults, with ever more final phases. Some anomalies need those.
+ * For example, a write counts as lost only if no later read returns it.
+ */
+export function withHealedEndings<Run extends RunSpec>(run: Run): readonly Run[] {
+  const restarts: readonly Run[] = run.finalRestart === 'all' ? [{ ...run, finalRestart: 'none' }, run] : [run];
+  return [
+    { ...run, ending: { kind: 'recovery' } },
+    { ...run, ending: { kind: 'reads', readIndexes: null } },
+    ...restarts.map((each) => ({ ...each, ending: { kind: 'without-closing' } })),
+    ...restarts.map((each) => ({ ...each, ending: run.ending ?? fullEnding })),
+  ];
+}
+
+/**
  * Truncates a run just after `detectedMs`, the time at which its failure became visible. A run
- * whose script ends with recovery or final reads is returned unchanged.
+ * that ends with recovery or final reads is returned unchanged.
  */
 export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
-  const { faults, operations, ending } = run.script;
-  if (ending.kind !== 'cut-off') {
+  const { faults, operations } = run.script;
+  if (run.ending?.kind !== 'cut-off') {
     return run;
   }
 
@@ -102,7 +116,10 @@ export function focusedRuns(run: ScriptedRun, suspectTimesNs: readonly number[])
 
   return [suspects, writesBeforeFault.slice(-maxFocusedOperations)]
     .filter((operations) => operations.length > 0)
-    .map((operations) => withScript(run, { faults, operations, ending: { kind: 'reads', readIndexes: null } }));
+    .map((operations) => ({
+      ...withScript(run, { faults, operations }),
+      ending: { kind: 'reads', readIndexes: null },
+    }));
 }
 
 /** Keeps an evenly spaced fraction of the operations. */
@@ -223,14 +240,14 @@ const maxSingleReads = 20;
 
 /** Variants of a run with no final read, or with a single one. */
 export function withFewerReads(run: ScriptedRun): readonly ScriptedRun[] {
-  const { ending } = run.script;
+  const { ending } = run;
   // Null stands for all of the final reads.
-  const hasSeveralReads = ending.kind === 'reads' && (ending.readIndexes === null || ending.readIndexes.length > 1);
+  const hasSeveralReads = ending?.kind === 'reads' && (ending.readIndexes === null || ending.readIndexes.length > 1);
   if (!hasSeveralReads) {
     return [];
   }
   const singleReads = Array.from({ length: maxSingleReads }, (_, index) => [index]);
-  return [[], ...singleReads].map((readIndexes) => withScript(run, { ending: { kind: 'reads', readIndexes } }));
+  return [[], ...singleReads].map((readIndexes) => ({ ...run, ending: { kind: 'reads', readIndexes } }));
 }
 
 function oneTo(max: number): readonly number[] {

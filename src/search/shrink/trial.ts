@@ -1,12 +1,13 @@
 // Shrinking proposes smaller variants of a failing run. A *trial* simulates one variant, and tells
 // whether it still has the failure.
 //
-// To save CPU time, a trial first shortens the wait for replicas to catch up (*convergence*). If it
+// To save CPU time, a trial may shorten the wait for replicas to catch up (*convergence*). If it
 // looks for the anomaly `no-recovery`, it also shortens the wait for nodes to serve clients again
-// (*recovery*). If a short timeout may have caused the failure, the trial *confirms* the failure by
-// repeating the run with the full timeouts.
+// (*recovery*). A short timeout can cause a failure, so the search later *confirms* its result by a
+// trial with the full timeouts.
 
 import type { Anomaly, Results } from '../../checker/verdict.ts';
+import type { AnalyzedRun } from '../../controller/recurrence.ts';
 import { convergenceTimeoutMsOf } from '../../controller/settle/timeouts.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateRun } from '../../controller/simulation.ts';
@@ -39,6 +40,8 @@ export interface Trial {
    * run. Null if the run does not have that failure.
    */
   readonly detectedMs: number | null;
+  /** For each episode that had begun by then, how many of its steps had been reached. */
+  readonly stepsUntilFailure: readonly number[];
   readonly size: RunSize;
 }
 
@@ -58,14 +61,25 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
   const { options } = task;
   const simulate = (spec: RunSpec) => simulateRun(spec, definitions);
 
-  const quick = await simulate(withShortTimeouts(task));
-  const isInDoubt = needsFullTimeouts(task, quick.results, quick.operations);
+  const quick = task.skipConfirmation ? await simulate(withShortTimeouts(task)) : null;
+  const isInDoubt = quick === null || needsFullTimeouts(task, quick.results, quick.operations);
   const { results, operations } = isInDoubt ? await simulate(options) : quick;
   const anomaly = findTarget(task, results, operations);
-  return {
-    detectedMs: anomaly === undefined ? null : detectionTimeMs(anomaly, operations),
-    size: sizeOf(options, results, operations),
-  };
+  return trialOf({ options, results, operations }, anomaly === undefined ? null : detectionTimeMs(anomaly, operations));
+}
+
+export function trialOf<Time extends number | null>({ options, results, operations }: AnalyzedRun, detectedMs: Time) {
+  const detectedNs = Math.round((detectedMs ?? 0) * 1e6);
+  const played = eventsOf(operations, 'episode');
+  const stepsUntilFailure = operations
+    .filter((operation) => isEventStart(operation, 'episode') && (operation.time ?? 0) <= detectedNs)
+    .map(({ time = 0 }, index) => {
+      const { taken = [], episode } = played[index]?.value ?? {};
+      // The failure may have shown during the wait before the next step, so that one counts too.
+      const next = taken.find(({ elapsedNs }) => time + elapsedNs > detectedNs);
+      return next === undefined ? (episode?.steps.length ?? 0) : next.index + 1;
+    });
+  return { detectedMs, stepsUntilFailure, size: sizeOf(options, results, operations) };
 }
 
 function withShortTimeouts(task: TrialTask): RunSpec {
@@ -81,9 +95,9 @@ function shortensRecovery({ options, failure }: TrialTask): boolean {
   return failure.kind === 'no-recovery' && options.recoveryTimeoutMs > shortTimeoutMs;
 }
 
-/** Whether a run must be repeated, because its short timeouts may have decided its result. */
+/** Whether a run must be repeated, because its short timeouts may have hidden the failure. */
 function needsFullTimeouts(task: TrialTask, results: Results, history: readonly Operation[]): boolean {
-  const { options, failure, skipConfirmation } = task;
+  const { options, failure } = task;
   const shortensConvergence = convergenceTimeoutMsOf(options) > shortTimeoutMs;
   // How the wait for the replicas ended. Commit indexes are recorded only if they did not catch up.
   const wait = (waitsFor(history, 'commit-indexes').at(-1) ?? waitsFor(history, 'convergence').at(-1))?.value;
@@ -93,16 +107,9 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
     return true;
   }
 
-  if (findTarget(task, results, history) === undefined) {
-    // A short wait may end at an earlier condition or error, and so have another signature.
-    return shortensRecovery(task) && results.anomalies.some(({ kind }) => kind === failure.kind);
-  }
-  if (skipConfirmation) {
-    return false;
-  }
-  // These kinds of anomaly come from end-of-run checks that also use the convergence timeout.
-  const shortensFinalChecks = shortensConvergence && ['final-check', 'diverged', 'hang'].includes(failure.kind);
-  return timedOutEarly || shortensFinalChecks || shortensRecovery(task);
+  // A short wait may end at an earlier condition or error, and so have another signature.
+  const hasSameKind = results.anomalies.some(({ kind }) => kind === failure.kind);
+  return shortensRecovery(task) && hasSameKind && findTarget(task, results, history) === undefined;
 }
 
 function findTarget(
@@ -124,7 +131,9 @@ export function detectionTimeMs(anomaly: Anomaly, history: readonly Operation[])
   const isWitness = (operation: Operation | null) => operation !== null && witnesses.has(operation.index);
   const timesNs = pairOperations(history)
     .filter(({ invocation, completion }) => isWitness(invocation) || isWitness(completion))
-    .map(({ invocation, completion }) => (completion ?? invocation).time ?? 0);
+    .map(({ invocation, completion }) => completion ?? invocation)
+    // Traces are checked after the run, so a violation in them states its own time.
+    .map((last) => eventsOf([last], 'broken-rule')[0]?.value.timeNs ?? last.time ?? 0);
   return Math.max(0, ...timesNs) / 1e6;
 }
 
@@ -149,7 +158,9 @@ export function sizeOf(
   // reads count once for each node and key, and operations during recovery once for each node.
   const distinct = new Set(operations.map(({ final, node, key, index }) => (final ? `${node} ${key}` : index)));
   const recovering = new Set(all.filter(isDuringRecovery).map(({ node }) => node));
+  const steps = eventsOf(history, 'episode').map(({ value }) => value.taken.length);
   return {
+    ...(steps.length > 0 && { steps }),
     faults: faults.length,
     operations: distinct.size + recovering.size,
     clients: concurrency + readers,

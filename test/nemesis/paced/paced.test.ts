@@ -152,7 +152,9 @@ it('is reproduced by its script, from which shrinking starts', async () => {
   const operations: ScriptedOperation[] = [];
   const original = await simulateUnchecked(spec, { onNextOperation: (operation) => void operations.push(operation) });
   const faults = extractFaultPlan(original.operations);
-  const rerun = await simulateUnchecked(toScriptedRun(spec, { faults, operations, ending: { kind: 'cut-off' } }));
+  const rerun = await simulateUnchecked(
+    toScriptedRun({ ...spec, ending: { kind: 'cut-off' } }, { faults, operations }),
+  );
   const successes = (output: SimulationOutput) =>
     output.operations.filter(({ type, time = 0 }) => type === 'ok' && time < 9e9).map(({ value }) => value);
   expect(successes(rerun)).toEqual(successes(original));

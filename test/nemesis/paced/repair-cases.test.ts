@@ -66,7 +66,9 @@ it('repeats the requests from a script', { tags: 'slow' }, async () => {
   const operations: ScriptedOperation[] = [];
   const original = await simulateUnchecked(spec, { onNextOperation: (operation) => void operations.push(operation) });
   const faults = extractFaultPlan(original.operations);
-  const rerun = await simulateUnchecked(toScriptedRun(spec, { faults, operations, ending: { kind: 'cut-off' } }));
+  const rerun = await simulateUnchecked(
+    toScriptedRun({ ...spec, ending: { kind: 'cut-off' } }, { faults, operations }),
+  );
   const requestsIn = (plan: typeof faults) => plan.map(({ target }) => target).filter((target) => 'via' in target);
   expect(requestsIn(faults).length).toBeGreaterThan(2);
   expect(requestsIn(extractFaultPlan(rerun.operations))).toEqual(requestsIn(faults));

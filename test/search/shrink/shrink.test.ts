@@ -20,7 +20,7 @@ import {
   withScript,
   withSmallerTargets,
 } from '../../../src/search/shrink/reductions.ts';
-import { shrinkScript } from '../../../src/search/shrink/shrink.ts';
+import { ScriptShrinker } from '../../../src/search/shrink/shrink-script.ts';
 import { requestOf, specOf } from '../../support/spec.ts';
 
 const storedRun = (name: string): string => join(import.meta.dirname, '../../controller/stored-runs', name);
@@ -53,7 +53,7 @@ describe('a run turned into a script', () => {
   it('has the same operations, even if they depend on earlier ones', { tags: 'integration' }, async () => {
     const recorded: ScriptedOperation[] = [];
     const original = await simulateUnchecked(quick, { onNextOperation: (operation) => void recorded.push(operation) });
-    const run = toScriptedRun(quick, { faults: [], operations: recorded, ending: fullEnding });
+    const run = toScriptedRun(quick, { faults: [], operations: recorded });
     const rerun = await simulateUnchecked({ ...run, concurrency: quick.concurrency });
     expect(recorded.length).toBeGreaterThan(20);
     expect(rerun.operations.map(formatOperation)).toEqual(original.operations.map(formatOperation));
@@ -70,7 +70,7 @@ describe('a run turned into a script', () => {
         onNextOperation: (operation) => void recorded.push(operation),
       });
       const faults = extractFaultPlan(original.operations);
-      const run = toScriptedRun(options, { faults, operations: recorded, ending: { kind: 'cut-off' } });
+      const run = toScriptedRun({ ...options, ending: { kind: 'cut-off' } }, { faults, operations: recorded });
       const rerun = await simulateUnchecked(run);
       const early = ({ operations }: SimulationOutput): readonly string[] =>
         operations.filter(({ time = 0 }) => time < 3000e6).map(formatOperation);
@@ -87,7 +87,7 @@ describe('a run turned into a script', () => {
       const recorded: ScriptedOperation[] = [];
       await simulateUnchecked(options, { onNextOperation: (operation) => void recorded.push(operation) });
       const operations = recorded.filter((_, index) => index % 3 !== 0);
-      const { results } = await simulateRun(toScriptedRun(options, { faults: [], operations, ending: fullEnding }));
+      const { results } = await simulateRun(toScriptedRun(options, { faults: [], operations }));
       expect(results.valid, results.summary).toBe(true);
     },
   );
@@ -99,11 +99,13 @@ describe('smaller runs', () => {
   };
   const groups = { shape: 'halves', groups: [['n3'], ['n1', 'n2']] };
   const fault = { name: 'a', nemesis: 'partition', target: groups, startNs: 300e6, stopNs: 700e6 };
-  const run = toScriptedRun(quick, {
-    faults: [fault],
-    operations: [operation(100, 'n1'), operation(600, 'n3')],
-    ending: { kind: 'cut-off' },
-  });
+  const run = toScriptedRun(
+    { ...quick, ending: { kind: 'cut-off' } },
+    {
+      faults: [fault],
+      operations: [operation(100, 'n1'), operation(600, 'n3')],
+    },
+  );
 
   it('have a period removed, so that later events move forward', () => {
     const { script, timeLimitMs } = removeInterval(run, 200, 500);
@@ -156,7 +158,7 @@ describe('smaller runs', () => {
       timeLimitMs: 251,
       script: { faults: [], operations: [{ node: 'n1' }] },
     });
-    expect(truncateRun(withScript(run, { ending: fullEnding }), 250)).toMatchObject({ timeLimitMs: 1000 });
+    expect(truncateRun({ ...run, ending: fullEnding }, 250)).toMatchObject({ timeLimitMs: 1000 });
   });
 });
 
@@ -208,12 +210,12 @@ describe('shrinking', { tags: 'slow' }, () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
     const lines = readRunHistory(storedRun('stale-read')).operations.map(formatOperation);
     const original = await recordScript({ options: test.options, results, lines }, {});
-    if (original === null) {
+    if (original === null || 'trial' in original) {
       throw new Error('the stored run is not the same again');
     }
     const request = { ...original, shouldStop: () => false, onProgress: () => {} };
     const shrinkWith = (threads: number) =>
-      withPool(requestOf({ backend: 'sim' }), (pool) => shrinkScript({ ...request, pool }), threads);
+      withPool(requestOf({ backend: 'sim' }), (pool) => new ScriptShrinker({ ...request, pool }).run(), threads);
     const { smallest, isMinimal } = await shrinkWith(4);
     expect(isMinimal).toBe(true);
     expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
