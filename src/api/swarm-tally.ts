@@ -2,6 +2,7 @@ import { mergeErrors } from '../checker/health/failed-requests.ts';
 import type { ErrorGroup, OutcomeCounts } from '../checker/verdict.ts';
 import { describeServers } from '../controller/spec/servers.ts';
 import type { NemesisSpec } from '../nemesis/spec.ts';
+import type { Milestone } from '../search/swarm/milestones.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount, situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
@@ -69,6 +70,7 @@ export class SwarmTally {
    * The number of valid runs for each combination of a workload and the faults that took effect.
    */
   readonly passed = new Map<string, PassedRuns>();
+  readonly milestones = new Set<Milestone>();
   readonly outcomes: OutcomeCounts = { ok: 0, fail: 0, info: 0 };
   errors: readonly SwarmError[] = [];
   readonly #requested: number;
@@ -121,6 +123,9 @@ export class SwarmTally {
     for (const situation of run.situations ?? []) {
       const key = situationKey(situation);
       this.situations.set(key, { ...situation, runs: situation.runs + (this.situations.get(key)?.runs ?? 0) });
+    }
+    for (const milestone of run.milestones ?? []) {
+      this.milestones.add(milestone);
     }
     for (const server of describeServers(options.system)) {
       this.servers.add(server);

@@ -16,6 +16,7 @@ import { readRunHistory } from '../controller/store/run-folder.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
 import { allowedFaults } from '../planning/allowed-faults.ts';
 import type { SimulationPool } from '../search/pool.ts';
+import { describeUnseen } from '../search/swarm/milestones.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount } from '../search/swarm/situations.ts';
 import { isFailure, swarm } from '../search/swarm/swarm.ts';
 import type { SwarmRun } from '../search/swarm/worker.ts';
@@ -70,6 +71,8 @@ export interface SwarmResult extends SwarmCounts {
    * effect, and those that the user has named, are in `warnings` instead.
    */
   readonly untestedFaults: readonly string[];
+  /** Says if no run saw a snapshot installed, or the members changed, and gives the remedy. */
+  readonly unseen: readonly string[];
   /** The operations of all runs by outcome, and their errors, the most frequent first. */
   readonly outcomes: OutcomeCounts;
   readonly errors: readonly SwarmError[];
@@ -155,6 +158,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
     warnings: tally.warnings(),
     skippedScenarios: scenariosNeedingOwnLoad(request),
     untestedFaults: untestedFaultsOf(request, [...tally.situations.values()]),
+    unseen: describeUnseen(tally.milestones, request.system.definition),
     outcomes: tally.outcomes,
     errors: tally.errors,
     servers: [...tally.servers],

@@ -192,7 +192,7 @@ const maxPrintedStates = 3;
 /** Lists what no run has tested, because a bug that depends on it cannot have been found. */
 function describeGaps(swarm: SwarmResult): string[] {
   const { status, untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
-  const gaps: string[] = [];
+  const gaps = [...swarm.unseen];
   if (status === exitStatus.valid && untestedFaults.length > 0) {
     gaps.push(`${formatList(untestedFaults)} faults; try more --seeds, or choose them with --nemesis`);
   }

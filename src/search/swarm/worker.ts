@@ -19,6 +19,7 @@ import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { StartupCrashError, startupSignaturesOf } from '../../controller/startup-crash.ts';
 import type { Operation } from '../../history/operation.ts';
 import { observerHooksOf } from '../../system/observer.ts';
+import { type Milestone, milestonesOf } from './milestones.ts';
 import { type SituationCount, situationsOf } from './situations.ts';
 
 export interface SwarmTask {
@@ -77,6 +78,7 @@ export interface SwarmRun {
   readonly reachedStates: readonly string[];
   /** What the run tested, such as its workload and faults. Absent if the harness failed. */
   readonly situations?: readonly SituationCount[];
+  readonly milestones?: readonly Milestone[];
   readonly operations?: readonly Operation[] | undefined;
 }
 
@@ -122,6 +124,7 @@ async function simulateAndSummarize(
     livenessWindows: Number(results.checkers['progress']?.stats?.['healthyWindowsUnderFault'] ?? 0),
     anomalies: firstOfEachKind(results.anomalies),
     signatures: signaturesOf(options, results, operations),
+    milestones: valid === 'unknown' ? [] : milestonesOf(operations),
     situations: situationsOf({ ...results, workload: options.workload.name, scenario: options.scenario, rareStates }),
   };
 }
