@@ -7,7 +7,7 @@ import { clock } from '../nemesis/faults/clock.ts';
 import { deletePod } from '../nemesis/faults/delete-pod.ts';
 import { upgrade } from '../nemesis/faults/upgrade.ts';
 import { getNemesisKind } from '../nemesis/spec.ts';
-import { featuresOf } from './scenarios/unavailable-faults.ts';
+import { crashesAtBreakpoints, featuresOf } from './scenarios/unavailable-faults.ts';
 import { type Definitions, systemOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -58,12 +58,16 @@ export async function createCluster(
     return new KubernetesCluster({ runId, nodes, seed }, options);
   }
 
+  const breakpointsEnabled =
+    spec.episodes === undefined
+      ? spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system))
+      : crashesAtBreakpoints(spec, system) && !spec.unavailableFaults?.some(({ feature }) => feature === 'launcher');
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');
   return new DockerCluster(
     { runId, nodes, seed },
     {
       ...common,
-      breakpointsEnabled: spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system)),
+      breakpointsEnabled,
       diskFaultsEnabled: kinds.some(({ needsDiskFaults }) => needsDiskFaults),
       clockFaultsEnabled: kinds.includes(clock),
       upgradesNodes: kinds.includes(upgrade),

@@ -88,7 +88,9 @@ export const episodeSchema = v.object({
   focus: v.picklist(['leader', 'follower']),
   /** Chooses among the nodes that could be the focus. */
   choice: fraction,
-  /** The longest election timeout, as stated or estimated. The waits time out in multiples of it. */
+  /**
+   * The longest election timeout, as stated or estimated. The waits time out in multiples of it.
+   */
   electionMs: v.pipe(durationMs, v.minValue(1)),
   steps: v.array(step),
 });
@@ -112,6 +114,8 @@ export const playedEpisode = v.object({
       sentence: v.string(),
     }),
   ),
+  /** Set if the run ran out of time, or was stopped, before the episode had ended. */
+  isCutShort: v.optional(v.literal(true)),
   /** The names of its faults. */
   faults: v.array(v.string()),
 });

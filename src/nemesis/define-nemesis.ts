@@ -266,6 +266,9 @@ function clusterControls(cluster: Cluster, faultName: string, effects: FaultEffe
       if (!['before', 'after'].includes(breakpoint.when) || !breakpoint.event) {
         throw new Error("cluster.waitFor needs a breakpoint such as { when: 'before', event: 'rename *' }");
       }
+      if (!v.is(v.optional(v.array(v.string())), breakpoint.except)) {
+        throw new Error("cluster.waitFor needs a list of patterns for except, such as ['write *.log']");
+      }
       const deadline = deadlineAfter(cluster.clock, breakpointTimeoutMs);
       return waitForBreakpoint(cluster, node, breakpoint, () => deadline.isExpired());
     },

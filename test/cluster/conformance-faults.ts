@@ -1,6 +1,7 @@
 import { describe, expect, it, type TestContext } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster, Link } from '../../src/cluster/cluster.ts';
+import { waitForBreakpoint } from '../../src/nemesis/breakpoint-wait.ts';
 import { isInjectable, parseNemesis } from '../../src/nemesis/spec.ts';
 import {
   callNode,
@@ -14,7 +15,7 @@ import {
   untilResponds,
 } from './conformance-steps.ts';
 
-type Part = 'network' | 'power' | 'disks' | 'clocks' | 'addresses' | 'pods';
+type Part = 'network' | 'power' | 'disks' | 'clocks' | 'addresses' | 'pods' | 'breakpoints';
 const parts: readonly (readonly [nemesis: string, part: Part])[] = [
   ['network', 'network'],
   ['power', 'power'],
@@ -134,6 +135,15 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         expect(healed).toMatchObject({ sent: 50, received: 50, duplicated: 0, reordered: 0 });
       },
     );
+  });
+
+  scenario('a breakpoint ignores its exceptions', 'breakpoints', async (_, cluster) => {
+    const [node] = named(cluster.nodes);
+    let writing: Promise<void> | undefined;
+    const trigger = () => (writing = untilBroadcast(cluster, node, 'past a breakpoint'));
+    const point = { when: 'before', event: '*', except: ['log *', 'write *'], trigger } as const;
+    expect(await waitForBreakpoint(cluster, node, point, () => false)).toMatch(/^(sync|truncate|rename|remove) /);
+    await writing;
   });
 
   describe('power', () => {

@@ -7,7 +7,8 @@ export default defineNemesis({
   inject: ({ nodes: [node], cluster }) =>
     cluster.waitFor(node.name, {
       when: 'before',
-      event: 'rename */log',
+      event: '* */log',
+      except: ['write *', 'sync *', 'remove *'],
       trigger: () => node.post('/compact', []),
       onReached: () => cluster.kill(node.name),
     }),

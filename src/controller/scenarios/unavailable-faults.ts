@@ -4,10 +4,13 @@
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
+import { stepsOf } from '../../nemesis/episodes/steps.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 import { withoutImpossibleRepairs } from './case-nemeses.ts';
 
 /** The scenario's faults that a run left out for lack of one feature. */
@@ -71,6 +74,35 @@ export function unavailableFaults(
     const names = nemeses.filter((spec) => featuresOf(spec, system).includes(feature)).map(nameOf);
     return names.length === 0 ? [] : { feature, reason, faults: [...new Set(names)] };
   });
+}
+
+/**
+ * Whether a run's episodes should crash containers at breakpoints. That needs the launcher, which
+ * only the containers that the harness creates in Docker have by default.
+ */
+export function crashesAtBreakpoints({ episodes, kubernetes, nemeses }: RunSpec, system: SystemDefinition): boolean {
+  const hasCrashes = nemeses
+    .flatMap((spec) => stepsOf(spec, system))
+    .some((kind) => ['kill', 'cut-power'].includes(kind));
+  return episodes !== undefined && hasCrashes && kubernetes === undefined && existingNodesOf(system) === null;
+}
+
+/**
+ * Episodes do without breakpoints if the launcher is missing, even if the user has named `kill`.
+ */
+export function noteMissingBreakpoints(
+  spec: RunSpec,
+  system: SystemDefinition,
+  missing: readonly MissingFeature[],
+): RunSpec {
+  const launcher = missing.find(({ feature }) => feature === 'launcher');
+  if (launcher === undefined || !crashesAtBreakpoints(spec, system)) {
+    return spec;
+  }
+  const known = spec.unavailableFaults?.find(({ feature }) => feature === launcher.feature);
+  const others = spec.unavailableFaults?.filter((each) => each !== known) ?? [];
+  const faults = [...(known?.faults ?? []), 'crashes at file operations'];
+  return { ...spec, unavailableFaults: [...others, { ...launcher, faults }] };
 }
 
 function nameOf({ name, options: { fault, method } }: NemesisSpec): string {

@@ -33,6 +33,7 @@ import { chooseFallback, chooseScenario, planAvailable, scenarioQueue } from '..
 import { maxEpisodeMs } from '../scenarios/episodes.ts';
 import { openEndOf } from '../scenarios/pace.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
+import { noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
 import { checkSystem } from './check-system.ts';
 import { defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
 import type { RunSpec, SystemSpec } from './run-spec.ts';
@@ -92,7 +93,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
 
   // How it is tested: the faults and the load.
-  const chosenNemeses = request.nemeses ?? bug?.nemeses.map(parseNemesis);
+  const chosenNemeses = request.nemeses ?? (request.episodes ? undefined : bug?.nemeses.map(parseNemesis));
   const choose = request.isSeries ? chooseScenario : chooseFallback;
   const plan = chosenNemeses === undefined ? planAvailable(choose(context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
@@ -137,7 +138,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     script: null,
   };
   validateSpec(spec, definitionsOf(request));
-  return spec;
+  return noteMissingBreakpoints(spec, system, missing);
 }
 
 /** The names of the options that differ from their defaults, or that the planted bug presets. */

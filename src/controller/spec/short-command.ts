@@ -83,7 +83,8 @@ function resolvesTo(spec: RunSpec, { system, workload, ...values }: Values, defi
     // would inject those too. Listing the nemeses gives a spec without these two fields.
     const { scenario, unavailableFaults, ...spelledOut } = spec;
     const isSpelledOut = scenario !== fallbacks.single.name || (unavailableFaults && spec.nemeses.length > 0);
-    return isDeepStrictEqual(resolveSpec(request, spec.seed, unavailableFaults), isSpelledOut ? spelledOut : spec);
+    const resolved = resolveSpec(request, spec.seed, isSpelledOut ? [] : unavailableFaults);
+    return isDeepStrictEqual(resolved, isSpelledOut ? spelledOut : spec);
   } catch (error) {
     if (error instanceof UsageError) {
       return false;

@@ -25,6 +25,8 @@ export class ActiveFaults {
   /** The injection of each fault whose healing has not begun, oldest first. */
   readonly #active = new Map<ActiveFault, Promise<void>>();
   readonly #injecting = new Set<ActiveFault>();
+  /** The start counts of each stop's nodes when it was injected, until its healing is complete. */
+  readonly #startCounts = new Map<ActiveFault, readonly number[]>();
   readonly #tasks: Promise<unknown>[] = [];
 
   constructor(ports: FaultDeps) {
@@ -34,6 +36,17 @@ export class ActiveFaults {
   /** Whether an injection or a request is in progress. */
   get isBusy(): boolean {
     return this.#injecting.size > 0;
+  }
+
+  /**
+   * The nodes that a fault has stopped, and that do not run again yet. Healing takes a while in
+   * containers, and Kubernetes does not wait for it.
+   */
+  get stoppedNodes(): string[] {
+    const { cluster } = this.#ports;
+    return [...this.#startCounts].flatMap(([{ nodes }, counts]) =>
+      nodes.filter((node, index) => cluster.startCount(node) === counts[index]),
+    );
   }
 
   with(...effects: readonly StepEffect[]): ActiveFault[] {
@@ -48,6 +61,12 @@ export class ActiveFaults {
   inject(fault: ActiveFault): Promise<void> {
     this.names.push(fault.name);
     this.#injecting.add(fault);
+    if (fault.effect === 'stop') {
+      this.#startCounts.set(
+        fault,
+        fault.nodes.map((node) => this.#ports.cluster.startCount(node)),
+      );
+    }
     const injection = injectFault(this.#ports, fault).then(({ observed: { error, elapsedMs } }) => {
       this.#injecting.delete(fault);
       if (fault.effect === 'members' && error !== null) {
@@ -65,6 +84,7 @@ export class ActiveFaults {
     this.#active.delete(fault);
     const healing = injection?.then(async () => {
       const { stillActive } = await healFault(this.#ports, fault);
+      this.#startCounts.delete(fault);
       this.hasFailedToHeal ||= stillActive === true;
     });
     return this.track(healing ?? Promise.resolve());

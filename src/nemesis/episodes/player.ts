@@ -60,6 +60,8 @@ export class EpisodePlayer {
   /** After a wait in vain, the next one of its kind is short. */
   #hasMissedEvent = false;
   #hasMissedProgress = false;
+  /** Whether the focus has failed to start in time, as its replacement may without a majority. */
+  #isFocusLate = false;
   /** When the leader was lost, if no other fault has been active since. */
   #leaderLostMs: number | null = null;
 
@@ -88,11 +90,23 @@ export class EpisodePlayer {
     if (episode.steps[this.#taken.at(-1)?.index ?? -1]?.kind !== 'settle') {
       await this.#settle();
     }
-    return { number: this.#number, episode, focus: this.#roles.focus, taken: this.#taken, faults: this.#faults.names };
+    const isCutShort = (this.#isOver && !this.isStuck) || undefined;
+    return {
+      number: this.#number,
+      episode,
+      focus: this.#roles.focus,
+      taken: this.#taken,
+      isCutShort,
+      faults: this.#faults.names,
+    };
   }
 
   get #isOver(): boolean {
     return this.isStuck || this.#deps.wait.isStopped || this.#deps.wait.remainingMs() <= 0;
+  }
+
+  get #isReal(): boolean {
+    return this.#deps.cluster.backend !== 'sim';
   }
 
   async #play(step: Step, index: number): Promise<void> {
@@ -106,6 +120,9 @@ export class EpisodePlayer {
       return taking;
     };
 
+    if (this.#isReal) {
+      await this.#followStarts(step);
+    }
     const moment = step.wait === undefined ? null : await this.#await(step.wait, take);
     if (step.wait?.for === 'progress' && isAbsence(step.kind)) {
       await this.#endUndoneChanges();
@@ -113,6 +130,26 @@ export class EpisodePlayer {
     const deed = await take();
     if (deed !== null) {
       this.#taken.push({ index, elapsedNs, sentence: moment === null ? deed : `${deed}, ${moment}` });
+    }
+  }
+
+  /**
+   * A simulated node starts at once, but a container takes longer than most waits. So a wait begins
+   * only when a returning focus listens, or its strike would hit a node that has done nothing yet.
+   */
+  async #followStarts({ wait }: Step): Promise<void> {
+    const faults = this.#faults;
+    const { focus } = this.#roles;
+    // Kubernetes restarts a killed node by itself, which ends its absence.
+    for (const fault of faults.with('stop')) {
+      if (!fault.nodes.some((node) => faults.stoppedNodes.includes(node))) {
+        void faults.heal(fault);
+      }
+    }
+    if (wait !== undefined && !this.#isFocusLate && !faults.nodesWith('stop').includes(focus)) {
+      const isUp = async () =>
+        !faults.stoppedNodes.includes(focus) && (await this.#deps.cluster.observe(focus)).connection === 'accepted';
+      this.#isFocusLate = !(await this.#deps.wait.poll(this.#livenessTimeoutMs(), async () => (await isUp()) || null));
     }
   }
 
@@ -145,7 +182,7 @@ export class EpisodePlayer {
         const isOver = () => this.#isOver || nowMs(cluster.clock) > endMs;
         const reach = async () => cluster.breakpoints && waitForBreakpoint(cluster, node, point, isOver);
         const event = await (needsWrites ? this.#atFullRate(reach) : reach());
-        return event && `${when} its "${quote(event)}"`;
+        return event && `just ${when} "${quote(event)}"`;
       }
     }
   }
@@ -189,31 +226,35 @@ export class EpisodePlayer {
         void this.#faults.track(this.#timers.sleep(forMs).then(() => this.#faults.heal(fault)));
       }
     }
-    // In containers, a slowdown begins late in its injection, and an absence early.
-    if (first.effect === 'slow') {
+    // In containers, only the end of an injection shows that the fault is in place. Until then, the
+    // next step could overtake it, and a node must stay at its breakpoint.
+    if (first.effect === 'slow' || (isAbsence(kind) && this.#isReal)) {
       await Promise.all(injections);
-    } else if (first.effect === 'cut' || first.effect === 'stop') {
+    } else if (isAbsence(kind)) {
       await Promise.race([...injections, this.#sleep(this.#timeoutMs('injection'))]);
     }
 
     const { fault, nemesis, leader } = first;
-    const title = formatList([faultTitle({ ...fault, nemesis, leader }), ...first.nodes.slice(1, faults.length)]);
-    return forMs === undefined ? title : `${title} for ${forMs === 0 ? 'an instant' : `${forMs} ms`}`;
+    const title = formatList([
+      faultTitle({ ...fault, nemesis, leader: first.effect === 'members' ? null : leader }),
+      ...first.nodes.slice(1, faults.length),
+    ]);
+    return forMs === undefined ? title : `briefly ${title}`;
   }
 
   #createFaults(kind: FaultStepKind, step: Step): ActiveFault[] {
     const { cluster } = this.#deps;
     const { leader, voters } = this.#roles;
     const { nemesis, effect, targets } = faultStepTable[kind];
-    const stopped = this.#faults.nodesWith('stop');
+    const stopped = this.#faults.stoppedNodes;
     // A stopped node can be removed or chosen as the next leader, but it cannot do anything.
     const spared = [
       ...(effect === 'stop' || kind === 'action' ? stopped : []),
       ...(effect === 'cut' ? this.#faults.nodesWith('cut') : []),
     ];
     const nodes = this.#roles.resolve(step).filter((node) => !spared.includes(node));
-    // A change of members could add a node that is about to be wiped, so even a correct system might
-    // lose data.
+    // A change of members could add a node that is about to be wiped, so even a correct system
+    // might lose data.
     const isUnsafe = effect === 'members' && this.#episode.steps.some((other) => other.kind === 'replace');
     if (nodes.length === 0 || isUnsafe) {
       return [];
@@ -280,7 +321,9 @@ export class EpisodePlayer {
     return `clients make ${plural(countWrites(), 'write')}`;
   }
 
-  /** Waits for a present leader that has committed its log, if a majority of the voters is there. */
+  /**
+   * Waits for a present leader that has committed its log, if a majority of the voters is there.
+   */
   async #awaitProgress(): Promise<void> {
     const roles = this.#roles;
     await this.#until(() => !this.#faults.isBusy, this.#timeoutMs('request'));
@@ -329,7 +372,9 @@ export class EpisodePlayer {
     return this.#until(() => countWrites() > 0, this.#livenessTimeoutMs());
   }
 
-  /** Writes would cure a stuck node, for example by bringing another snapshot. So there are none. */
+  /**
+   * Writes would cure a stuck node, for example by bringing another snapshot. So there are none.
+   */
   async #settle(): Promise<void> {
     const faults = this.#faults;
     this.#setSilent(true);

@@ -19,6 +19,7 @@ function testConformance(clientAddresses: 'container' | 'loopback'): void {
           log,
           environment: { ...process.env, RAFT_CHAOS_CLIENT_ADDRESSES: clientAddresses },
           diskFaultsEnabled: true,
+          breakpointsEnabled: true,
           clockFaultsEnabled: true,
         },
       ),

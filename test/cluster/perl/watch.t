@@ -14,4 +14,8 @@ sub held_threads {
 is_deeply held_threads('node'),   [1, 2, 3], 'a breakpoint of the node holds all threads';
 is_deeply held_threads('thread'), [2],       'a breakpoint of a thread holds only the one that has reached it';
 
+my $watch = Agent::Watch->new('before', 2, 'node', map { unpack 'H*', $_ } '*', 'write *', '* /wal');
+$watch->observe('before', $_, 1) for 'write /a', 'sync /a', 'sync /wal', 'write /b', 'rename /b', 'remove /a';
+is_deeply [$watch->take_events], ['rename /b'], 'exceptions do not count';
+
 done_testing;

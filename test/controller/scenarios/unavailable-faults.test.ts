@@ -47,6 +47,13 @@ describe('default faults that the machine lacks', () => {
     expect(spec.unavailableFaults).toMatchObject([{ faults: ['faults inside actions'] }]);
   });
 
+  it('leave episodes to crash nodes without breakpoints, even if the user names the fault', () => {
+    const plan = (nemesis: string) =>
+      resolveSpec(requestOf({ backend: 'docker', episodes: 1, nemeses: [nemesis] }), 1, lacking('launcher'));
+    expect(plan('kill')).toMatchObject({ nemeses: [{ name: 'kill' }], unavailableFaults: [{ feature: 'launcher' }] });
+    expect(plan('pause').unavailableFaults).toBeUndefined();
+  });
+
   it('leave a run unknown if only actions remain', () => {
     const spec = planWithout('launcher', { survives: ['power'], actions: { compact: async () => undefined } });
     expect(nemesesIn(spec)).toEqual(['action:fault=none']);

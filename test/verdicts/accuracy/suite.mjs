@@ -23,7 +23,7 @@ const shop = {
  * The systems of the accuracy suite. Each becomes a case for every backend on which it runs.
  *
  * - `is`, `accepts`, `packages`, `prepare`: as in ../case.mjs.
- * - `system`, `option`, `workload`, `bug`: the options of `raft-chaos run` with these names. An
+ * - `system`, `option`, `workload`, `bug`, `episodes`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
  * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
  * - `foundBy`: the scenario in the `test.json` of an invalid run. It adds a broken system to the
@@ -48,6 +48,8 @@ const systems = [
   { is: 'broken', system: 'raft', bug: 'early-ack', foundBy: 'planted-bug' },
   { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'planted-bug' },
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
+  { is: 'correct', system: 'raft', episodes: 3, docker: true },
+  { is: 'broken', system: 'raft', bug: 'lost-ack', episodes: 6, foundBy: 'episodes' },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
   { is: 'correct', system: libraryApp, option: 'mistake=none' },
@@ -264,7 +266,7 @@ export default { cases: systems.flatMap(casesOf) };
 
 function casesOf(entry) {
   const { is, accepts, packages, prepare, foundBy, docker, kubernetes, swarmSize = 10 } = entry;
-  const options = ['system', 'option', 'workload', 'bug'].filter((key) => entry[key] !== undefined);
+  const options = ['system', 'option', 'workload', 'bug', 'episodes'].filter((key) => entry[key] !== undefined);
   const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
 
   const backendArgs = {};
@@ -285,9 +287,11 @@ function casesOf(entry) {
   });
 }
 
-function nameOf({ system, option, workload, bug }) {
+function nameOf({ system, option, workload, bug, episodes }) {
   const systemName = parse(system.replace('/system.ts', '')).name;
-  return [systemName, option?.replace(/^style=/, ''), workload && parse(workload).name, bug].filter(Boolean).join('/');
+  return [systemName, option?.replace(/^style=/, ''), workload && parse(workload).name, bug, episodes && 'episodes']
+    .filter(Boolean)
+    .join('/');
 }
 
 /**
