@@ -7,7 +7,9 @@
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
+import { isEventEnd } from '../history/events.ts';
 import { anomalyKind, countAnomalies, type Family } from './anomaly-kinds.ts';
+import { episodeAt } from './health/episodes.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
 import { describeRule, isProtocolRule } from './protocol.ts';
@@ -94,7 +96,19 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
     faults: followsCut ? [] : activeFaults,
     nearby: followsCut ? { when: 'final-power-cut', faults: activeFaults } : nearby,
     precedesFaults: proofs.some((proof) => precedesFaults(proof, evidence)) ? true : undefined,
+    episode: episodeAt([...overview.nemesis.values()], firstProvenNs(collectProofs(kinds, evidence), overview)),
   };
+}
+
+/** The earliest time by which all operations of one proof had happened. */
+function firstProvenNs(proofs: readonly (readonly number[])[], { nemesis, times }: Overview): number | undefined {
+  // A violation in a trace is recorded after the run, but has the time at which it happened.
+  const timeOf = (index: number) => {
+    const event = nemesis.get(index);
+    return (event && isEventEnd(event, 'broken-rule') ? event.value.timeNs : undefined) ?? times.at(index) ?? [];
+  };
+  const ascending = (a: number, b: number) => a - b;
+  return proofs.flatMap((proof) => proof.flatMap(timeOf).sort(ascending).slice(-1)).sort(ascending)[0];
 }
 
 /** For each anomaly of these kinds, the indices of the operations that prove it. */

@@ -1,6 +1,6 @@
 // Tells what a cluster did about each fault, for the terminal and the report.
 //
-// An *incident* is one fault, or all faults of a hard case (a scripted sequence of faults),
+// An *incident* is one fault, or all faults of an episode or a hard case (a scripted sequence),
 // together with its *aftermath*: the time after healing in which the nodes catch up. An incident
 // depends only on the operations from its start on, so it can be computed during a run from the
 // tail of the history. An operator's action, such as a snapshot, is an incident only if a fault
@@ -13,6 +13,7 @@ import type { Operation } from '../history/operation.ts';
 import { isServed, isUnsent, type TraitTable, traitsOf } from '../history/operation-traits.ts';
 import { describeOutcomes } from './figures.ts';
 import { isPlainAction } from './health/actions.ts';
+import { describeStep, type EpisodeRecord, extractEpisodes } from './health/episodes.ts';
 import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import { type FaultRecord, formatList, type HardCaseRecord, type Results } from './verdict.ts';
@@ -28,6 +29,8 @@ export interface Incident {
    */
   readonly endNs: number;
   readonly isHardCase: boolean;
+  /** A line for each step. Only an episode has steps. */
+  readonly steps?: readonly string[];
   /**
    * A key for recognizing repeats. Incidents share it if they have the same nemesis and effects, or
    * the same hard case and outcome.
@@ -84,13 +87,16 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
   const events = history.filter(({ process }) => process === 'nemesis');
   // A tail without a nemesis invocation has no new fault. Do not pass it to `extractFaults`, which
   // would mistake it for a Jepsen history, where the nemesis records no invocations.
-  const groups = events.some(({ type }) => type === 'invoke') ? groupFaults(events) : [];
+  const faults = events.some(({ type }) => type === 'invoke') ? extractFaults(events) : [];
+  const episodes = extractEpisodes(events).map((episode) => episodeIncident(episode, faults, history, traits));
+  const inEpisodes = new Set(episodes.flatMap((episode) => episode.faults));
+  const groups = groupFaults(events, faults).filter(({ indices }) => !inEpisodes.has(indices[0]!));
   const reactions = eventsOf(events, 'reaction');
   const restartNs = events.find((event) => isEvent(event, 'final-restart'))?.time ?? never;
   const nextStartNs = (timeNs: number): number =>
     groups[binarySearch(0, groups.length, (i) => groups[i]!.first.startTime > timeNs)]?.first.startTime ?? never;
 
-  return groups.map((group) => {
+  const others = groups.map((group) => {
     const { first, healedNs, hardCase } = group;
     const startNs = first.startTime;
     // The `- 1` also finds an incident that starts at the very moment when this one is healed.
@@ -120,10 +126,38 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
       stallNs: clients.stallNs,
     };
   });
+  return [...episodes, ...others].sort((a, b) => a.index - b.index);
 }
 
-function groupFaults(events: readonly Operation[]): Group[] {
-  const faults = extractFaults(events);
+/** An episode includes its aftermath. Its faults overlap, so no election is ascribed to one. */
+function episodeIncident(
+  { number, focus, steps, index, endIndex, startNs, endNs }: EpisodeRecord,
+  allFaults: readonly FaultRecord[],
+  history: readonly Operation[],
+  traits: TraitTable,
+): Incident {
+  const faults = allFaults.flatMap(({ operations: [first = 0] }, i) => (first > index && first < endIndex ? i : []));
+  const kinds = formatList([...new Set(faults.map((i) => allFaults[i]!.nemesis))]) || 'no fault';
+  const during = between(history, startNs, endNs).filter((operation) => operation.index > index);
+  const elections = eventsOf(during, 'reaction').filter(({ value }) => value.kind === 'elected').length;
+  const { counts, stallNs } = clientsView(during, traits);
+  return {
+    index,
+    startNs,
+    endNs,
+    isHardCase: false,
+    steps: steps.map(describeStep),
+    kind: `episode ${number}`,
+    title: `episode ${number}, about ${focus}: ${plural(steps.length, 'step')} with ${kinds}`,
+    // The stall is left out, because it includes the times in which the clients are kept silent.
+    outcome: [...(elections > 0 ? [plural(elections, 'election')] : []), describeRequests(counts)].join('; '),
+    faults,
+    failoverNs: null,
+    stallNs,
+  };
+}
+
+function groupFaults(events: readonly Operation[], faults: readonly FaultRecord[]): Group[] {
   const hardCases = extractHardCases(events, faults);
   const hardCaseOf = new Map(hardCases.flatMap((hardCase) => hardCase.faults.map((index) => [index, hardCase])));
 
@@ -175,7 +209,7 @@ function titleOf(first: FaultRecord, hardCase: HardCaseRecord | undefined): stri
 
 /**
  * Names the incidents that the faults at `indices` belong to, with the same titles and times as in
- * the terminal's list of incidents.
+ * the terminal's list of incidents. A fault of an episode is named by itself.
  */
 export function nameIncidents(
   { faults, hardCases = [] }: Pick<Results, 'faults' | 'hardCases'>,

@@ -233,6 +233,17 @@ export interface Finding {
     | undefined;
   /** Set if the run has faults, but one of the anomalies occurred before the first fault. */
   readonly precedesFaults?: boolean | undefined;
+  /** The episode in or after which the first anomaly showed. An earlier one may have caused it. */
+  readonly episode?:
+    | {
+        readonly number: number;
+        /** When the anomaly's proof was complete. Absent if unknown, as for a line in a log. */
+        readonly shownNs?: number | undefined;
+        /** Whether the episode had ended by then, and the steps that it had taken. */
+        readonly hasEnded: boolean;
+        readonly steps: readonly { readonly timeNs: number; readonly sentence: string }[];
+      }
+    | undefined;
 }
 
 /**

@@ -1,12 +1,12 @@
-// Prints the incidents of a run as they end. An incident is one fault or hard case, together with
-// the cluster's reaction to it.
+// Prints the incidents of a run as they end. An incident is one fault, hard case or episode,
+// together with the cluster's reaction to it.
 
 import { formatElapsed, plural } from '../base/format.ts';
 import { formatWait } from '../checker/incidents.ts';
 import { type EndedIncident, maxHoldNs } from '../controller/incident-feed.ts';
 import type { Terminal } from './terminal.ts';
 
-/** If more incidents than this arrive at once, only those with the longest outages are printed. */
+/** If more faults than this arrive at once, only those with the longest outages are printed. */
 const maxIncidents = 40;
 const worstIncidents = 5;
 /** After this many consecutive incidents of one kind, further ones are summarized together. */
@@ -26,7 +26,7 @@ export class IncidentPrinter {
 
   /** `nowNs` is the time since the start of the run. */
   add(incidents: readonly EndedIncident[], nowNs: number): void {
-    if (incidents.length > maxIncidents) {
+    if (incidents.length > maxIncidents && incidents.every(({ steps }) => steps === undefined)) {
       this.flush();
       this.#printWorst(incidents);
       return;

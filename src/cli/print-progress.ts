@@ -19,7 +19,7 @@ import { defaultServePort, type Terminal } from './terminal.ts';
  * output.
  */
 export function progressPrinter(terminal: Terminal, json: boolean): (event: ProgressEvent) => void {
-  // An incident is one fault or hard case, together with the cluster's reaction to it.
+  // An incident is one fault, hard case or episode, together with the cluster's reaction to it.
   const incidents = new IncidentPrinter(terminal);
   let phase = '';
   let test = '';
@@ -110,12 +110,14 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
  * the active fault.
  */
 export function describeStatus(event: PhaseEvent): string {
-  const { phase, counts, fault, lastError, waitingFor } = event;
+  const { phase, counts, fault, lastError, waitingFor, episode } = event;
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const limitS = event.timeLimitMs / 1000;
   // Omit the time limit once it is exceeded. That can happen because the clock starts before the
   // load, and because a scenario may extend the run.
-  const time = phase === 'running' && elapsedS <= limitS ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
+  const share = elapsedS <= limitS ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
+  const progress = episode === undefined ? share : `${elapsedS} s, episode ${episode.number} of ${episode.total}`;
+  const time = phase === 'running' ? progress : `${elapsedS} s`;
   if (waitingFor !== '') {
     return `${phase} ${time}: waiting for ${waitingFor}`;
   }

@@ -5,6 +5,7 @@ import type { CheckedRun } from '../api/run-result.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
 import { describePlainActions } from '../checker/health/actions.ts';
+import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { nameIncidents } from '../checker/incidents.ts';
@@ -176,8 +177,16 @@ function describeFinding(results: Results, finding: Finding, { cause, causeRule 
   if (active.length > 0 && finding.precedesFaults) {
     active.push('also seen without a fault');
   }
-  if (faults.length > 0 && finding.operations.length > 0) {
+  // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
+  const { episode } = finding;
+  const needsFaults = episode === undefined || (episode.hasEnded && active.length > 0);
+  if (needsFaults && faults.length > 0 && finding.operations.length > 0) {
     notes.push(['faults', active.join('\n') || describeNoFault(results, finding)]);
+  }
+  if (episode !== undefined) {
+    // Only one finding lists its steps, to keep the verdict short. The report has those of all.
+    const isFirst = finding === results.findings.find((each) => each.episode !== undefined);
+    notes.push(['episode', tellEpisode(isFirst ? episode : { ...episode, steps: [] }).join('\n')]);
   }
   return notes;
 }

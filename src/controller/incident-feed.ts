@@ -3,8 +3,8 @@ import { isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 
-/** A fault or a hard case, and what the cluster did. Times are in nanoseconds. */
-export type EndedIncident = Pick<Incident, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs'>;
+/** A fault, a hard case or an episode, and what the cluster did. Times are in nanoseconds. */
+export type EndedIncident = Pick<Incident, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs' | 'steps'>;
 
 /**
  * Live output holds back an incident for at most this long, either to print incidents in the order
@@ -33,10 +33,12 @@ export class IncidentFeed {
   take(history: readonly Operation[], { isComplete }: { readonly isComplete: boolean }): EndedIncident[] {
     const tail = history.slice(this.#fromIndex);
     const nowNs = tail.at(-1)?.time ?? 0;
-    // A hard case is recorded as an invocation and a completion, and only the completion lists its
-    // faults. So while one is in progress, nothing from its start (`openIndex`) on can be returned.
-    const hardCase = tail.findLast((operation) => isEvent(operation, 'hard-case'));
-    const openIndex = hardCase?.type === 'invoke' ? hardCase.index : history.length;
+    // A hard case or an episode is recorded as an invocation and a completion, and only the
+    // completion lists its faults. So while one is in progress, nothing from its start
+    // (`openIndex`) on can be returned.
+    const spans = tail.filter((operation) => isEvent(operation, 'hard-case') || isEvent(operation, 'episode'));
+    const span = spans.at(-1);
+    const openIndex = span?.type === 'invoke' ? span.index : history.length;
 
     const incidents = findIncidents(tail, traitsOf(history));
     const hasEnded = ({ index, endNs }: Incident): boolean => endNs < nowNs && index < openIndex;
@@ -55,8 +57,15 @@ export class IncidentFeed {
     // incidents.
     const pending = incidents.find(({ index }) => !this.#taken.has(index));
     const nextIndex = Math.min(pending?.index ?? openIndex, openIndex);
-    const enclosing = tail.findLast((operation) => operation.index < nextIndex && isEvent(operation, 'hard-case'));
+    const enclosing = spans.findLast(({ index }) => index < nextIndex);
     this.#fromIndex = enclosing?.type === 'invoke' ? enclosing.index : nextIndex;
-    return fresh.map(({ startNs, kind, title, outcome, stallNs }) => ({ startNs, kind, title, outcome, stallNs }));
+    return fresh.map(({ startNs, kind, title, outcome, stallNs, steps }) => ({
+      startNs,
+      kind,
+      title,
+      outcome,
+      stallNs,
+      ...(steps && { steps }),
+    }));
   }
 }

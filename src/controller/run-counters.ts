@@ -1,4 +1,5 @@
 import { faultTitle } from '../checker/health/faults.ts';
+import { isEventStart } from '../history/events.ts';
 import type { NewOperation } from '../history/operation.ts';
 import { FaultMonitor } from './monitors/fault-monitor.ts';
 
@@ -12,6 +13,8 @@ export interface OperationCounts {
 export class RunCounters {
   /** The message of the most recent client error. Empty if there was none. */
   lastError = '';
+  /** How many episodes have begun. */
+  episodes = 0;
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #faults = new FaultMonitor();
 
@@ -39,6 +42,7 @@ export class RunCounters {
       return;
     }
 
+    this.episodes += Number(isEventStart(operation, 'episode'));
     this.#faults.observe(operation);
   }
 }

@@ -22,6 +22,7 @@ import {
   type Results,
   warningsOf,
 } from '../checker/verdict.ts';
+import { countEpisodes } from '../controller/check/coverage.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { eventsOf, isEventEnd } from '../history/events.ts';
@@ -91,7 +92,7 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
  * are not counted, so that the numbers match the printed list of incidents.
  */
 function describeActivity(
-  { results: { faults, hardCases = [] }, operations }: RunData,
+  { test, results: { faults, hardCases = [] }, operations }: RunData,
   incidents: readonly Incident[],
 ) {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
@@ -99,13 +100,15 @@ function describeActivity(
   const tried = unreachedCases(hardCases).filter(({ isTried }) => isTried).length;
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = incidents.reduce((max, incident) => Math.max(max, incident.failoverNs ?? 0), 0);
-  const singleFaults = incidents.flatMap((incident) =>
-    incident.isHardCase ? [] : (faults[incident.faults[0]!] ?? []),
-  );
-  const attempts = incidents.length - singleFaults.length;
+  const singleFaults = incidents
+    .flatMap((incident) => (incident.isHardCase ? [] : incident.faults))
+    .flatMap((index) => faults[index] ?? [])
+    .filter((fault) => !isPlainAction(fault));
+  const attempts = incidents.filter(({ isHardCase }) => isHardCase).length;
   const actions = faults.filter(isPlainAction);
   const retries = attempts > reached + tried ? ` in ${plural(attempts, 'attempt')}` : '';
   const parts = [
+    test.options.episodes !== undefined && countEpisodes(test.options.episodes, operations),
     planned > 0 &&
       `${reached} of ${plural(planned, 'hard case')} reached${tried > 0 ? ` and ${tried} only tried` : ''}${retries}`,
     (attempts === 0 || singleFaults.length > 0) && describeFaults(singleFaults, attempts > 0 ? 'other ' : ''),

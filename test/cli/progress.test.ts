@@ -24,6 +24,10 @@ it('shows the time limit only until it has passed', () => {
   expect(describeStatus({ ...event, elapsedMs: 4000 })).toBe('running 4 s');
 });
 
+it('counts episodes instead of the time limit', () => {
+  expect(describeStatus({ ...event, episode: { number: 1, total: 4 } })).toBe('running 2 s, episode 1 of 4');
+});
+
 it('reports what the final reads wait for', () => {
   const status = describeStatus({ ...event, phase: 'final reads', waitingFor: '3 missing values to appear' });
   expect(status).toBe('final reads 2 s: waiting for 3 missing values to appear');

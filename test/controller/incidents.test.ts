@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { countFaultsAndActions, describePlainActions } from '../../src/checker/health/actions.ts';
 import { findIncidents, nameIncidents } from '../../src/checker/incidents.ts';
+import { checkProtocol } from '../../src/checker/protocol.ts';
 import { IncidentFeed } from '../../src/controller/incident-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
 import { eventsOf } from '../../src/history/events.ts';
@@ -122,4 +123,39 @@ it('does not treat a fault without an effect as a repeat of one with an effect',
 it('says how many of the faults belong to hard cases', () => {
   const { faults, hardCases } = analyzeHistory(history, {});
   expect(countFaultsAndActions(faults, hardCases)).toBe('6 faults (2 within hard cases)');
+});
+
+/** Episodes from 10 to 15 s and from 20 to 25 s, with steps after 1 and 3 s. */
+function withEpisodes(...others: Timed[]): Operation[] {
+  const episode = { focus: 'leader', choice: 0, electionMs: 300, steps: [] };
+  const taken = [1, 3].map((atS, index) => ({ index, elapsedNs: atS * 1e9, sentence: 'kill n1' }));
+  return [10, 20]
+    .flatMap((atS) => [
+      ...span(atS, atS + 5, 'episode', { number: atS / 10, episode, focus: 'n1', taken, faults: [] }),
+      ...kill(atS + 1, atS + 2, 'n1'),
+      ...kill(atS + 3, atS + 4, 'n1'),
+    ])
+    .concat(write(30, 31), others)
+    .sort((a, b) => a.time! - b.time!)
+    .map((operation, index) => ({ ...operation, index }));
+}
+
+it('reports an episode as one incident, also while the history grows', () => {
+  const operations = withEpisodes();
+  const feed = new IncidentFeed();
+  const streamed = operations.flatMap((_, index) => feed.take(operations.slice(0, index + 1), { isComplete: false }));
+  expect(findIncidents(operations)).toMatchObject([{ faults: [0, 1] }, { faults: [2, 3] }]);
+  expect(findIncidents(operations)).toMatchObject(streamed);
+});
+
+it.each([
+  [5, undefined],
+  [12, { number: 1, hasEnded: false, steps: [{ timeNs: 11e9 }] }],
+  [27, { number: 2, hasEnded: true, steps: [{ timeNs: 21e9 }, { timeNs: 23e9 }] }],
+])('tells the episode of a violation at %d s, which was recorded after the run', (atS, episode) => {
+  const violation = { rule: 'election-safety', nodes: ['n1'], sentence: 'Two leaders', timeNs: atS * 1e9 };
+  const { findings } = analyzeHistory(withEpisodes(...span(40, 40, 'broken-rule', violation)), {
+    protocol: checkProtocol,
+  });
+  expect(findings).toMatchObject([{ episode }]);
 });

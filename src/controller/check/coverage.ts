@@ -8,8 +8,15 @@ import { extractFaults } from '../../checker/health/faults.ts';
 import type { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
-import { type CheckerResult, type FaultRecord, type Results, toWarnings, type Warning } from '../../checker/verdict.ts';
-import { findMalformedEvent, isEvent } from '../../history/events.ts';
+import {
+  type CheckerResult,
+  type FaultRecord,
+  formatList,
+  type Results,
+  toWarnings,
+  type Warning,
+} from '../../checker/verdict.ts';
+import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isFaultStep } from '../../nemesis/episodes/steps.ts';
@@ -37,13 +44,43 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
   return {
     requireLoad: (progress) => requireMinSuccesses(progress, requestedLoad(spec, history, machine)),
     missingFaults: (faults) => describeMissingFaults(spec, history, faults),
-    warnings: (faults) => [
-      // Episodes use the full rate only now and then.
-      ...toWarnings('coverage', spec.episodes === undefined ? missedRateWarnings(history, spec.rate, machine) : []),
-      ...coverageWarnings([...requested, ...faults.map(({ nemesis }) => nemesis)], machinesOf(spec), faults, history),
-    ],
+    warnings: (faults) => {
+      const injected = faults.map(({ nemesis }) => nemesis);
+      // Episodes use the full rate only now and then, and each draws only a few kinds of faults.
+      const [sentences, expected] =
+        spec.episodes === undefined
+          ? [missedRateWarnings(history, spec.rate, machine), [...requested, ...injected]]
+          : [
+              episodeWarnings(
+                spec,
+                history,
+                requested.filter((name) => !injected.includes(name)),
+              ),
+              injected,
+            ];
+      return [...toWarnings('coverage', sentences), ...coverageWarnings(expected, machinesOf(spec), faults, history)];
+    },
     notTried: () => notTried(history, spec.finalRestart).map(({ line }) => line),
   };
+}
+
+/** Counts the episodes that were played to their end, as in `6 episodes` or `2 of 6 episodes`. */
+export function countEpisodes(requested: number, history: readonly Operation[]): string {
+  const played = eventsOf(history, 'episode').filter(({ value }) => !value.isCutShort).length;
+  return `${played < requested ? `${played} of ` : ''}${plural(requested, 'episode')}`;
+}
+
+function episodeWarnings(spec: RunSpec, history: readonly Operation[], undrawn: readonly string[]): string[] {
+  const { episodes = 0, plannedEpisodes, timeLimitMs } = spec;
+  const { value: last, time: endNs = 0 } = lastEvent(history, 'episode') ?? {};
+  if (last?.number === episodes && !last.isCutShort) {
+    const sentence = `the episodes left out ${formatList([...new Set(undrawn)])} faults; try more --episodes`;
+    return undrawn.length > 0 && plannedEpisodes === undefined ? [sentence] : [];
+  }
+  // Episodes also end early if the cluster is stuck or the run is stopped, which is reported
+  // anyway.
+  const share = countEpisodes(episodes, history);
+  return endNs >= timeLimitMs * 1e6 ? [`the time limit left room for only ${share}; raise --time-limit`] : [];
 }
 
 /**

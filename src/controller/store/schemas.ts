@@ -119,6 +119,14 @@ export const resultsSchema = v.object({
         v.object({ when: v.picklist(['between', 'before', 'final-power-cut']), faults: v.array(number) }),
       ),
       precedesFaults: v.optional(v.boolean()),
+      episode: v.optional(
+        v.object({
+          number,
+          shownNs: v.optional(number),
+          hasEnded: v.boolean(),
+          steps: v.array(v.object({ timeNs: number, sentence: v.string() })),
+        }),
+      ),
       anomalies: v.array(number),
       operations: v.array(number),
       faults: v.array(number),

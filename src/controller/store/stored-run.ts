@@ -86,14 +86,17 @@ export interface RunProgress {
   /** What the phase is waiting for, such as `n2 to catch up`. May be empty. */
   readonly waitingFor: string;
   readonly elapsedMs: number;
+  /** The current episode, if the run has episodes. Its time limit is then only an upper bound. */
+  readonly episode?: { readonly number: number; readonly total: number } | undefined;
   readonly counts: OperationCounts;
   /** A human-readable description of the active faults. Empty if there are none. */
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
   readonly lastError: string;
   /**
-   * The faults and hard cases that have ended since the last update. If a nemesis injects faults in
-   * quick succession (`every=dense`), they are all reported at the end of the run instead.
+   * The faults, hard cases and episodes that have ended since the last update. If a nemesis injects
+   * faults in quick succession (`every=dense`), they are all reported at the end of the run
+   * instead.
    */
   readonly incidents: readonly EndedIncident[];
 }
@@ -527,6 +530,10 @@ class Recorder {
       detail: this.#phase === 'running' ? facts.join(' · ') + kindNote : '',
       waitingFor: redact(this.#waitingFor),
       elapsedMs: (this.#cluster.clock.nowNs() - this.originNs) / 1e6,
+      episode:
+        options.episodes === undefined
+          ? undefined
+          : { number: Math.max(1, this.#counters.episodes), total: options.episodes },
       counts: this.#counters.counts,
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),

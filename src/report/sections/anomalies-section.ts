@@ -8,6 +8,7 @@
 
 import { plural } from '../../base/format.ts';
 import { describeRelated } from '../../checker/findings.ts';
+import { tellEpisode } from '../../checker/health/episodes.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { DiagramRow, Explanation } from '../../system/explanation.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
@@ -28,6 +29,7 @@ import {
 import type { TwoLeaders } from '../timeline/two-leaders.ts';
 import { citedOperations, indexPairs, type PairLookup } from './cited-operations.ts';
 import { cycleDiagram } from './cycle-diagram.ts';
+import { stepList } from './faults-section.ts';
 import { faultsAt } from './finding-faults.ts';
 
 const proofSummary = 'Proof from the recorded history';
@@ -110,14 +112,21 @@ function example(finding: Finding, index: number, cause: DiagramRow | null, cont
   const subject = { finding, anomaly, id, cause, mark, atNs };
   const sentence = anomalyLine(subject, context);
   const faults = faultsLine(subject, context);
+  const episode = episodeLine(finding);
   const leaders = leadersLine(subject, context);
   const list = (...lines: Content[]): Content => lines.some(Boolean) && html`<dl class="lines">${lines}</dl>`;
 
   // The brief form shows the cause, and moves the anomaly's sentence into the collapsed proof.
   // Without a cause, it shows the sentence instead.
   const parts = context.isBrief
-    ? [list(causeLine ?? sentence, faults), folded(proofSummary, [list(causeLine && sentence, leaders), evidence])]
-    : [list(causeLine, sentence, faults, leaders), context.hasCause ? folded(proofSummary, evidence) : evidence];
+    ? [
+        list(causeLine ?? sentence, faults, episode),
+        folded(proofSummary, [list(causeLine && sentence, leaders), evidence]),
+      ]
+    : [
+        list(causeLine, sentence, faults, episode, leaders),
+        context.hasCause ? folded(proofSummary, evidence) : evidence,
+      ];
   return html`<div id="${id}"${moment}>${parts}</div>`;
 }
 
@@ -156,6 +165,11 @@ function faultsLine({ finding, mark, atNs }: Example, { timeline }: AnomalyConte
   }
   const untilNs = mark?.lastNs ?? atNs;
   return html`<dt>Faults</dt><dd>${faultsAt(atNs, untilNs, finding, timeline)}</dd>`;
+}
+
+function episodeLine({ episode }: Finding): Content {
+  const [heading, ...steps] = episode === undefined ? [] : tellEpisode(episode);
+  return heading !== undefined && html`<dt>Episode</dt><dd class="episode">${heading}${stepList(steps)}</dd>`;
 }
 
 function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content {

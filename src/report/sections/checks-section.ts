@@ -35,6 +35,7 @@ export function checkLine(outcome: CheckOutcome, name: string, text: string): Ht
 export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
   const { notTried = [] } = results;
   const kinds = untestedFaults(test.options, results);
+  const condition = test.options.episodes === undefined ? '' : ' without --episodes';
   return [
     // The kind of server that simulated each dependency, such as `db: installed`.
     noteList('Servers', results.servers ?? []),
@@ -44,7 +45,7 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
       ...digest.missedCases,
       ...digest.triedCases.map((text) => `only tried: ${text}`),
       ...notTried,
-      ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}, for example`] : []),
+      ...(kinds.length > 0 ? [`${formatList(kinds)} faults: --nemesis ${kinds[0]}${condition}, for example`] : []),
       ...warningsOf(results, 'missed-target'),
     ]),
   ];

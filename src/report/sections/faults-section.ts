@@ -44,13 +44,18 @@ ${incidents.length > 0 ? [incidentTable(incidents, timeline), folded] : details}
 }
 
 function incidentTable(incidents: readonly Incident[], { bands }: Timeline): Html {
-  const rows = incidents.map(({ startNs, title, outcome, faults }) => {
+  const rows = incidents.map(({ startNs, title, outcome, faults, steps }) => {
+    const folded = steps !== undefined && html`<details><summary>Steps</summary>${stepList(steps)}</details>`;
     const ids = faults.flatMap((index) => bands[index]?.id ?? []);
     return html`<tr><td class="num">${formatElapsed(startNs)}</td><td class="wide"><a href="${momentLink(startNs, ids[0])}">${title}</a>
-<span class="note">${ids.join(' ')}</span></td><td class="wide">${outcome}</td></tr>`;
+<span class="note">${ids.join(' ')}</span>${folded}</td><td class="wide">${outcome}</td></tr>`;
   });
   return html`<div class="scroll" id="incidents" role="group" aria-label="What the cluster did" tabindex="0"><table class="stack">
 <thead><tr><th class="num">time</th><th>what the test did</th><th>what the cluster did</th></tr></thead><tbody>${rows}</tbody></table></div>`;
+}
+
+export function stepList(steps: readonly string[]): Html {
+  return html`<ol class="episode-steps">${steps.map((step) => html`<li>${step}</li>`)}</ol>`;
 }
 
 /** Names a fault, with a link that selects it. */

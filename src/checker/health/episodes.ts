@@ -1,0 +1,62 @@
+// Tells the episodes (history/episode.ts) that a history records. A history shows when an anomaly
+// appeared, but not which episode caused it, so nothing here claims a cause.
+
+import { eventsOf, isEventStart } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
+import type { Finding } from '../verdict.ts';
+
+type FindingEpisode = NonNullable<Finding['episode']>;
+
+export interface EpisodeRecord extends Pick<FindingEpisode, 'number' | 'steps'> {
+  readonly focus: string;
+  /** The history indices and the times of its beginning and its end. */
+  readonly index: number;
+  readonly endIndex: number;
+  readonly startNs: number;
+  readonly endNs: number;
+}
+
+/** Returns the episodes that begin and end among these events. */
+export function extractEpisodes(events: readonly Operation[]): EpisodeRecord[] {
+  const starts = events.filter((event) => isEventStart(event, 'episode'));
+  return eventsOf(events, 'episode').flatMap(
+    ({ index: endIndex, time: endNs = 0, value: { number, focus, taken } }) => {
+      const { index, time: startNs = 0 } = starts.findLast((start) => start.index < endIndex) ?? {};
+      const steps = taken.map(({ elapsedNs, sentence }) => ({ timeNs: startNs + elapsedNs, sentence }));
+      return index === undefined ? [] : { number, focus, steps, index, endIndex, startNs, endNs };
+    },
+  );
+}
+
+/**
+ * Returns the episode in or after which an anomaly showed. If that time is unknown, only a run with
+ * a single episode has one.
+ */
+export function episodeAt(events: readonly Operation[], shownNs: number | undefined): Finding['episode'] {
+  const isEarlier = (timeNs = 0): boolean => shownNs === undefined || timeNs <= shownNs;
+  const starts = events.filter((event) => isEventStart(event, 'episode') && isEarlier(event.time));
+  const episode = extractEpisodes(events).find(({ index }) => index === starts.at(-1)?.index);
+  if (episode === undefined || (shownNs === undefined && starts.length > 1)) {
+    return undefined;
+  }
+  const steps = episode.steps.filter(({ timeNs }) => isEarlier(timeNs));
+  return { number: episode.number, steps, shownNs, hasEnded: isEarlier(episode.endNs) };
+}
+
+/** Returns a heading, and a line for each step. */
+export function tellEpisode({ number, steps, shownNs, hasEnded }: FindingEpisode): string[] {
+  const heading =
+    shownNs === undefined
+      ? 'the run had only this episode'
+      : `the failure showed at ${formatStepTime(shownNs)}, ${hasEnded ? 'after' : 'in'} episode ${number}`;
+  return [steps.length === 0 ? heading : `${heading}:`, ...steps.map(describeStep)];
+}
+
+export function describeStep({ timeNs, sentence }: FindingEpisode['steps'][number]): string {
+  return `${formatStepTime(timeNs)}  ${sentence}`;
+}
+
+/** Steps are often only milliseconds apart. */
+function formatStepTime(timeNs: number): string {
+  return `${(timeNs / 1e9).toFixed(3)} s`;
+}
