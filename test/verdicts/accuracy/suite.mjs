@@ -49,7 +49,7 @@ const systems = [
   { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'planted-bug' },
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
   { is: 'correct', system: 'raft', episodes: 3, docker: true },
-  { is: 'broken', system: 'raft', bug: 'lost-ack', episodes: 6, foundBy: 'episodes' },
+  { is: 'broken', system: 'raft', bug: 'stale-read', episodes: 6, foundBy: 'episodes' },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
   { is: 'correct', system: libraryApp, option: 'mistake=none' },
