@@ -96,19 +96,19 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
     faults: followsCut ? [] : activeFaults,
     nearby: followsCut ? { when: 'final-power-cut', faults: activeFaults } : nearby,
     precedesFaults: proofs.some((proof) => precedesFaults(proof, evidence)) ? true : undefined,
-    episode: episodeAt([...overview.nemesis.values()], firstProvenNs(collectProofs(kinds, evidence), overview)),
+    episode: episodeAt([...overview.nemesis.values()], provenTimes(collectProofs(kinds, evidence), overview)),
   };
 }
 
-/** The earliest time by which all operations of one proof had happened. */
-function firstProvenNs(proofs: readonly (readonly number[])[], { nemesis, times }: Overview): number | undefined {
+/** The times at which the proofs were complete, in ascending order. */
+function provenTimes(proofs: readonly (readonly number[])[], { nemesis, times }: Overview): number[] {
   // A violation in a trace is recorded after the run, but has the time at which it happened.
   const timeOf = (index: number) => {
     const event = nemesis.get(index);
     return (event && isEventEnd(event, 'broken-rule') ? event.value.timeNs : undefined) ?? times.at(index) ?? [];
   };
   const ascending = (a: number, b: number) => a - b;
-  return proofs.flatMap((proof) => proof.flatMap(timeOf).sort(ascending).slice(-1)).sort(ascending)[0];
+  return proofs.flatMap((proof) => proof.flatMap(timeOf).sort(ascending).slice(-1)).sort(ascending);
 }
 
 /** For each anomaly of these kinds, the indices of the operations that prove it. */

@@ -233,7 +233,7 @@ export interface Finding {
     | undefined;
   /** Set if the run has faults, but one of the anomalies occurred before the first fault. */
   readonly precedesFaults?: boolean | undefined;
-  /** The episode in or after which the first anomaly showed. An earlier one may have caused it. */
+  /** The first episode in or after which an anomaly showed. An earlier one may have caused it. */
   readonly episode?:
     | {
         readonly number: number;

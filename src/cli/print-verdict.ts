@@ -179,7 +179,7 @@ function describeFinding(results: Results, finding: Finding, { cause, causeRule 
   }
   // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
   const { episode } = finding;
-  const needsFaults = episode === undefined || (episode.hasEnded && active.length > 0);
+  const needsFaults = episode === undefined || finding.precedesFaults || (episode.hasEnded && active.length > 0);
   if (needsFaults && faults.length > 0 && finding.operations.length > 0) {
     notes.push(['faults', active.join('\n') || describeNoFault(results, finding)]);
   }

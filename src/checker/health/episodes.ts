@@ -29,14 +29,16 @@ export function extractEpisodes(events: readonly Operation[]): EpisodeRecord[] {
 }
 
 /**
- * Returns the episode in or after which an anomaly showed. If that time is unknown, only a run with
- * a single episode has one.
+ * Returns the first episode in or after which an anomaly showed. `timesNs` ascend. If no time is
+ * known, only a run with a single episode has one.
  */
-export function episodeAt(events: readonly Operation[], shownNs: number | undefined): Finding['episode'] {
+export function episodeAt(events: readonly Operation[], timesNs: readonly number[]): Finding['episode'] {
+  const starts = events.filter((event) => isEventStart(event, 'episode'));
+  const shownNs = timesNs.find((timeNs) => timeNs >= (starts[0]?.time ?? 0));
   const isEarlier = (timeNs = 0): boolean => shownNs === undefined || timeNs <= shownNs;
-  const starts = events.filter((event) => isEventStart(event, 'episode') && isEarlier(event.time));
-  const episode = extractEpisodes(events).find(({ index }) => index === starts.at(-1)?.index);
-  if (episode === undefined || (shownNs === undefined && starts.length > 1)) {
+  const start = starts.findLast(({ time }) => isEarlier(time));
+  const episode = extractEpisodes(events).find(({ index }) => index === start?.index);
+  if (episode === undefined || (shownNs === undefined && (timesNs.length > 0 || starts.length > 1))) {
     return undefined;
   }
   const steps = episode.steps.filter(({ timeNs }) => isEarlier(timeNs));
