@@ -17,7 +17,7 @@ const subjectTexts = {
   hashicorp:
     "The mistakes are planted in a copy of HashiCorp's Go library, and of [our example server](../examples/rafts/hashicorp-raft). Each gets a plain `raft-chaos run` in Docker, and a second seed unless the first is invalid.",
   textbook:
-    'We wrote [this Raft](../examples/rafts/textbook) in JavaScript from the paper, and test it as a user would. Each mistake gets a default swarm, until a run is invalid or the CPU budget is spent.',
+    'We wrote [this Raft](../examples/rafts/textbook) in JavaScript from the Raft dissertation, and test it as a user would. Each mistake gets a default swarm, until a run is invalid or the CPU budget is spent.',
   'library-app':
     'The Raft library is unchanged, and the application misuses it. Each mistake gets a default swarm, until a run is invalid or the CPU budget is spent.',
 };
@@ -151,10 +151,10 @@ export function writeSubjectRow(path, subject, names, row) {
   );
 }
 
-export function subjectRowOf({ name, traces = '', summary, trials }) {
+export function subjectRowOf({ name, traces = '', summary, like, trials }) {
   const { verdict, anomaly, scenario, cause = '' } = trials.at(-1);
   const find = verdict === 'invalid' ? [`${anomaly} (${scenario})`, cause] : ['', ''];
-  const texts = [summary, trials.map(describeTrial).join('; '), ...find];
+  const texts = [summary + reportLinkOf(like), trials.map(describeTrial).join('; '), ...find];
   return lineOf([`\`${name}\``, traces, ...texts.map((text) => text.replaceAll('<', '&lt;'))]);
 }
 
@@ -196,8 +196,11 @@ function lineOf(cells) {
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
 }
 
+function reportLinkOf(like) {
+  return like === undefined ? '' : ` ([report](https://github.com/${like.replace('#', '/issues/')}))`;
+}
+
 function rowOf({ name, what, like, tallies }) {
-  const report = like === undefined ? '' : ` ([report](https://github.com/${like.replace('#', '/issues/')}))`;
   const sum = (field) => tallies.reduce((total, tally) => total + tally[field], 0);
   const costs = (format) => tallies.map((tally) => (tally.finds.length > 0 ? format(tally) : `> ${format(tally)}`));
   const finds = tallies.flatMap((tally) => tally.finds);
@@ -205,7 +208,7 @@ function rowOf({ name, what, like, tallies }) {
 
   const cells = [
     `\`${name}\``,
-    what + report,
+    what + reportLinkOf(like),
     `${sum('reached')} of ${sum('runs')}`,
     `${finds.length} of ${tallies.length}`,
     costs(({ events }) => events.toLocaleString('en-US')).join(' / '),

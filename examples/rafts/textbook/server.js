@@ -9,9 +9,8 @@ const { NODE_NAME: self, NODES, PORT, TRACES } = process.env;
 const folder = '/data';
 const peerPort = 7000;
 /** TCP can take long to recover from a partition, so a silent peer gets a new connection. */
-const maxSilenceMs = 1000;
+const maxSilenceMs = 3000;
 
-const boot = Date.now();
 const links = new Map();
 const trace = TRACES === 'yes' ? openTrace() : undefined;
 const raft = new Raft({ self, nodes: NODES.split(','), send, folder, trace });
@@ -59,15 +58,21 @@ function serveClient(request, response) {
     case 'status':
       return respond(raft.status());
     case 'broadcast':
-      return raft.propose({ type: 'broadcast', message: argument }, respond);
+      return raft.propose({ message: argument }, respond);
     case 'deliveries':
-      return respond({ boot, messages: raft.state.messages.slice(Number(argument) - 1) });
+      return respond({ boot: raft.boot, messages: raft.state.list.slice(Number(argument) - 1) });
     case 'end':
-      return raft.read(({ messages }) => messages.length, respond);
+      return raft.read(({ list }) => list.length, respond);
     case 'write':
-      return raft.propose({ type: 'write', key: argument, value: Number(value) }, respond);
+      return raft.propose({ write: { key: argument, value: Number(value) } }, respond);
     case 'read':
-      return raft.read(({ registers }) => registers[argument] ?? null, respond);
+      return raft.read(({ registers }) => registers?.[argument] ?? null, respond);
+    case 'snapshot':
+      return raft.takeSnapshot(0, respond);
+    case 'transfer':
+      return raft.transferTo(argument, respond);
+    case 'members':
+      return raft.changeMembers(JSON.parse(decodeURIComponent(argument)), respond);
     default:
       return response.writeHead(404).end();
   }

@@ -1,23 +1,31 @@
-// The replicated state is a list of messages and a map of registers.
+// The replicated state is a `list` of messages and, from the first write on, a map of `registers`.
+// A command is `{ message }`, `{ write: { key, value } }` or `{ cas: { key, from, to } }`.
 
-export const initialState = { messages: [], registers: {} };
+export const initialState = { list: [] };
 
-/** Changes the state, and returns the result for the client. */
-export function applyCommand({ messages, registers }, command) {
-  switch (command.type) {
-    case 'broadcast':
-      messages.push(command.message);
-      return messages.length;
-    case 'write':
-      registers[command.key] = command.value;
-      return null;
-    case 'cas':
-      if (registers[command.key] !== command.from) {
-        return command.key in registers ? 'differs' : 'absent';
-      }
-      registers[command.key] = command.to;
-      return null;
-    case 'no-op':
-      return null;
+export function copyState({ list, registers }) {
+  return { list: [...list], registers: registers && { ...registers } };
+}
+
+/** Returns the result for the client. No-ops and configurations change nothing. */
+export function applyCommand(state, { message, write, cas }) {
+  if (message !== undefined) {
+    state.list.push(message);
+    return state.list.length;
   }
+  if (write !== undefined) {
+    state.registers ??= {};
+    state.registers[write.key] = write.value;
+  } else if (cas !== undefined) {
+    const value = state.registers?.[cas.key];
+    if (value !== cas.from) {
+      return value === undefined ? 'absent' : 'differs';
+    }
+    state.registers[cas.key] = cas.to;
+  }
+  return null;
+}
+
+export function describeCommand({ message, write, cas }) {
+  return message ?? JSON.stringify(write ?? cas);
 }

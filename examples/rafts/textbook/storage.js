@@ -1,29 +1,49 @@
-// Keeps Raft's persistent state: the term, the vote, the latest snapshot, and the log after it.
-// Each change is a JSON line in a write-ahead log, and is durable when its method returns.
+// Keeps Raft's persistent state in two files: the latest snapshot, and a write-ahead log of JSON
+// lines with the term, the vote and the entries. Votes are synced at once, and entries in the
+// background, in groups. A snapshot is durable before the log loses the entries that it covers.
 
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, fsync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from 'node:fs';
 
 export class Storage {
   term = 0;
   votedFor = null;
-  /** Has the state machine's `data`, and the `index` and `term` of the last entry in it. */
+  /** Has the `index` and `term` of its last entry, and the `config` and the state at that entry. */
   snapshot;
+  /** The entry before the log. The snapshot may cover a few more. */
+  base = { index: 0, term: 0 };
+  durableIndex;
 
   #entries = [];
   #folder;
   #file;
+  #onDurable;
+  /** The sync in progress, with its `file` and the last `index` that it covers. */
+  #syncing = null;
+  #needsAnotherSync = false;
 
-  /** Recovers the state from `folder`. If that is undefined, nothing is read or written. */
-  constructor(folder, initialData) {
+  /** Recovers the state from `folder`. Calls `onDurable(index)` after each sync of entries. */
+  constructor(folder, firstSnapshot, onDurable) {
     this.#folder = folder;
-    this.snapshot = { index: 0, term: 0, data: initialData };
-    if (folder !== undefined) {
-      this.#recover();
+    this.#onDurable = onDurable;
+    this.snapshot = readRecords(`${folder}/snapshot`)[0] ?? firstSnapshot;
+    for (const record of readRecords(`${folder}/wal`)) {
+      this.#apply(record);
     }
+    if (this.base.index > this.snapshot.index) {
+      throw new Error('entries are missing after the snapshot');
+    }
+
+    // The node may have crashed after storing a leader's snapshot, and before discarding its log.
+    if (!this.has(this.snapshot)) {
+      this.#apply({ base: idOf(this.snapshot) });
+    }
+    // New records must not follow a torn one.
+    this.compact(this.snapshot.index);
+    this.durableIndex = this.lastIndex;
   }
 
   get lastIndex() {
-    return this.snapshot.index + this.#entries.length;
+    return this.base.index + this.#entries.length;
   }
 
   get lastTerm() {
@@ -31,59 +51,151 @@ export class Storage {
   }
 
   entryAt(index) {
-    return this.#entries[index - this.snapshot.index - 1];
+    return this.#entries[index - this.base.index - 1];
   }
 
-  /** Returns undefined before the snapshot's index, and after the end of the log. */
+  /** Returns undefined before the base, and after the end of the log. */
   termAt(index) {
-    return index === this.snapshot.index ? this.snapshot.term : this.entryAt(index)?.term;
+    return index === this.base.index ? this.base.term : this.entryAt(index)?.term;
+  }
+
+  has({ index, term }) {
+    return this.termAt(index) === term;
   }
 
   entriesAfter(index, maxCount = Number.POSITIVE_INFINITY) {
-    const start = index - this.snapshot.index;
+    const start = index - this.base.index;
     return this.#entries.slice(start, start + maxCount);
   }
 
-  /** Returns `[index, term]` for the snapshot, and for the first entry of each later term. */
+  /** Returns the latest configuration up to `lastIndex`, or else that of the snapshot. */
+  configAt(lastIndex) {
+    for (let index = lastIndex; index > this.snapshot.index; index--) {
+      const { members } = this.entryAt(index);
+      if (members !== undefined) {
+        return { index, members };
+      }
+    }
+    return this.snapshot.config;
+  }
+
+  /** Returns `[index, term]` for the base, and for the first entry of each later term. */
   termChanges() {
-    return [this.snapshot, ...this.#entries]
-      .map(({ term }, offset) => [this.snapshot.index + offset, term])
+    return [this.base, ...this.#entries]
+      .map(({ term }, offset) => [this.base.index + offset, term])
       .filter(([index, term]) => term !== this.termAt(index - 1));
   }
 
   saveVote(term, votedFor) {
-    this.#save({ term, votedFor });
+    this.#write({ term, votedFor });
+    fsyncSync(this.#file);
   }
 
   /** Replaces the log from the index `from` on. */
   saveEntries(from, entries) {
-    this.#save({ from, entries });
+    this.durableIndex = Math.min(this.durableIndex, from - 1);
+    this.#limitSyncTo(from - 1);
+    this.#write({ from, entries });
+    this.#sync();
   }
 
-  /** Keeps the entries after the snapshot, unless the log conflicts with it. */
-  saveSnapshot(snapshot) {
-    this.#entries = this.termAt(snapshot.index) === snapshot.term ? this.entriesAfter(snapshot.index) : [];
+  /** Writes this node's snapshot in the background. Tells `done` whether it is now the latest. */
+  buildSnapshot(snapshot, done) {
+    const file = this.#create('snapshot.built', snapshot);
+    fsync(file, (error) => {
+      if (error) {
+        throw error;
+      }
+      closeSync(file);
+      // A leader's snapshot may have been installed meanwhile.
+      const isLatest = snapshot.index > this.snapshot.index;
+      if (isLatest) {
+        this.#rename('snapshot.built', 'snapshot');
+        this.snapshot = snapshot;
+      }
+      done(isLatest);
+    });
+  }
+
+  /** Stores a leader's snapshot. Keeps the log only if that has the snapshot's last entry. */
+  installSnapshot(snapshot) {
+    const file = this.#create('snapshot.received', snapshot);
+    fsyncSync(file);
+    closeSync(file);
+    this.#rename('snapshot.received', 'snapshot');
     this.snapshot = snapshot;
-    if (this.#folder !== undefined) {
-      closeSync(this.#file);
-      this.#rewrite();
+    if (this.has(snapshot)) {
+      this.durableIndex = Math.max(this.durableIndex, snapshot.index);
+      return;
     }
+
+    this.durableIndex = snapshot.index;
+    this.#limitSyncTo(0);
+    this.#write({ base: idOf(snapshot) });
+    this.#sync();
   }
 
-  #save(record) {
+  /** Drops the entries up to `index`, by atomically replacing the write-ahead log. */
+  compact(index) {
+    if (index < this.base.index) {
+      return;
+    }
+    const { term, votedFor } = this;
+    const base = { index, term: this.termAt(index) };
+    const record = { term, votedFor, base, from: index + 1, entries: this.entriesAfter(index) };
     this.#apply(record);
-    if (this.#folder !== undefined) {
-      writeSync(this.#file, `${JSON.stringify(record)}\n`);
-      fsyncSync(this.#file);
+
+    // A sync in progress closes its file when it ends.
+    if (this.#file !== undefined && this.#file !== this.#syncing?.file) {
+      closeSync(this.#file);
+    }
+    this.#file = this.#create('wal.new', record);
+    fsyncSync(this.#file);
+    this.#rename('wal.new', 'wal');
+  }
+
+  #sync() {
+    this.#needsAnotherSync = this.#syncing !== null;
+    if (this.#needsAnotherSync) {
+      return;
+    }
+    const sync = { file: this.#file, index: this.lastIndex };
+    this.#syncing = sync;
+    fsync(sync.file, (error) => {
+      if (error) {
+        throw error;
+      }
+      if (sync.file !== this.#file) {
+        closeSync(sync.file);
+      }
+      this.#syncing = null;
+      this.durableIndex = Math.max(this.durableIndex, sync.index);
+      if (this.#needsAnotherSync) {
+        this.#sync();
+      }
+      this.#onDurable(sync.index);
+    });
+  }
+
+  /** A sync in progress does not cover the entries that are about to be written after `index`. */
+  #limitSyncTo(index) {
+    if (this.#syncing !== null) {
+      this.#syncing.index = Math.min(this.#syncing.index, index);
     }
   }
 
-  #apply({ snapshot, from, entries, term, votedFor }) {
-    if (snapshot !== undefined) {
-      this.snapshot = snapshot;
+  #write(record) {
+    this.#apply(record);
+    writeSync(this.#file, `${JSON.stringify(record)}\n`);
+  }
+
+  #apply({ base, from, entries, term, votedFor }) {
+    if (base !== undefined) {
+      this.base = base;
+      this.#entries = [];
     }
     if (entries !== undefined) {
-      this.#entries.splice(from - this.snapshot.index - 1, this.#entries.length, ...entries);
+      this.#entries.splice(from - this.base.index - 1, this.#entries.length, ...entries);
     }
     if (term !== undefined) {
       this.term = term;
@@ -91,28 +203,23 @@ export class Storage {
     }
   }
 
-  #recover() {
-    for (const record of readRecords(`${this.#folder}/wal`)) {
-      this.#apply(record);
-    }
-    // New records must not follow a torn one.
-    this.#rewrite();
+  #create(name, record) {
+    const file = openSync(`${this.#folder}/${name}`, 'w');
+    writeSync(file, `${JSON.stringify(record)}\n`);
+    return file;
   }
 
-  /** Atomically replaces the write-ahead log by one that has the whole state in a single record. */
-  #rewrite() {
-    const { snapshot, term, votedFor } = this;
-    const wholeState = { snapshot, term, votedFor, from: snapshot.index + 1, entries: this.#entries };
-    this.#file = openSync(`${this.#folder}/wal.new`, 'w');
-    writeSync(this.#file, `${JSON.stringify(wholeState)}\n`);
-    fsyncSync(this.#file);
-    renameSync(`${this.#folder}/wal.new`, `${this.#folder}/wal`);
-
-    // A rename is durable only once its folder is synced.
+  /** A rename is durable only once its folder is synced. */
+  #rename(from, to) {
+    renameSync(`${this.#folder}/${from}`, `${this.#folder}/${to}`);
     const folder = openSync(this.#folder, 'r');
     fsyncSync(folder);
     closeSync(folder);
   }
+}
+
+function idOf({ index, term }) {
+  return { index, term };
 }
 
 function readRecords(path) {
