@@ -11,6 +11,18 @@ const probeMethod = `#probe(kind, fields) {
     console.log('probe', JSON.stringify({ kind, wallMs: Date.now(), ...state, ...fields }));
   }`;
 
+/**
+ * Short timeouts and frequent snapshots let short runs suffice. Pre-vote and check-quorum are off,
+ * because they avert the votes and the deposed leaders that the probe looks for.
+ */
+const settings = [
+  ['minElectionTimeoutMs = 600', 'minElectionTimeoutMs = 300'],
+  ['heartbeatIntervalMs = 150', 'heartbeatIntervalMs = 75'],
+  ['entriesPerSnapshot = 100', 'entriesPerSnapshot = 30'],
+  ["this.#campaign('pre-candidate')", "this.#campaign('candidate')"],
+  ['!this.#hasMajority(isAlive)', 'false'],
+];
+
 /** Each pair has a text of raft.js, and the code to insert after it. */
 const insertions = [
   ['export class Raft {', probeMethod],
@@ -24,13 +36,13 @@ const insertions = [
   ['propose(command, done) {', "this.#probe('request');"],
   ['read(query, done) {', "this.#probe('request');"],
   ['this.#storage.saveEntries(index, entries);', "this.#probe('append');"],
-  ['this.#saveSnapshot(snapshot, { installed: true });', "this.#probe('install', { sender: this.#leader });"],
+  ['this.#storage.installSnapshot(snapshot);', "this.#probe('install', { sender: this.#leader });"],
   [
-    'this.#isReplicated(index)) {',
-    `this.#probe('commit', {
+    'this.#storage.termAt(index) === this.#term) {',
+    `if (index > this.#commitIndex) this.#probe('commit', {
       index,
       firstTerm: this.#storage.termAt(this.#commitIndex + 1),
-      replicas: [this.#self, ...this.#peers.filter((peer) => this.#progress.get(peer).matchIndex >= index)],
+      replicas: this.#voters.filter((id) => this.#matchIndexOf(id) >= index),
     });`,
   ],
 ];
@@ -62,19 +74,19 @@ const partitionCases = {
       during('asked').some(
         (voter) =>
           voter.request.lastTerm <= voter.lastTerm &&
-          voter.request.lastIndex < voter.lastIndex &&
-          before(voter, 'commit').at(-1).index > voter.request.lastIndex,
+          voter.request.index < voter.lastIndex &&
+          before(voter, 'commit').at(-1).index > voter.request.index,
       ),
   },
   'outdated-candidate': {
     mistake: inRaft(
       'vote-prefers-length',
-      'const isUpToDate = ',
-      'const isUpToDate = request.lastIndex > lastIndex || ',
+      'return request.lastTerm',
+      'return request.index > lastIndex || request.lastTerm',
     ),
     arose: ({ during }) =>
       during('asked').some(
-        ({ request, lastTerm, lastIndex }) => request.lastTerm < lastTerm && request.lastIndex > lastIndex,
+        ({ request, lastTerm, lastIndex }) => request.lastTerm < lastTerm && request.index > lastIndex,
       ),
   },
   'deposed-leader': {
@@ -83,7 +95,7 @@ const partitionCases = {
       during('request').some((old) => old.role === 'leader' && before(old, 'commit').at(-1).term > old.term),
   },
   'bare-majority': {
-    mistake: inRaft('vote-ignores-log', ' && isUpToDate', ''),
+    mistake: inRaft('vote-ignores-log', 'return request.lastTerm', 'return true || request.lastTerm'),
     arose: ({ during, before }) =>
       during('elected').some((leader) => {
         // Events of its own term may fall into the millisecond of its election.
@@ -113,8 +125,8 @@ const partitionCases = {
   'interrupted-catch-up': {
     mistake: inRaft(
       'install-keeps-state',
-      'this.#restoreSnapshot();\n    }',
-      'this.#commitIndex = snapshot.index;\n    }',
+      'this.#restoreSnapshot();\n    //',
+      'this.#commitIndex = snapshot.index;\n    //',
     ),
     arose: ({ during, faults }) =>
       during('install').some(
@@ -147,11 +159,7 @@ const pauseCases = {
       ),
   },
   'interrupted-election': {
-    mistake: inRaft(
-      'counts-late-votes',
-      "this.#role !== 'candidate' || term !== this.#term",
-      "this.#role === 'leader'",
-    ),
+    mistake: inRaft('counts-late-votes', "this.#role === 'candidate' && term === this.#term", '!this.#isLeader'),
     arose: (attempt) => stateInElection(attempt)?.role === 'candidate',
   },
 };
@@ -172,17 +180,17 @@ const killCases = {
 
 export const probedCases = { partition: partitionCases, pause: pauseCases, kill: killCases };
 
-/**
- * Like `plant`, but every copy has the probe. So that short runs suffice, nodes take snapshots more
- * often, and the system states its election timeout.
- */
+/** Like `plant`, but with the probe and the `settings`. The system states its election timeout. */
 export function plantProbed(folder, variants) {
   const system = plant(folder, variants);
   const tuning = 'tuning: { timing: () => ({ electionTimeoutMs: [300, 600], heartbeatIntervalMs: 75 }) },';
   edit(system, { from: '...example,', to: `...example, ${tuning}` });
   for (const name of ['none', ...variants.map((variant) => variant.name)]) {
     const file = join(folder, name, 'raft.js');
-    edit(file, { from: 'entriesPerSnapshot = 100', to: 'entriesPerSnapshot = 30' });
+    edit(join(folder, name, 'server.js'), { from: 'maxSilenceMs = 3000', to: 'maxSilenceMs = 1000' });
+    for (const [from, to] of settings) {
+      edit(file, { from, to });
+    }
     for (const [from, code] of insertions) {
       edit(file, { from, to: `${from}\n${code}` });
     }

@@ -13,8 +13,8 @@ const { plantProbed, probedCases, probeRun } = await import(probeUrl.href);
 const ignoresOldTerms = {
   name: 'ignores-old-terms',
   file: 'raft.js',
-  from: 'switch (message.type) {',
-  to: 'if (message.term < this.#term) return;\nswitch (message.type) {',
+  from: 'switch (message.kind) {',
+  to: 'if (message.term < this.#term) return;\nswitch (message.kind) {',
 };
 
 /** Resolves to the attempts at `outdated-candidate` on three nodes of the textbook Raft. */
@@ -47,7 +47,7 @@ it('does not count the election of a candidate whose log is as long as those of 
     // After the first wrong election, the voters acknowledge entries that they do not store.
     const { mistake } = probedCases.kill['lagging-candidate'];
     const { system } = await loadCode({ system: plantProbed(folder, [mistake]) });
-    const load = { timeLimitMs: 10_000, rate: 40, concurrency: { perNode: 6 } };
+    const load = { timeLimitMs: 16_000, rate: 40, concurrency: { perNode: 6 } };
     const systemOptions = { mistake: mistake.name, traces: 'no' };
     const nemeses = ['kill:case=lagging-candidate'];
     const spec = specOf({ ...load, backend: 'sim', finalRestart: 'all', system, nemeses, systemOptions }, 1);
