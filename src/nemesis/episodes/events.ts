@@ -72,7 +72,7 @@ const triggerEvents: Readonly<Partial<Record<DenseTriggerKind, NodeEvent>>> = {
   'catch-up': ['transfers a part of a snapshot', 'catch-up'],
   install: ['installs a snapshot', 'catch-up'],
   truncation: ['truncates its log', 'catch-up'],
-  'config-change': ['changes its members'],
+  'config-change': ['changes its members', 'catch-up'],
 };
 
 /** The line has the format of docs/reference/raft-traces.md. The trace check reports a bad one. */
@@ -127,7 +127,7 @@ const statusEvents: readonly (readonly [keyof ReportedStatus, NodeEvent])[] = [
   ['isCandidate', ['reports a new role', 'election']],
   ['term', ['reports a new term', 'election']],
   ['leader', ['reports a change of leader', 'election']],
-  ['members', ['reports new members']],
+  ['members', ['reports new members', 'catch-up']],
 ];
 
 function describeChange(before: ReportedStatus, current: ReportedStatus): NodeEvent | undefined {

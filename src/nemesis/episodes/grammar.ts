@@ -12,7 +12,7 @@
 // for that bug. In the lists below, an entry is repeated to make it more likely.
 
 import type { Random } from '../../base/random.ts';
-import type { Episode, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
+import type { Episode, EventTopic, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
 import { isAbsence, isFaultStep } from './steps.ts';
 
 /** What the episodes of a run are made of. */
@@ -39,8 +39,9 @@ const absences: Kinds = [...times(14, 'isolate'), ...crashes, ...times(3, 'pause
 const slowdowns: Kinds = ['slow-links', 'slow-links', 'slow-disk'];
 const requests: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter', 'action', 'action', 'transfer'];
 const changes: Kinds = [...requests, 'restore-members', 'write'];
-const strikes: Kinds = [...crashes, ...times(2, 'isolate', 'pause', ...requests), 'reset-connections', 'write'];
+const strikes: Kinds = [...crashes, ...times(3, 'isolate', 'pause'), 'reset-connections', 'write'];
 const anyNode: Targets = ['focus', 'focus', 'leader', 'other'];
+const mostlyFocus: Targets = ['focus', 'focus', 'focus', ...anyNode];
 
 const progress: StepWait = { for: 'progress' };
 
@@ -58,9 +59,9 @@ function leave(draw: StepDrawer): Step[] {
   const wait = draw.pick([undefined, draw.moment(), progress]);
   return [
     ...draw.some(0, 1, () => draw.step(changes, anyNode)),
-    ...draw.maybe(0.4, () => draw.step(slowdowns, anyNode)),
+    ...draw.maybe(0.25, () => draw.step(slowdowns, anyNode)),
     ...draw.firstOf(
-      draw.maybe(0.1, () => draw.crashInside()),
+      draw.maybe(0.06, () => draw.crashInside()),
       draw.step([...absences, ...partialCuts, ...times(4, 'replace')], ['focus'], wait),
     ),
     // A leader that is cut off does not know it yet, and begins work that it cannot finish.
@@ -70,34 +71,48 @@ function leave(draw: StepDrawer): Step[] {
 }
 
 function change(draw: StepDrawer): Step[] {
-  const restart = () => draw.briefly(draw.step(crashes, ['leader', 'other'], progress));
-  return [
-    ...draw.some(1, 4, () => draw.firstOf(draw.maybe(0.1, restart), draw.step(changes, anyNode, progress))),
-    ...draw.maybe(0.3, () => draw.step(['restore-members'], ['all'], progress)),
-    // Without an action, only writes can make the others compact the entries that the focus lacks.
-    ...draw.maybe(draw.has('action') ? 0.05 : 0.4, () => draw.step(['fill-log'], ['all'], progress)),
-    ...draw.maybe(0.6, () => draw.step(['silence'], ['all'], progress)),
+  const next = (kinds: Kinds, targets: Targets = ['all']) => draw.step(kinds, targets, progress);
+  const restart = () => draw.briefly(next(crashes, ['leader', 'other']));
+  // Without an action, only writes can make the others compact the entries that the focus lacks.
+  const compaction = () => [
+    ...next(draw.has('action') ? [...times(24, 'write'), 'fill-log'] : ['write', 'fill-log']),
+    ...draw.maybe(0.8, () => next(['silence'])),
     // After a short absence, the focus catches up from what is buffered in its old connections.
-    ...draw.maybe(0.8, () => draw.step(['action'], ['leader'], draw.pick([progress, draw.longTime()]))),
+    ...draw.step(['action'], ['leader'], draw.pick([progress, draw.longTime()])),
+  ];
+  return [
+    ...draw.some(0, 3, () => draw.firstOf(draw.maybe(0.1, restart), next(changes, mostlyFocus))),
+    // Nobody helps a node that is no longer a member to catch up.
+    ...draw.maybe(0.8, () => next(['restore-members'])),
+    ...draw.firstOf(draw.maybe(0.65, compaction), next(['silence', 'write'])),
   ];
 }
 
+/** The focus returns to a leader that brings it up to date, or to a cluster that needs its vote. */
 function comeBack(draw: StepDrawer): Step[] {
-  const strike = () => {
-    const steps = draw.firstOf(
-      draw.maybe(0.2, () => draw.crashInside()),
-      draw.step(strikes, ['focus', ...anyNode], draw.event()),
+  const loss = draw.maybe(0.3, () =>
+    draw.step(absences, ['leader-side', 'leader-side', 'leader-side', 'followers'], progress),
+  );
+  const event = () => draw.event(loss.length > 0 ? 'election' : 'catch-up');
+  const fault = () =>
+    draw.briefly(
+      draw.firstOf(
+        draw.maybe(0.35, () => draw.crashInside()),
+        draw.step(strikes, anyNode, event()),
+      ),
     );
-    return draw.briefly(steps);
-  };
+  // Requests go first, because a fault ends the work that they are meant to overlap with.
+  const first = draw.some(loss.length > 0 ? 0 : 1, 2, () =>
+    draw.maybe(0.8, () => draw.step(requests, mostlyFocus, event())),
+  );
   return [
-    ...draw.pick([
-      [],
-      ...times(2, draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
-      draw.step(absences, ['leader', 'leader-side', 'leader-side', 'followers'], progress),
-    ]),
-    ...draw.step(['return'], ['focus'], draw.pick([draw.moment(), progress])),
-    ...draw.some(1, 3, strike),
+    ...draw.firstOf(
+      loss,
+      draw.maybe(0.5, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
+    ),
+    ...draw.step(['return'], ['focus'], loss.length > 0 ? draw.moment() : progress),
+    ...first,
+    ...(first.length === 0 ? draw.some(1, 3, fault) : draw.maybe(0.5, fault)),
   ];
 }
 
@@ -173,10 +188,10 @@ class StepDrawer {
   }
 
   /** A status changes less often than the protocol takes a step. Time covers what lies between. */
-  event(): StepWait {
-    const topic = this.pick([{}, { topic: 'election' }, ...times(2, { topic: 'catch-up' })] as const);
+  event(likelyTopic?: EventTopic): StepWait {
+    const topic = likelyTopic !== undefined && this.fraction() < 0.75 ? { topic: likelyTopic } : {};
     return this.#vocabulary.seesProtocol
-      ? { for: 'event', ...topic, nth: this.#skewed(5), delayMs: this.pick([0, 0, this.#shortMs(0.1)]) }
+      ? { for: 'event', ...topic, nth: this.#skewed(4), delayMs: this.pick([0, 0, this.#shortMs(0.1)]) }
       : this.pick([this.moment(), ...times(2, { for: 'event', nth: this.#skewed(2), delayMs: this.#shortMs(0.3) })]);
   }
 

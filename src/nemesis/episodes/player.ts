@@ -368,8 +368,9 @@ export class EpisodePlayer {
 
   async #awaitWrite(): Promise<boolean> {
     const countWrites = this.#writeCounter();
-    this.#setSilent(false);
-    return this.#until(() => countWrites() > 0, this.#livenessTimeoutMs());
+    const hasWritten = () => countWrites() > 0;
+    const isQuick = await this.#atFullRate(() => this.#until(hasWritten, this.#timeoutMs('injection')));
+    return isQuick || this.#until(hasWritten, this.#livenessTimeoutMs());
   }
 
   /**
