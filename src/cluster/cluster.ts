@@ -474,6 +474,8 @@ export interface Cluster {
 
   /** Calls the listener once for each node exit that is not explained by a fault. */
   onCrash(listener: (crash: NodeCrash) => void): void;
+  /** Restarts a node that exits by itself while `mayRestart` holds, as a supervisor would. */
+  supervise(mayRestart: (node: string) => boolean): void;
 
   /**
    * Returns the connections that the nodes opened recently, including those to machines outside the

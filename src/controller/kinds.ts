@@ -3,10 +3,14 @@
 
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../checker/health/recorded-run.ts';
+import { drawEpisode } from '../nemesis/episodes/grammar.ts';
+import type { Scenario } from '../planning/scenario.ts';
 import { services } from '../services/services.ts';
 import type { SystemDefinition } from '../system/definition.ts';
+import { dependenciesOf } from '../system/dependencies.ts';
 import type { SystemKind } from '../system/kind.ts';
 import type { Run } from './run-state.ts';
+import { episodesPerRun, maxEpisodeMs } from './scenarios/episodes.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 interface KindRules {
@@ -20,7 +24,12 @@ interface KindRules {
   mayComeFromLoad(failure: FailedRequest): boolean;
   /** Times the faults of the standard scenario. If it returns null, they overlap. */
   readonly planStandard?: typeof services.rules.planStandard;
-  /** Starts to record the events that `check` needs. */
+  /** Replaces the scenario for `--episodes`. Unlike that one, it needs no spare replica. */
+  readonly episodeScenario?: Scenario;
+  readonly drawEpisode: typeof services.rules.drawEpisode;
+  /** The default time limit of a run, for each episode. */
+  readonly maxEpisodeMs: number;
+  /** Starts to watch the nodes' exits, and to record the events that `check` needs. */
   watch?(run: Run): void;
   /**
    * The phase before the final restart. If it stops nodes, `resume` starts them again. Both resolve
@@ -39,6 +48,12 @@ const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
     failsOver: () => true,
     closingBatchSize: Infinity,
     mayComeFromLoad: () => true,
+    // In the last episode of a default run, a dependency leaves instead of a replica.
+    drawEpisode: (random, vocabulary, nth, cluster) =>
+      nth % episodesPerRun === 0 && dependenciesOf(cluster.system).size > 0
+        ? services.rules.drawEpisode(random, vocabulary, nth, cluster)
+        : drawEpisode(random, vocabulary),
+    maxEpisodeMs,
     finalPhase: services.commonRules.awaitPendingWork,
   },
   service: services.rules,

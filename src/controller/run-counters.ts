@@ -1,5 +1,5 @@
 import { faultTitle } from '../checker/health/faults.ts';
-import { isEventStart } from '../history/events.ts';
+import { isEventEnd, isEventStart } from '../history/events.ts';
 import type { NewOperation } from '../history/operation.ts';
 import { FaultMonitor } from './monitors/fault-monitor.ts';
 
@@ -15,6 +15,8 @@ export class RunCounters {
   lastError = '';
   /** How many episodes have begun. */
   episodes = 0;
+  /** The nodes that have crashed, and were restarted as by a supervisor. */
+  readonly supervisedNodes = new Set<string>();
   readonly #counts = { ok: 0, fail: 0, info: 0 };
   readonly #faults = new FaultMonitor();
 
@@ -44,5 +46,12 @@ export class RunCounters {
 
     this.episodes += Number(isEventStart(operation, 'episode'));
     this.#faults.observe(operation);
+    if (
+      isEventEnd(operation, 'node-crash') &&
+      operation.value.restart !== undefined &&
+      operation.value.cause === 'itself'
+    ) {
+      this.supervisedNodes.add(operation.value.node);
+    }
   }
 }

@@ -22,6 +22,8 @@ export const faultSteps = [
   'slow-links',
   'slow-disk',
   'reset-connections',
+  'refuse',
+  'deploy',
   'toggle-member',
   'toggle-voter',
   'restore-members',
@@ -73,8 +75,9 @@ const step = v.object({
   /**
    * `other` is a node that is neither the focus nor the leader. `followers` is the largest minority
    * of such nodes, and `leader-side` is one that includes the leader. `all` omits absent nodes.
+   * `one` is any present node.
    */
-  target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'all']),
+  target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'one', 'all', 'workers']),
   /** Chooses among equal nodes, and among the system's actions. */
   choice: fraction,
   /** Scales a delay, or a number of writes. */
@@ -85,7 +88,8 @@ const step = v.object({
 export type Step = ValueOf<typeof step>;
 
 export const episodeSchema = v.object({
-  focus: v.picklist(['leader', 'follower']),
+  /** An `instance` is a node of a service. */
+  focus: v.picklist(['leader', 'follower', 'dependency', 'instance']),
   /** Chooses among the nodes that could be the focus. */
   choice: fraction,
   /**

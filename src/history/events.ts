@@ -133,7 +133,10 @@ export function isEventStart(operation: NewOperation, name: EventName): boolean 
 }
 
 /** Whether an operation is the end of the event `name`, and its value has the right type. */
-export function isEventEnd<Name extends EventName>(operation: Operation, name: Name): operation is HarnessEvent<Name> {
+export function isEventEnd<Name extends EventName>(
+  operation: NewOperation,
+  name: Name,
+): operation is HarnessEvent<Name> {
   return isEvent(operation, name) && operation.type === 'info' && v.is(eventSchemas[name], operation.value);
 }
 

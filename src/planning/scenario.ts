@@ -18,7 +18,7 @@ export interface Scenario {
   /** The scenario applies only if all of these hold. */
   readonly needs?: readonly Need[];
   /** How often seeds select this scenario, relative to the others. The default is 1. */
-  readonly weight?: number;
+  readonly weight?: number | ((context: ScenarioContext) => number);
   /** Whether it has many short faults, and so should get a small cluster and short timeouts. */
   readonly isDense?: true;
   /** Returns the system options that this scenario fixes, so that a swarm does not vary them. */
@@ -61,6 +61,10 @@ export interface ScenarioRun extends ScenarioContext {
    * scenario uses it to plan different faults each time that it comes up.
    */
   readonly repetition: number;
+  /**
+   * How often the scenario has come up before. Unlike `repetition`, it also grows within a cycle.
+   */
+  readonly turn: number;
 }
 
 /** A number of clients: `10`, or `2n` for two per node. */

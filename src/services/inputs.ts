@@ -3,7 +3,9 @@
 
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { FaultDeclaration } from '../history/fault-events.ts';
 import type { RecordOperation } from '../history/operation.ts';
+import type { CallOutcome } from '../history/operation-traits.ts';
 
 /** The part of a `RunSpec` that services use. Its fields are documented there. */
 export interface ServiceSpec {
@@ -21,11 +23,15 @@ export interface ServiceSpec {
   };
 }
 
-/** The part of a `Run` that the final phases of services use. */
+/** The part of a `Run` that services use. */
 export interface LiveRun {
   readonly options: ServiceSpec;
   readonly cluster: Cluster;
   readonly interrupt: Interrupt;
   readonly record: RecordOperation;
+  readonly faults: { readonly active: ReadonlyMap<string, FaultDeclaration> };
+  readonly calls: {
+    readonly observers: { onCompletion(call: { node: string; outcome: CallOutcome; endNs: number }): void }[];
+  };
   readonly context: { onPhase(phase: 'quiet time'): void };
 }

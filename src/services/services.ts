@@ -6,12 +6,16 @@ import type { SystemDefinition } from '../system/definition.ts';
 import { checkService } from './checks/check-service.ts';
 import { mayBeTimeout } from './checks/errors.ts';
 import { checkHangs } from './checks/hangs.ts';
+import { superviseStarts } from './failed-starts.ts';
+import type { LiveRun } from './inputs.ts';
 import { optionalOutageRow } from './optional-outage.ts';
 import { awaitPendingWork, hangTimeoutMsOf } from './phases/hangs.ts';
 import { drainAndShutDown, recordShutdowns } from './phases/shutdown.ts';
 import { withDependencyFaults } from './scenarios/dependency-faults.ts';
+import { drawOutage } from './scenarios/grammar.ts';
 import { oneAtATime } from './scenarios/one-at-a-time.ts';
-import { scenarios } from './scenarios/table.ts';
+import { maxEpisodeMs } from './scenarios/plans.ts';
+import { episodeScenario, scenarios } from './scenarios/table.ts';
 import { validateNemesis } from './validate-nemesis.ts';
 
 export const services = {
@@ -31,7 +35,13 @@ export const services = {
     // Load does not make a correct service return an immediate 5xx response, or lose a connection.
     mayComeFromLoad: (failure: FailedRequest) => failure.kind === 'other' || mayBeTimeout(failure),
     planStandard: oneAtATime,
-    watch: recordShutdowns,
+    episodeScenario,
+    drawEpisode: drawOutage,
+    maxEpisodeMs,
+    watch: (run: LiveRun) => {
+      recordShutdowns(run);
+      superviseStarts(run);
+    },
     finalPhase: drainAndShutDown,
     check: checkService,
     findCause: optionalOutageRow,

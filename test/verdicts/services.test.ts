@@ -10,12 +10,12 @@ import { needsSimulatedRedis } from '../support/needs.ts';
 import { drawnSpecOf } from '../support/spec.ts';
 import { withService } from '../support/tiny-service.ts';
 
-/** Simulates the first run that a default swarm has of a scenario. */
-async function resultsOf(name: string, style: string, scenario: string) {
+/** Simulates a run that a default swarm has of a scenario, by default the first. */
+async function resultsOf(name: string, style: string, scenario: string, turn = 0) {
   const system = await loadSystem(join(import.meta.dirname, `accuracy/systems/${name}.mjs`));
   const request = { backend: 'sim', system, nodeCount: name === 'deployed' ? 1 : 2, systemOptions: { style } } as const;
   const specs = Array.from({ length: 17 }, (_, index) => drawnSpecOf(request, index + 1));
-  const spec = specs.find((candidate) => candidate.scenario === scenario)!;
+  const spec = specs.filter((candidate) => candidate.scenario === scenario)[turn]!;
   const { results } = await simulateRun(spec, { system: system.definition });
   return { ...results, kinds: results.findings.map(({ kind }) => kind) };
 }
@@ -58,20 +58,17 @@ it.each([
   // Only the processes that lived through the faults cannot exit.
   ['bad-leak', ['shutdown-timeout']],
 ])('a driver in the style %s, whose responses are cut, gives %j', async (style, expected) => {
-  const { kinds, valid } = await resultsOf('driver', style, 'cut-responses');
+  const { kinds, valid } = await resultsOf('driver', style, 'resets', 1);
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
 });
 
 it.skipIf(!needsSimulatedRedis()).each([
-  ['ok-fallback', 'optional-outage', []],
-  ['bad-no-fallback', 'optional-outage', ['unexplained-error']],
-  ['bad-no-timeout', 'optional-outage', ['unexplained-timeout']],
-  ['bad-warm-once', 'optional-outage', ['unexplained-error', 'no-recovery']],
-  // A restart keeps the data, but not the scripts.
-  ['bad-warm-once', 'dependency-restart', []],
-  ['bad-script-once', 'dependency-restart', ['unexplained-error', 'no-recovery']],
-])('a cache in the style %s, in the scenario %s, gives %j', async (style, scenario, expected) => {
-  const { kinds, valid } = await resultsOf('cached', style, scenario);
+  ['ok-fallback', []],
+  ['bad-no-fallback', ['unexplained-error']],
+  ['bad-no-timeout', ['unexplained-timeout']],
+  ['bad-warm-once', ['unexplained-error', 'no-recovery']],
+])('a cache in the style %s, which is optional, gives %j', async (style, expected) => {
+  const { kinds, valid } = await resultsOf('cached', style, 'optional-outage');
   expect([kinds, valid]).toEqual([expected, expected.length === 0]);
 });
 

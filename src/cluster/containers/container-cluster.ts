@@ -301,6 +301,10 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return (await Promise.all(connections)).flat();
   }
 
+  supervise(mayRestart: (node: string) => boolean): void {
+    this.podSet.mayRestart = mayRestart;
+  }
+
   onCrash(listener: (crash: NodeCrash) => void): void {
     this.podSet.crashListeners.push(listener);
   }

@@ -31,6 +31,8 @@ export class PodSet<P extends Pod> {
   /** The connection to each node's agent. */
   readonly links = new Map<string, AgentLink>();
   readonly crashListeners: ((crash: NodeCrash) => void)[] = [];
+  /** See `Cluster.supervise`. */
+  mayRestart: (node: string) => boolean = () => false;
   readonly #options: PodSetOptions;
   readonly #pods = new Map<string, P>();
   #creation: Promise<unknown> | null = null;
@@ -156,8 +158,8 @@ export class PodSet<P extends Pod> {
     // policy. After a failed liveness probe, the kubelet restarts it in any case.
     const output = await this.lastOutput(node).catch(() => '');
     const cause = await pendingCause;
-    const isOwnFailure = exitCode !== 0 && externalCauses[cause] === null;
-    const willRestart = (isOwnFailure && isSupervised(system, node)) || cause === 'liveness-probe';
+    const hasSupervisor = (exitCode !== 0 && isSupervised(system, node)) || this.mayRestart(node);
+    const willRestart = (hasSupervisor && externalCauses[cause] === null) || cause === 'liveness-probe';
     const restart = willRestart ? this.supervisor.nextRestart(node, performance.now()) : null;
 
     const crash = { node, cause, exitCode, output, ...(restart === null ? {} : { restart }) };

@@ -98,6 +98,7 @@ export class SimCluster implements Cluster {
   readonly #httpErrors = new Map<string, HttpErrors>();
   readonly #addresses: AddressTable;
   readonly #clients: SimClients;
+  #mayRestart: (node: string) => boolean = () => false;
   readonly #crashListeners: Listeners<NodeCrash>;
   readonly #warnings = new Set<string>();
   /** For each database, the hashes of its initial data, which are stored with the run. */
@@ -340,6 +341,10 @@ export class SimCluster implements Cluster {
     );
   }
 
+  supervise(mayRestart: (node: string) => boolean): void {
+    this.#mayRestart = mayRestart;
+  }
+
   onCrash(listener: (crash: NodeCrash) => void): void {
     this.#crashListeners.add(listener);
   }
@@ -442,6 +447,7 @@ export class SimCluster implements Cluster {
       nextWriteDelay: (points) => this.databases.nextDelay(name, points),
       clock: this.clock,
       isSupervised: isSupervised(system, name),
+      mayRestart: () => this.#mayRestart(name),
       maintenance: this.maintenance,
     };
 

@@ -57,6 +57,8 @@ export interface SimulatedProgram {
   readonly clock: Clock;
   /** Whether a supervisor restarts the program when it fails. */
   readonly isSupervised: boolean;
+  /** Whether the program is restarted after any exit now. See `Cluster.supervise`. */
+  readonly mayRestart?: () => boolean;
   /**
    * Lists the nodes that must not start (`heldDown`), for example while their disks are wiped, and
    * those whose exit is not a crash (`mayExit`).
@@ -575,8 +577,8 @@ export class SimNode {
    * or null if the node stays down.
    */
   #restartIfSupervised(exitCode: number): number | null {
-    const { clock, isSupervised } = this.#program;
-    if (!isSupervised || exitCode === 0) {
+    const { clock, isSupervised, mayRestart } = this.#program;
+    if ((!isSupervised || exitCode === 0) && !mayRestart?.()) {
       return null;
     }
     const restart = this.#supervisor.nextRestart(this.name, clock.nowNs() / 1e6);

@@ -24,7 +24,7 @@ export function searchNodeLogs(
     ...system
   }: Pick<SystemDefinition, 'failurePatterns' | 'ignorePatterns' | 'restart' | 'dependencies'>,
   damagedNodes: ReadonlySet<string>,
-  { isSimulated = false } = {},
+  { isSimulated = false, supervisedNodes = new Set<string>() } = {},
 ): NodeLogsValue {
   const systemPatterns = failurePatterns.map((pattern) => ({ kind: 'failing-line', pattern }));
 
@@ -36,8 +36,8 @@ export function searchNodeLogs(
   );
 
   const isHarmless = (line: string, node: string, kind: string): boolean =>
-    // Even without `system.restart`, a dependency that runs periodically is started again.
-    (kind === 'crash' && isSupervised(system, node)) ||
+    // Even without `system.restart`, a cron job is started again, and so may be a failed start.
+    (kind === 'crash' && (isSupervised(system, node) || supervisedNodes.has(node))) ||
     (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||
     ignorePatterns.some((pattern) => line.search(pattern) >= 0);
   return searchLogs(logs, [...systemPatterns, ...genericPatterns], isHarmless);

@@ -10,6 +10,7 @@ import { replayFaults } from '../../nemesis/plan.ts';
 import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
+import { rulesOf } from '../kinds.ts';
 import type { Run } from '../run-state.ts';
 import { isShrunk, maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
@@ -94,7 +95,14 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
   if (episodes !== undefined) {
     const kinds = options.nemeses.flatMap((spec) => stepsOf(spec, cluster.system));
     const { timeLimitMs } = options;
-    return new EpisodeScheduler(ports, { episodes, kinds, random, timeLimitMs, electionMs: electionTimeoutMs?.[1] });
+    return new EpisodeScheduler(ports, {
+      episodes,
+      kinds,
+      draw: (...args) => rulesOf(options.system.kind).drawEpisode(...args, cluster),
+      random,
+      timeLimitMs,
+      electionMs: electionTimeoutMs?.[1],
+    });
   }
 
   const facts = runFactsOf(options);

@@ -13,6 +13,8 @@ import {
   type ScenarioContext,
   type ScenarioRun,
 } from '../../planning/scenario.ts';
+import { kindOf } from '../../system/kind.ts';
+import { rulesOf } from '../kinds.ts';
 import { systemScenarios } from './system-scenarios.ts';
 import { episodeScenario, fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
 import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
@@ -23,6 +25,8 @@ export interface ScenarioChoice {
   readonly seed: number;
   /** How many times the seeds have cycled through the queue. Plans use it to vary their faults. */
   readonly repetition: number;
+  /** How many lower seeds, from 1 on, select the same scenario. */
+  readonly turn: number;
 }
 
 export interface NamedPlan extends Plan {
@@ -43,7 +47,7 @@ export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
   // Interleave the scenarios. Each gets `weight` evenly spaced positions between 0 and 1, shifted
   // by its index. For example, A with weight 2 and B with weight 1 give the queue A, A, B.
   const entries = applicable.flatMap((scenario, index) => {
-    const length = scenario.weight ?? 1;
+    const length = typeof scenario.weight === 'function' ? scenario.weight(context) : (scenario.weight ?? 1);
     return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / applicable.length) / length }));
   });
   return entries.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
@@ -52,7 +56,10 @@ export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
 export function chooseScenario(context: ScenarioContext, seed: number): ScenarioChoice {
   const queue = scenarioQueue(context);
   const scenario = present(queue.at((seed - 1) % queue.length), 'the fallback always applies');
-  return { scenario, seed, repetition: Math.floor(seed / queue.length) };
+  const countBefore = (end: number) => queue.slice(0, end).filter((other) => other === scenario).length;
+  const turn =
+    Math.trunc((seed - 1) / queue.length) * countBefore(queue.length) + countBefore((seed - 1) % queue.length);
+  return { scenario, seed, repetition: Math.floor(seed / queue.length), turn: Math.max(0, turn) };
 }
 
 /**
@@ -60,19 +67,19 @@ export function chooseScenario(context: ScenarioContext, seed: number): Scenario
  * plan that mixes file damage with other faults keeps the other faults (see `separateDamage`).
  */
 export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
-  return { scenario: fallbackOf(context), seed, repetition: 1 };
+  return { scenario: fallbackOf(context), seed, repetition: 1, turn: 0 };
 }
 
-function fallbackOf({ mode, given }: ScenarioContext): Scenario {
-  return given.episodes === undefined ? fallbacks[mode] : episodeScenario;
+function fallbackOf({ mode, given, system }: ScenarioContext): Scenario {
+  return given.episodes === undefined ? fallbacks[mode] : (rulesOf(kindOf(system)).episodeScenario ?? episodeScenario);
 }
 
 /**
  * Returns the plan of the chosen scenario, or the fallback's plan if the chosen scenario returns
  * none.
  */
-export function planRun({ scenario, seed, repetition }: ScenarioChoice, context: ScenarioContext): NamedPlan {
-  const run = { ...context, repetition, random: seededRandom(seed).fork('scenario') };
+export function planRun({ scenario, seed, repetition, turn }: ScenarioChoice, context: ScenarioContext): NamedPlan {
+  const run = { ...context, repetition, turn, random: seededRandom(seed).fork('scenario') };
   const plan = scenario.plan(run);
   const fallback = fallbacks[context.mode];
   return { ...separateDamage(plan ?? fallback.plan(run), run), scenario: (plan ? scenario : fallback).name };

@@ -7,7 +7,7 @@ import { allowedFaults } from '../../planning/allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
 
 /** With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs. */
-const episodesPerRun = 10;
+export const episodesPerRun = 10;
 /** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
 export const maxEpisodeMs = 60_000;
 

@@ -30,7 +30,6 @@ import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { rulesOf } from '../kinds.ts';
 import { chooseFallback, chooseScenario, planAvailable, scenarioQueue } from '../scenarios/choice.ts';
-import { maxEpisodeMs } from '../scenarios/episodes.ts';
 import { openEndOf } from '../scenarios/pace.ts';
 import { defaultFailoverMs } from '../scenarios/single-runs.ts';
 import { noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
@@ -97,6 +96,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   const choose = request.isSeries ? chooseScenario : chooseFallback;
   const plan = chosenNemeses === undefined ? planAvailable(choose(context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
+  const { maxEpisodeMs } = rulesOf(kindOf(system));
   const values = { ...(request.episodes && { timeLimitMs: request.episodes * maxEpisodeMs }), ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
   const plain = withDefaults(plainOptions, values);

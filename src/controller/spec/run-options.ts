@@ -315,7 +315,7 @@ export const plainOptions = {
     group: 'Faults and checks',
     type: integerType(1, 10_000),
     description:
-      'inject the faults as this many random episodes, in which a node leaves and returns; the run ends after the last one, and clients use the full rate only in bursts',
+      'inject the faults as this many random episodes, in which a node or a dependency leaves and returns; the run ends after the last one, and clients use the full rate only in bursts',
     defaultDescription: 'only in swarms',
   },
   quietTimeMs: {

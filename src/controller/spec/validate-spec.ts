@@ -3,7 +3,7 @@
 import { UsageError } from '../../base/errors.ts';
 import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { allowsAbsence, faultStepTable, isFaultStep, stepsOf } from '../../nemesis/episodes/steps.ts';
+import { allowsAbsence, faultStepTable, isFaultStep, stepsByKind, stepsOf } from '../../nemesis/episodes/steps.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
@@ -16,7 +16,7 @@ import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
-import { commonRules } from '../kinds.ts';
+import { commonRules, rulesOf } from '../kinds.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
@@ -104,12 +104,12 @@ function validateEpisodes(spec: RunSpec, system: SystemDefinition): void {
   if (spec.episodes === undefined) {
     return;
   }
-  if (!runFactsOf(spec).hasSpareReplica) {
-    throw usageError('--episodes requires a replicated system with at least 3 nodes', 'Add nodes, or omit --episodes.');
+  if (!runFactsOf(spec).hasSpareReplica && rulesOf(spec.system.kind).episodeScenario === undefined) {
+    throw usageError('--episodes requires at least 3 nodes in a replicated system', 'Add nodes, or omit --episodes.');
   }
   const unfit = spec.nemeses.find((nemesis) => stepsOf(nemesis, system).length === 0);
   if (unfit !== undefined) {
-    const names = new Set(Object.values(faultStepTable).map(({ nemesis }) => nemesis));
+    const names = new Set(stepsByKind[spec.system.kind].map((kind) => faultStepTable[kind].nemesis));
     throw usageError(
       `--episodes has no step for --nemesis ${formatNemesis(unfit)}`,
       `Episodes choose their own nodes and times. Name some of ${[...names].join(', ')}, without such options.`,

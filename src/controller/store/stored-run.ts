@@ -296,9 +296,13 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
 }
 
 /** Records what the logs and traces show, so that the run can be checked from its history alone. */
-async function searchNodeFiles({ system }: Cluster, { record, test, damagedNodes }: Recorder, folder: string) {
+async function searchNodeFiles(
+  { system }: Cluster,
+  { record, test, damagedNodes, supervisedNodes }: Recorder,
+  folder: string,
+) {
   beginEvent(record, 'node-logs');
-  endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes));
+  endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes, { supervisedNodes }));
   await recordRuleViolations(record, traceFilesIn(folder), test, system.observer, damagedNodes);
 }
 
@@ -468,6 +472,10 @@ class Recorder {
   /** The nodes whose stored data a fault may have damaged. */
   get damagedNodes(): ReadonlySet<string> {
     return this.#counters.damagedNodes;
+  }
+
+  get supervisedNodes(): Set<string> {
+    return this.#counters.supervisedNodes;
   }
 
   /**

@@ -138,7 +138,7 @@ function settle(draw: StepDrawer): Step[] {
 }
 
 /** Draws lists of steps. A list is empty if the vocabulary has none of the kinds asked for. */
-class StepDrawer {
+export class StepDrawer {
   readonly #random: Random;
   readonly #vocabulary: Vocabulary;
 

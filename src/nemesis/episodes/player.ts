@@ -9,6 +9,7 @@ import { nowMs } from '../../base/ports/clock.ts';
 import { faultTitle } from '../../checker/health/faults.ts';
 import { formatList } from '../../checker/verdict.ts';
 import type { Episode, FaultStepKind, PlayedEpisode, Step, StepWait } from '../../history/episode.ts';
+import { recordEvent } from '../../history/events.ts';
 import { waitForBreakpoint } from '../breakpoint-wait.ts';
 import { type LoadControl, quote } from '../nemesis.ts';
 import type { FaultDeps, WriteMonitor } from '../ports.ts';
@@ -62,6 +63,7 @@ export class EpisodePlayer {
   #hasMissedProgress = false;
   /** Whether the focus has failed to start in time, as its replacement may without a majority. */
   #isFocusLate = false;
+  #firstFaultMs: number | null = null;
   /** When the leader was lost, if no other fault has been active since. */
   #leaderLostMs: number | null = null;
 
@@ -216,6 +218,7 @@ export class EpisodePlayer {
       return null;
     }
     this.#noteFault(kind, first);
+    this.#firstFaultMs ??= nowMs(this.#deps.cluster.clock);
 
     const injections = faults.map((fault) => this.#faults.inject(fault));
     const { forMs } = step;
@@ -387,9 +390,27 @@ export class EpisodePlayer {
     await this.#restoreMembers();
 
     this.isStuck ||= faults.hasFailedToHeal;
+    if (this.#episode.focus === 'dependency' || this.#episode.focus === 'instance') {
+      return this.#awaitReconnection();
+    }
     const isCaughtUp = !this.#isOver && (await this.#awaitCatchUp());
     this.isStuck ||= !this.#isOver && (await this.#deps.staysStuck?.(isCaughtUp)) === true;
     this.#setSilent(false);
+  }
+
+  /**
+   * A correct driver that triples its delay after each attempt may sleep for twice as long as the
+   * outage has lasted. Clients stay silent for that long, even beyond the time limit, so that no
+   * timeout of a check runs meanwhile. Then every node must acknowledge a write.
+   */
+  async #awaitReconnection(): Promise<void> {
+    const { cluster, wait, writes, record } = this.#deps;
+    await wait.sleep(this.#firstFaultMs === null ? 0 : Math.ceil(2 * (nowMs(cluster.clock) - this.#firstFaultMs)));
+    this.#setSilent(false);
+    if (!(await this.#until(() => writes.haveAllWritten(), writes.timeoutMs)) && !this.#isOver) {
+      this.isStuck = true;
+      recordEvent(record, 'not-tried', ['the episodes ended, because a node acknowledged no write after one']);
+    }
   }
 
   async #restoreMembers(): Promise<void> {

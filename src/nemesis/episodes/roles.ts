@@ -4,6 +4,7 @@
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { Episode, Step } from '../../history/episode.ts';
+import { dependenciesOf, workersOf } from '../../system/dependencies.ts';
 import type { WriteMonitor } from '../ports.ts';
 import type { ActiveFaults } from './active-faults.ts';
 import { choose } from './steps.ts';
@@ -46,7 +47,13 @@ export class Roles {
 
   chooseFocus({ focus, choice }: Episode): void {
     const followers = this.nodes.filter((node) => node !== this.leader);
-    this.focus = (focus === 'leader' ? this.leader : null) ?? choose(followers, choice)!;
+    const candidates = {
+      leader: this.leader === null ? followers : [this.leader],
+      follower: followers,
+      dependency: [...dependenciesOf(this.#cluster.system).keys()],
+      instance: this.nodes,
+    };
+    this.focus = choose(candidates[focus], choice)!;
   }
 
   resolve({ target, choice }: Step): readonly string[] {
@@ -62,7 +69,9 @@ export class Roles {
       other: others.slice(0, 1),
       followers: others.slice(0, minority),
       'leader-side': [...leaders.filter((node) => node !== focus), ...others].slice(0, minority),
+      one: nodes.filter((node) => node === choose(this.present, choice)),
       all: this.present,
+      workers: workersOf(this.#cluster.system),
     }[target];
   }
 

@@ -10,7 +10,7 @@ import { countPatterns } from '../actions/action-points.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
-import { drawEpisode } from './grammar.ts';
+import type { Vocabulary } from './grammar.ts';
 import { EpisodePlayer, idleLoadShare, type PlayerDeps } from './player.ts';
 
 /** The election timeout that is assumed until a failover has been measured, and its lower bound. */
@@ -25,6 +25,8 @@ interface EpisodeSettings {
   /** How many episodes to draw, or the episodes themselves. */
   readonly episodes: number | readonly Episode[];
   readonly kinds: readonly FaultStepKind[];
+  /** Draws the run's nth episode. */
+  readonly draw: (random: Random, vocabulary: Vocabulary, nth: number) => Episode;
   readonly random: Random;
   readonly timeLimitMs: number;
   /** The longest election timeout, if the system states it. */
@@ -73,14 +75,14 @@ export class EpisodeScheduler implements RunningNemesis {
 
   #episodeAt(number: number): Episode | undefined {
     const { cluster } = this.#deps;
-    const { episodes, kinds, random, electionMs = this.#estimateElectionMs() } = this.#settings;
+    const { episodes, kinds, draw, random, electionMs = this.#estimateElectionMs() } = this.#settings;
     if (typeof episodes !== 'number') {
       return episodes[number - 1];
     }
     const events = { seesProtocol: seesProtocol(cluster), hasBreakpoints: cluster.breakpoints !== null };
     return number > episodes
       ? undefined
-      : drawEpisode(random.fork(`episode ${number}`), { kinds, electionMs, ...events });
+      : draw(random.fork(`episode ${number}`), { kinds, electionMs, ...events }, number);
   }
 
   /** A split vote makes a failover take several timeouts, so this is the lower median. */

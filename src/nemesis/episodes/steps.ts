@@ -5,6 +5,7 @@ import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { type FaultStepKind, faultSteps, type Step } from '../../history/episode.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { kindOf, type SystemKind } from '../../system/kind.ts';
 import { split } from '../faults/partition-shapes.ts';
 import type { FaultTarget } from '../nemesis.ts';
 import type { NemesisSpec } from '../spec.ts';
@@ -70,6 +71,9 @@ export const faultStepTable: Readonly<Record<FaultStepKind, FaultStep>> = {
   'slow-links': onNodes('network', 'slow', { fault: 'delay' }, delayOf),
   'slow-disk': onNodes('disk', 'slow', { fault: 'slow' }, delayOf),
   'reset-connections': onNodes('network', 'slow', { fault: 'drop-responses' }, () => ({ percent: 100 })),
+  // A proxy in front of a stopped server resets each handshake.
+  refuse: onNodes('network', 'cut', { fault: 'reset-handshakes' }, () => ({ percent: 100 })),
+  deploy: onNodes('restart', 'request', { signal: 'term', addresses: 'same' }),
 
   'toggle-member': changeOfMembers('remove', toggledVoters),
   'toggle-voter': changeOfMembers('demote', toggledVoters),
@@ -94,15 +98,22 @@ export const faultStepTable: Readonly<Record<FaultStepKind, FaultStep>> = {
   },
 };
 
+const serviceSteps: readonly FaultStepKind[] = ['refuse', 'deploy'];
+/** The steps that the grammar for each kind of system draws. */
+export const stepsByKind: Readonly<Record<SystemKind, readonly FaultStepKind[]>> = {
+  replicated: faultSteps.filter((kind) => !serviceSteps.includes(kind)),
+  service: ['isolate', 'kill', 'terminate', 'cut-power', 'pause', 'slow-links', 'reset-connections', ...serviceSteps],
+};
+
 /**
  * Returns the steps that a nemesis allows. Each of its options must be one that the step honours:
  * `kill:signal=term` allows only `terminate`, and `kill:target=one` allows nothing.
  */
-export function stepsOf({ name, options }: NemesisSpec, { actions }: SystemDefinition): readonly FaultStepKind[] {
-  return faultSteps.filter((kind) => {
+export function stepsOf({ name, options }: NemesisSpec, system: SystemDefinition): readonly FaultStepKind[] {
+  return stepsByKind[kindOf(system)].filter((kind) => {
     const step = faultStepTable[kind];
     const honoursOptions = Object.entries(options).every(([option, value]) => step.options?.[option] === value);
-    return step.nemesis === name && honoursOptions && (step.action === undefined || actions?.[step.action]);
+    return step.nemesis === name && honoursOptions && (step.action === undefined || system.actions?.[step.action]);
   });
 }
 

@@ -2,10 +2,9 @@ import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { defaultEvery } from '../../nemesis/schedule.ts';
 import { type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import type { ScenarioRun } from '../../planning/scenario.ts';
-import { dependenciesOf } from '../../system/dependencies.ts';
+import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
 import { maySurvive } from '../../system/scenarios.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { dependenciesSurviving } from './plans.ts';
 
 /**
  * Adds faults of a system's dependencies: dropped responses, delays, errors from stubs (stand-ins
@@ -36,7 +35,7 @@ export function withDependencyFaults(
   const needsStubErrors = stubsOf(system).length > 0 && !specs.some(({ name }) => name === httpErrors.name);
 
   // Do not kill the service's background workers, so that they have to cope with the outage.
-  const durable = dependenciesSurviving(system, 'kill');
+  const durable = dependencies.filter(([, each]) => !isWorker(each) && survives(each, 'kill')).map(([name]) => name);
   const kill = { nodes: durable.join('+'), ...(timeLimitMs !== undefined && afterFirstFault(timeLimitMs)) };
 
   return [

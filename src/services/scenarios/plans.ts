@@ -9,10 +9,11 @@
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
+import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
-import { allows } from '../../planning/allowed-faults.ts';
+import { allowedFaults, allows } from '../../planning/allowed-faults.ts';
 import { overlappingFaults } from '../../planning/random-faults.ts';
 import {
   hasDependencies,
@@ -21,7 +22,6 @@ import {
   type ScenarioRun,
   type SystemConfig,
 } from '../../planning/scenario.ts';
-import type { SystemDefinition } from '../../system/definition.ts';
 import {
   dependenciesOf,
   isWorker,
@@ -35,10 +35,12 @@ const resetRunMs = 10_000;
 /** The reset rates to cycle through. A connection leak shows only after many resets. */
 const resetPercents = [20, 50, 10];
 /**
- * The outage durations to cycle through, in seconds. Client libraries typically give up after 6 to
- * 60 seconds. The longest outage comes first, because it exceeds all of those limits.
+ * The default time limit of a run, for each episode. It covers the longest outage and its backoff.
  */
-const outagesS = [120, 20, 45, 30, 70];
+export const maxEpisodeMs = 600_000;
+/** The nemeses of outages in which a dependency does not respond, and in which it refuses. */
+const silentNemeses = ['partition', 'pause', 'restart'];
+const refusingNemeses = ['kill', 'network', 'restart'];
 /** A request may wait for several calls to an optional dependency before it falls back. */
 const minFallbackOpTimeoutMs = 5000;
 
@@ -51,7 +53,7 @@ export function hasConnections(config: SystemConfig): boolean {
  * Whether some dependency defines how to recognize its response to a commit. The fault
  * `drop-commits` needs that, because it resets the connection instead of delivering this response.
  */
-export function hasCommits({ system }: SystemConfig): boolean {
+function hasCommits({ system }: SystemConfig): boolean {
   return [...dependenciesOf(system).values()].some(({ acknowledgesCommit }) => acknowledgesCommit !== undefined);
 }
 
@@ -76,24 +78,28 @@ export function races(run: ScenarioRun): Plan {
   return { nemeses, timeLimitMs, burst: 4, rate: 30, concurrency: { count: 12 } };
 }
 
-/** Plans all kinds of connection reset at once, which also disrupts reconnecting after a reset. */
-export function allResets(run: ScenarioRun): Plan {
-  return resets(run, shuffledResets(run));
+/** The resets take turns. `mixed` stands for several of them, together with other random faults. */
+export function resetTurns(config: SystemConfig): readonly (ResetFault | 'all' | 'mixed')[] {
+  const commits = hasCommits(config) ? 'drop-commits' : 'all';
+  return hasDependencies(config)
+    ? ['drop-responses', 'cut-responses', 'reset-handshakes', commits, 'reset-idle', 'mixed']
+    : ['mixed'];
 }
 
-/** Plans two kinds of connection reset, together with other random faults. */
-export function mixedResets(run: ScenarioRun): Plan {
-  // Without dependencies, the resets hit connections between nodes. These may be one-way or never
-  // idle, so two random kinds might both have no effect. Use every kind in that case.
-  const plan = hasDependencies(run) ? resets(run, shuffledResets(run).slice(0, 2)) : allResets(run);
-  return { ...plan, nemeses: [...plan.nemeses, ...overlappingFaults(run, run.given.timeLimitMs ?? resetRunMs)] };
+export function resets(run: ScenarioRun): Plan {
+  const turn = wrappedAt(resetTurns(run), run.turn);
+  if (turn !== 'all' && turn !== 'mixed') {
+    return { ...resetPlan(run, [turn]), ...(turn === 'reset-idle' && { rate: 10 }) };
+  }
+  // Several kinds at once also disrupt reconnecting. Connections between nodes may be one-way or
+  // never idle, so two random kinds might both have no effect on them.
+  const all = run.random.shuffle(resetFaults.filter((fault) => fault !== 'drop-commits' || hasCommits(run)));
+  const plan = resetPlan(run, turn === 'mixed' && hasDependencies(run) ? all.slice(0, 2) : all);
+  const others = turn === 'mixed' ? overlappingFaults(run, run.given.timeLimitMs ?? resetRunMs) : [];
+  return { ...plan, nemeses: [...plan.nemeses, ...others] };
 }
 
-function shuffledResets(run: ScenarioRun): readonly ResetFault[] {
-  return run.random.shuffle(resetFaults.filter((fault) => fault !== 'drop-commits' || hasCommits(run)));
-}
-
-export function resets({ system, given, random, repetition }: ScenarioRun, faults: readonly ResetFault[]): Plan {
+function resetPlan({ system, given, random, repetition }: ScenarioRun, faults: readonly ResetFault[]): Plan {
   const { timeLimitMs = resetRunMs } = given;
   const names = [...dependenciesOf(system).keys()];
   // Odd repetitions hit only one dependency, so that requests get past their calls to the others.
@@ -122,44 +128,25 @@ export function stubErrors({ random, given: { timeLimitMs = 15_000 } }: Scenario
 }
 
 /**
- * Plans a long outage in which a dependency refuses connections or does not respond. Repetitions
- * cycle through the dependencies. If there are none, a node is isolated instead.
+ * Plans episodes (grammar.ts). In a swarm, refusing and silent outages take turns, because a reset
+ * would cure a connection that hangs after a silent one.
  */
-export function outage(run: ScenarioRun, kind: 'refusing' | 'silent'): Plan | null {
-  const { system, repetition } = run;
-  const dependencies = [...dependenciesOf(system)];
-  const [nodes, dependency] = dependencies.length === 0 ? [] : wrappedAt(dependencies, repetition);
-  const stop = kind === 'refusing' ? 'kill' : 'pause';
-  const canStop = dependency !== undefined && survives(dependency, stop) && allows(run, stop);
-
-  const forS = wrappedAt(outagesS, Math.floor(repetition / Math.max(1, dependencies.length)));
-  const atS = forS / 4;
-  const options = { ...(nodes === undefined ? { shape: 'isolate-one' } : { nodes }), at: atS, for: forS };
-  // Unless `canStop` holds, imitate the outage in the network. To refuse connections, the network
-  // resets each handshake, as a proxy in front of a stopped server would.
-  const onLinks =
-    kind === 'refusing'
-      ? nemesisSpec('network', { fault: 'reset-handshakes', percent: 100, ...options })
-      : nemesisSpec('partition', options);
-  // If `canStop` holds, kill the dependency for every refusing outage, and pause it for every third
-  // silent one.
-  const spec = canStop && (kind === 'refusing' || repetition % 3 === 2) ? nemesisSpec(stop, options) : onLinks;
-  if (!allows(run, spec.name)) {
-    return null;
-  }
+export function outages(run: ScenarioRun): Plan {
+  const {
+    system,
+    backend,
+    given: { episodes = hasDependencies(run) ? 2 : 1 },
+  } = run;
+  const all = allowedFaults(run).filter((spec) => stepsOf(spec, system).length > 0);
+  const names = run.turn % 2 === 0 && hasDependencies(run) ? refusingNemeses : silentNemeses;
+  const some = all.filter(({ name }) => names.includes(name));
+  const takesTurns = run.mode === 'swarm' && run.given.nemeses === undefined;
   return {
-    nemeses: [spec],
-    // The load is low, but 80 operations come before the outage, which is enough for a verdict.
-    rate: Math.ceil(80 / atS),
-    // Use low latencies, so that the outage finds connections idle. Other scenarios hit busy ones.
-    latencyUs: { link: [50, 500], sync: [50, 200] },
-    // `failoverMs` is the time within which a system under load must serve requests again. After so
-    // long an outage, a database driver may rightly back off for longer. The load therefore ends at
-    // most `failoverMs` after the outage, before that limit can be exceeded.
-    timeLimitMs: (atS + forS) * 1000 + Math.min(4000, system.failoverMs ?? 4000),
-    // A driver that triples its delay after each attempt may sleep for twice as long as the outage
-    // has lasted.
-    recoveryTimeoutMs: (system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 2 * forS * 1000,
+    nemeses: takesTurns && some.some((spec) => allowsAbsence(spec, system)) ? some : all,
+    episodes,
+    timeLimitMs: episodes * maxEpisodeMs,
+    // With a low rate and low latencies, an outage finds connections idle. Resets hit busy ones.
+    ...(backend === 'sim' && { rate: 16, latencyUs: { link: [50, 500], sync: [50, 200] } }),
   };
 }
 
@@ -183,32 +170,6 @@ export function deployment(run: ScenarioRun): Plan {
     concurrency: { perNode: 4 },
     latencyUs: { link: [2000, 10_000] },
     timeLimitMs,
-  };
-}
-
-/** The dependencies other than workers that keep their data through a kill, or through SIGTERM. */
-export function dependenciesSurviving(system: SystemDefinition, fault: 'kill' | 'restart'): readonly string[] {
-  return [...dependenciesOf(system)]
-    .filter(([, dependency]) => !isWorker(dependency) && survives(dependency, fault))
-    .map(([name]) => name);
-}
-
-/**
- * Plans a restart of dependencies. The load outlasts the recovery timeout, to detect errors that
- * never stop.
- */
-export function dependencyRestart(run: ScenarioRun): Plan {
-  const names = dependenciesSurviving(run.system, 'restart');
-  const nodes = run.repetition % 2 === 0 ? names.join('+') : wrappedAt(names, (run.repetition - 1) / 2);
-  // A circuit breaker may open at the end of the outage, and stay open for 30 s, which is the
-  // default recovery timeout. Allow 5 s more, so that the breaker has time to close.
-  const recoveryTimeoutMs = (run.system.tuning?.defaults?.recoveryTimeoutMs ?? 30_000) + 5000;
-  return {
-    nemeses: [nemesisSpec('kill', { nodes, signal: 'term', at: 5, for: 1 })],
-    rate: 8,
-    latencyUs: { link: [50, 500] },
-    timeLimitMs: Math.max(run.given.recoveryTimeoutMs ?? recoveryTimeoutMs, run.system.failoverMs ?? 0) + 25_000,
-    recoveryTimeoutMs,
   };
 }
 

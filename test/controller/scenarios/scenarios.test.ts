@@ -34,15 +34,15 @@ it('documents every scenario, under a name of its own', () => {
 it.each([0, 1001, 2 ** 32 - 14])("has all of a service's scenarios in the 14 seeds from %i", (firstSeed) => {
   const system = systemWith({ dependencies: { db: program } });
   const names = namesIn({ system }, firstSeed);
-  expect([names.length, new Set(names).size]).toEqual([14, 11]);
+  expect([names.length, new Set(names).size]).toEqual([14, 5]);
   expect(names.slice(0, 8)).toContain('races');
 });
 
-it('gives a replicated system the scenarios for its dependencies, but no deployment', () => {
+it('gives a replicated system the scenarios for its dependencies, but not those for services', () => {
   const namesOf = (kind: string) =>
     namesIn({ system: systemWith({ kind, program: 'a.js', dependencies: { db: program } }) });
   const replicated = namesOf('replicated');
-  expect(namesOf('service').filter((name) => !replicated.includes(name))).toEqual(['deployment']);
+  expect(namesOf('service').filter((name) => !replicated.includes(name))).toEqual(['outages', 'deployment', 'outages']);
 });
 
 it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
@@ -80,7 +80,7 @@ describe('a replicated program', () => {
 
   it('must fail over, and has no run of only resets, which may never affect peers', () => {
     expect(specs[0]?.system.failoverMs).toBe(15_000);
-    expect(specs.map(({ scenario }) => scenario)).not.toContain('all-resets');
+    expect(specs.filter(({ scenario }) => scenario === 'resets')).toHaveLength(1);
   });
 
   it("mostly gets its client's strongest workload", () => {
@@ -178,5 +178,5 @@ it('names the scenarios that a fixed rate turns off', () => {
   const system = systemWith({ dependencies: { db: { ...program, survives: ['kill', 'restart'] } } });
   const skippedBy = (load: object) => scenariosNeedingOwnLoad(requestOf({ backend: 'sim', system, ...load }));
   expect(skippedBy({})).toEqual([]);
-  expect(skippedBy({ rate: 10 })).toEqual(['refusing-outage', 'dependency-restart', 'silent-outage']);
+  expect(skippedBy({ rate: 10 })).toEqual(['outages']);
 });
