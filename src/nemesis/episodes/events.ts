@@ -52,7 +52,13 @@ export async function awaitEvent(
   if (isMonitored(cluster)) {
     unsubscribe = inspector?.onTrigger((trigger) => trigger.node === node && listener(triggerEvents[trigger.kind]));
   } else if (seesProtocol(cluster)) {
-    unsubscribe = inspector?.onTraceLine(node, (line) => listener(describeTraceLine(line)));
+    let previous: NodeEvent | undefined;
+    unsubscribe = inspector?.onTraceLine(node, (line) => {
+      const event = describeTraceLine(line);
+      // After a start, a node only states the members that it had before.
+      listener(previous === triggerEvents.start && event === triggerEvents['config-change'] ? undefined : event);
+      previous = event;
+    });
   } else if (view.hasStatus) {
     void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
   } else {

@@ -1,9 +1,9 @@
 // Draws episodes (history/episode.ts). All of them have the same four parts:
 //
-//   leave    [a change] [a slowdown]   the focus leaves   [requests to the old leader]
-//   change   one to four changes       [silence] [an action]
-//   return   [a slowdown or a fault]   the focus returns  one to three strikes at its next events
-//   settle   all heals                 [the cluster depends on the focus]
+//   leave    [a change] [a slowdown]   the focus leaves    [writes] [requests to the old leader]
+//   change   up to three changes       [all vote again]    [silence] [a compaction]
+//   return   [a slowdown or a loss]    the focus returns   one to three strikes at its next events
+//   settle   everything heals          [the cluster depends on the focus]
 //
 // The order matters, and so does the waiting for events: the same steps reach far fewer bugs if
 // they are shuffled, or timed by the clock alone.
@@ -42,23 +42,29 @@ const changes: Kinds = [...requests, 'restore-members', 'write'];
 const strikes: Kinds = [...crashes, ...times(3, 'isolate', 'pause'), 'reset-connections', 'write'];
 const anyNode: Targets = ['focus', 'focus', 'leader', 'other'];
 const mostlyFocus: Targets = ['focus', 'focus', 'focus', ...anyNode];
+const mostlyOthers: Targets = ['other', 'other', 'other', 'focus'];
 
 const progress: StepWait = { for: 'progress' };
 
 export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
+  // The focus returns to a leader that brings it up to date, or to a cluster that needs its vote.
+  const parts =
+    random.fraction() < 0.7
+      ? [leave(draw, anyNode), change(draw), returnToLeader(draw)]
+      : [leave(draw, mostlyOthers), change(draw), returnToElection(draw)];
   return {
-    focus: random.pick(['leader', 'follower']),
+    focus: random.pick(['leader', 'leader', 'follower']),
     choice: draw.fraction(),
     electionMs: vocabulary.electionMs,
-    steps: [leave, change, comeBack, settle].flatMap((part) => part(draw)),
+    steps: [...parts, dependOnFocus(draw)].flat(),
   };
 }
 
-function leave(draw: StepDrawer): Step[] {
+function leave(draw: StepDrawer, targets: Targets): Step[] {
   const wait = draw.pick([undefined, draw.moment(), progress]);
   return [
-    ...draw.some(0, 1, () => draw.step(changes, anyNode)),
+    ...draw.some(0, 1, () => draw.step(changes, targets)),
     ...draw.maybe(0.25, () => draw.step(slowdowns, anyNode)),
     ...draw.firstOf(
       draw.maybe(0.06, () => draw.crashInside()),
@@ -66,17 +72,17 @@ function leave(draw: StepDrawer): Step[] {
     ),
     // A leader that is cut off does not know it yet, and begins work that it cannot finish.
     ...draw.some(0, 1, () => draw.step(['write'], ['all'])),
-    ...draw.some(0, 2, () => draw.step(requests, anyNode)),
+    ...draw.some(0, 2, () => draw.step(requests, targets)),
   ];
 }
 
 function change(draw: StepDrawer): Step[] {
   const next = (kinds: Kinds, targets: Targets = ['all']) => draw.step(kinds, targets, progress);
-  const restart = () => draw.briefly(next(crashes, ['leader', 'other']));
+  const restart = () => draw.briefly(next(crashes, ['leader', 'other', 'all']));
   // Without an action, only writes can make the others compact the entries that the focus lacks.
   const compaction = () => [
     ...next(draw.has('action') ? [...times(24, 'write'), 'fill-log'] : ['write', 'fill-log']),
-    ...draw.maybe(0.8, () => next(['silence'])),
+    ...draw.maybe(0.8, () => draw.step(['silence'], ['all'])),
     // After a short absence, the focus catches up from what is buffered in its old connections.
     ...draw.step(['action'], ['leader'], draw.pick([progress, draw.longTime()])),
   ];
@@ -88,32 +94,33 @@ function change(draw: StepDrawer): Step[] {
   ];
 }
 
-/** The focus returns to a leader that brings it up to date, or to a cluster that needs its vote. */
-function comeBack(draw: StepDrawer): Step[] {
-  const loss = draw.maybe(0.3, () =>
-    draw.step(absences, ['leader-side', 'leader-side', 'leader-side', 'followers'], progress),
-  );
-  const event = () => draw.event(loss.length > 0 ? 'election' : 'catch-up');
-  const fault = () =>
-    draw.briefly(
-      draw.firstOf(
-        draw.maybe(0.35, () => draw.crashInside()),
-        draw.step(strikes, anyNode, event()),
-      ),
-    );
+function returnToLeader(draw: StepDrawer): Step[] {
+  const fault = () => strike(draw, 'catch-up');
   // Requests go first, because a fault ends the work that they are meant to overlap with.
-  const first = draw.some(loss.length > 0 ? 0 : 1, 2, () =>
-    draw.maybe(0.8, () => draw.step(requests, mostlyFocus, event())),
-  );
+  const first = draw.maybe(0.75, () => draw.some(1, 2, () => draw.step(requests, mostlyFocus, draw.event('catch-up'))));
   return [
-    ...draw.firstOf(
-      loss,
-      draw.maybe(0.5, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
-    ),
-    ...draw.step(['return'], ['focus'], loss.length > 0 ? draw.moment() : progress),
+    ...draw.maybe(0.5, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
+    ...draw.step(['return'], ['focus'], progress),
     ...first,
     ...(first.length === 0 ? draw.some(1, 3, fault) : draw.maybe(0.5, fault)),
+    ...draw.step(['settle'], ['all'], draw.pick([draw.moment(), progress])),
   ];
+}
+
+/** Its strikes all end soon, so that the remaining nodes then owe an election. */
+function returnToElection(draw: StepDrawer): Step[] {
+  return [
+    ...draw.step(absences, ['leader-side'], progress),
+    ...draw.step(['return'], ['focus'], draw.moment()),
+    ...draw.some(1, 2, () => strike(draw, 'election').filter(({ kind, forMs }) => !isAbsence(kind) || forMs)),
+    ...draw.step(['write'], ['all'], progress),
+    ...draw.step(['settle'], ['all']),
+  ];
+}
+
+function strike(draw: StepDrawer, topic: EventTopic): Step[] {
+  const inside = draw.maybe(topic === 'catch-up' ? 0.4 : 0.15, () => draw.crashInside());
+  return draw.briefly(draw.firstOf(inside, draw.step(strikes, anyNode, draw.event(topic))));
 }
 
 /**
@@ -123,17 +130,14 @@ function comeBack(draw: StepDrawer): Step[] {
  * 1. n3 leaves, so that n2 cannot commit without n1.
  * 2. n2 leaves, and n3 returns. Only n1 can be elected, because n3 lacks the latest entries.
  */
-function settle(draw: StepDrawer): Step[] {
+function dependOnFocus(draw: StepDrawer): Step[] {
   const write = () => draw.step(['write'], ['all'], progress);
   const lead = () => [...draw.step(absences, ['leader-side']), ...draw.step(['return'], ['followers']), ...write()];
   return [
-    ...draw.step(['settle'], ['all'], draw.pick([draw.moment(), progress, progress])),
-    ...draw.maybe(0.4, () => [
-      ...draw.maybe(0.4, () => draw.step(crashes, ['focus']).map((step) => ({ ...step, forMs: 0 }))),
-      ...draw.step(absences, ['followers']),
-      ...write(),
-      ...draw.maybe(0.6, lead),
-    ]),
+    ...draw.maybe(0.3, () =>
+      draw.step(crashes, ['focus', 'focus', 'focus', 'all']).map((step) => ({ ...step, forMs: 0 })),
+    ),
+    ...draw.maybe(0.35, () => [...draw.step(absences, ['followers'], progress), ...write(), ...draw.maybe(0.6, lead)]),
   ];
 }
 

@@ -24,12 +24,22 @@ import { faultStepTable, isAbsence, isFaultStep } from './steps.ts';
 export const idleLoadShare = 1 / 8;
 
 /** The timeouts of the waits, in election timeouts. */
-const timeouts = { injection: 0.1, request: 0.3, write: 0.6, event: 2, progress: 3, fillLog: 8, liveness: 7 };
+const timeouts = {
+  injection: 0.1,
+  request: 0.3,
+  write: 0.6,
+  nextEvent: 1,
+  event: 2,
+  progress: 3,
+  fillLog: 8,
+  liveness: 7,
+};
 /** This outlasts the outage that the check `progress` allows a system without `failoverMs`. */
 const minLivenessTimeoutMs = 5000;
-/** Polls begin this often, and slow down, because requests take most of a simulation's CPU time. */
+/** Polls slow down if they send requests, because those take most of a simulation's CPU time. */
 const pollsPerElection = { first: 32, last: 4 };
-const maxWritesPerStep = 12;
+const maxWritesPerStep = 8;
+const maxRequestsPerStep = 20;
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
@@ -57,9 +67,10 @@ export class EpisodePlayer {
   readonly #beginNs: number;
   /** Times the faults with `forMs`. */
   #timers: Waits;
+  readonly #briefFaults: Promise<void>[] = [];
   #isSilent = false;
-  /** After a wait in vain, the next one of its kind is short. */
-  #hasMissedEvent = false;
+  /** The first event may wait for TCP to recover. After a wait in vain, the next one is short. */
+  #eventTimeout: keyof typeof timeouts = 'progress';
   #hasMissedProgress = false;
   /** Whether the focus has failed to start in time, as its replacement may without a majority. */
   #isFocusLate = false;
@@ -159,7 +170,7 @@ export class EpisodePlayer {
   async #await(wait: StepWait, take: () => Promise<unknown>): Promise<string | null> {
     const { cluster, routine } = this.#deps;
     const { focus: node } = this.#roles;
-    const timeoutMs = this.#timeoutMs(this.#hasMissedEvent ? 'request' : 'event');
+    const timeoutMs = this.#timeoutMs(this.#eventTimeout);
     switch (wait.for) {
       case 'time':
         await this.#sleep(wait.delayMs);
@@ -171,7 +182,7 @@ export class EpisodePlayer {
         void this.#faults.track(this.#roles.findLeader());
         const { electionMs } = this.#episode;
         const event = await awaitEvent(cluster, this.#deps.wait, { ...wait, node, timeoutMs, electionMs });
-        this.#hasMissedEvent = event === null;
+        this.#eventTimeout = event === null ? 'request' : 'nextEvent';
         await this.#sleep(wait.delayMs);
         return event && `${wait.delayMs === 0 ? 'as' : `${wait.delayMs} ms after`} ${node} ${event}`;
       }
@@ -226,7 +237,7 @@ export class EpisodePlayer {
       if (fault.effect === 'request') {
         void this.#faults.heal(fault);
       } else if (forMs !== undefined) {
-        void this.#faults.track(this.#timers.sleep(forMs).then(() => this.#faults.heal(fault)));
+        this.#briefFaults.push(this.#faults.track(this.#timers.sleep(forMs).then(() => this.#faults.heal(fault))));
       }
     }
     // In containers, only the end of an injection shows that the fault is in place. Until then, the
@@ -302,7 +313,10 @@ export class EpisodePlayer {
   async #write({ size, wait }: Step): Promise<string> {
     const countWrites = this.#writeCounter();
     const goal = 1 + Math.floor(size * size * maxWritesPerStep);
-    await this.#atFullRate(() => this.#until(() => countWrites() >= goal, this.#timeoutMs('write')));
+    const countRequests = () => this.#roles.nodes.reduce((sum, node) => sum + this.#deps.load.requestCount(node), 0);
+    const maxRequests = countRequests() + maxRequestsPerStep;
+    const isDone = () => countWrites() >= goal || countRequests() >= maxRequests;
+    await this.#atFullRate(() => this.#until(isDone, this.#timeoutMs('write')));
     if (countWrites() === 0 && wait?.for === 'progress') {
       await this.#demandWrite();
     }
@@ -330,6 +344,7 @@ export class EpisodePlayer {
   async #awaitProgress(): Promise<void> {
     const roles = this.#roles;
     await this.#until(() => !this.#faults.isBusy, this.#timeoutMs('request'));
+    await Promise.all(this.#briefFaults.splice(0));
     if (!roles.hasMajority && !roles.owesProgress) {
       return;
     }
@@ -433,11 +448,12 @@ export class EpisodePlayer {
       await this.#sleep(this.#timeoutMs('event'));
       return false;
     }
-    let goal: number | undefined;
+    let logEnd: number | undefined;
     return this.#until(async () => {
       const { statuses, leader } = await this.#roles.refresh();
-      goal ??= leader?.commitIndex;
-      const caughtUp = statuses.filter(({ commitIndex }) => commitIndex === undefined || commitIndex >= (goal ?? 0));
+      logEnd ??= leader?.lastIndex ?? leader?.commitIndex;
+      const goal = Math.min(logEnd ?? 0, leader?.commitIndex ?? 0);
+      const caughtUp = statuses.filter(({ commitIndex }) => (commitIndex ?? goal) >= goal);
       return leader !== undefined && caughtUp.length === this.#roles.nodes.length;
     }, this.#livenessTimeoutMs());
   }
@@ -469,13 +485,17 @@ export class EpisodePlayer {
     const { clock } = this.#deps.cluster;
     const { electionMs } = this.#episode;
     const endMs = nowMs(clock) + timeoutMs;
-    for (let polls = pollsPerElection.first; !(await holds()); polls = Math.max(pollsPerElection.last, polls / 4)) {
+    for (let polls = pollsPerElection.first; ; ) {
+      const result = holds();
+      if (await result) {
+        return true;
+      }
       if (this.#isOver || nowMs(clock) >= endMs) {
         return false;
       }
       await this.#sleep(electionMs / polls);
+      polls = typeof result === 'boolean' ? polls : Math.max(pollsPerElection.last, polls / 4);
     }
-    return true;
   }
 
   #sleep(durationMs: number): Promise<void> {
