@@ -1,6 +1,6 @@
 // `raft-chaos replay`. A simulated run is deterministic, so its replay must have the same history
-// unless the code has changed. A run in Docker is not: its replays get the same episodes, or the same faults at the same
-// times, and the result says how often the verdict recurred.
+// unless the code has changed. A run in Docker is not: its replays get the same episodes, or the
+// same faults at the same times, and the result says how often the verdict recurred.
 //
 // Changed code may shift a simulation's timing, so that a bug is missed by chance. If the replay of
 // a failed simulation has a different history, `searchNearby` therefore also looks for the failure

@@ -17,7 +17,7 @@ import { redacted } from '../base/secrets/shapes.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
 import { requireSystem, workloadOf } from '../controller/spec/definitions.ts';
 import { maxNodes, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
-import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
 import { redactSpec, revealOptions, storedOptionsOf, variableOfOption } from '../controller/spec/secret-options.ts';
 import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, type LoadedCode, loadCode } from '../controller/spec/user-module.ts';
@@ -218,6 +218,7 @@ function requireKnownNames(spec: RunSpec, code: LoadedCode): void {
   const lists = [
     ['node', spec.nodes, existing?.names ?? nodeNames(spec.nodes.length)],
     ['node', spec.script?.operations.map(({ node }) => node) ?? [], nodeNames(maxNodes)],
+    ['node', spec.script?.calls?.flatMap((call) => ('node' in call ? call.node : [])) ?? [], machinesOf(spec)],
     ['dependency', spec.system.dependencies, [...dependenciesOf(definition).keys()]],
     ['guarantee', [spec.system.guarantee ?? []].flat(), guarantees],
     ['guarantee', spec.system.optionalGuarantees ?? [], optionalGuarantees],

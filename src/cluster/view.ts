@@ -85,6 +85,8 @@ export class ClusterView {
   readonly triggers: TriggerFeed;
   /** The shortest pause of `watch` between two polls of a node. */
   readonly minPauseMs: number;
+  /** They are told of each status request that has a timeout, as it begins. */
+  readonly statusListeners: ((node: string, timeoutMs: number, response: Promise<unknown>) => void)[] = [];
   readonly #cluster: ViewedCluster;
   readonly #nodes: readonly string[];
   /** Each real node's latest response. There is no entry if the latest request failed. */
@@ -108,8 +110,8 @@ export class ClusterView {
   }
 
   /** Asks a node for its status. Null if it does not respond in time. */
-  status(node: string, timeout: StatusTimeout = 'long'): Promise<ReportedStatus | null> {
-    return this.#status(node, this.#timeoutMs(timeout));
+  status(node: string, timeout: StatusTimeout | number = 'long'): Promise<ReportedStatus | null> {
+    return this.#status(node, typeof timeout === 'number' ? timeout : this.#timeoutMs(timeout));
   }
 
   /** Asks the nodes at once, by default all that serve clients. Omits those that do not respond. */
@@ -247,7 +249,15 @@ export class ClusterView {
     return claims.sort((a, b) => b.term - a.term || claimedNs(b) - claimedNs(a))[0] ?? null;
   }
 
-  async #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+  #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+    const response = this.#requestIfRunning(node, timeoutMs);
+    for (const listener of this.statusListeners) {
+      listener(node, timeoutMs, response);
+    }
+    return response;
+  }
+
+  async #requestIfRunning(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
     // The simulator knows that no response will come, so there is no need to wait for the timeout.
     if (this.#cluster.backend === 'sim' && (await this.#cluster.observe(node)).state !== 'running') {
       return null;

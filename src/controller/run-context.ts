@@ -5,6 +5,7 @@ import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
 import type { RecordOperation } from '../history/operation.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import type { OperationListener } from './clients/clients.ts';
+import type { ScriptRecorder } from './script.ts';
 import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -14,6 +15,7 @@ export interface RunContext {
   readonly definitions: Definitions;
   /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
   readonly scriptedFaults?: readonly PlannedFault[] | undefined;
+  readonly recorder?: ScriptRecorder | undefined;
   readonly cluster: Cluster;
   /** Appends to the history. It is first called after `onStart`. */
   readonly record: RecordOperation;

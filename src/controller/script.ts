@@ -1,5 +1,7 @@
 import * as v from 'valibot';
 import type { RandomState } from '../base/random.ts';
+import type { FaultEvent } from '../history/fault-events.ts';
+import type { LoadLimit } from '../nemesis/nemesis.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import type { SharedChoice } from './clients/bursts.ts';
 
@@ -11,6 +13,30 @@ import type { SharedChoice } from './clients/bursts.ts';
 export interface Script {
   readonly faults: readonly PlannedFault[];
   readonly operations: readonly ScriptedOperation[];
+  readonly calls?: readonly ScriptedCall[] | undefined;
+  /** The time limit of the recorded run, from which the length of the closing phase follows. */
+  readonly recordedTimeLimitMs?: number | undefined;
+}
+
+export interface Moment {
+  /** In nanoseconds since the start of the run. */
+  readonly atNs: number;
+  /** The place among the events of the same instant. See sequencer.ts. */
+  readonly rank?: number | undefined;
+}
+
+/** What else the harness did until the end of the load. See phases/scripted-calls.ts. */
+export type HarnessCall =
+  | { readonly kind: 'verify-clients' | 'end-load' }
+  | { readonly kind: 'status'; readonly node: string; readonly timeoutMs: number }
+  | { readonly kind: 'restrict'; readonly limit: LoadLimit | null }
+  | { readonly kind: 'settle'; readonly isCaughtUp: boolean };
+export type ScriptedCall = HarnessCall & Moment;
+
+/** Gets what a script needs besides the history and the clients' operations. */
+export interface ScriptRecorder {
+  onCall(call: ScriptedCall): void;
+  onFault(event: FaultEvent, rank: number): void;
 }
 
 /**
@@ -18,9 +44,7 @@ export interface Script {
  * that the workload uses to choose it. This keeps the operation meaningful when earlier ones are
  * removed: for example, it still writes a fresh value, or releases whichever lock is held.
  */
-export interface ScriptedOperation {
-  /** When the operation is invoked, in nanoseconds since the load started. */
-  readonly atNs: number;
+export interface ScriptedOperation extends Moment {
   readonly client: number;
   readonly node: string;
   readonly isReadOnly: boolean;
@@ -49,16 +73,40 @@ export const fullEnding: Ending = { kind: 'whole' };
 
 const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const integer = v.pipe(v.number(), v.integer());
+const rank = v.optional(count);
+const moment = { atNs: count, rank };
+const durationMs = v.pipe(v.number(), v.finite(), v.minValue(0));
+const loadLimit = v.object({
+  nodes: v.array(v.string()),
+  maxWrites: v.exactOptional(count),
+  onlyReads: v.exactOptional(v.literal(true)),
+});
+const scriptedCall = v.variant('kind', [
+  v.object({ ...moment, kind: v.picklist(['verify-clients', 'end-load']) }),
+  v.object({ ...moment, kind: v.literal('status'), node: v.string(), timeoutMs: durationMs }),
+  v.object({ ...moment, kind: v.literal('restrict'), limit: v.nullable(loadLimit) }),
+  v.object({ ...moment, kind: v.literal('settle'), isCaughtUp: v.boolean() }),
+]);
 
 export const faultPlanSchema = v.array(
-  v.object({ name: v.string(), nemesis: v.string(), target: v.looseObject({}), startNs: count, stopNs: count }),
+  v.object({
+    name: v.string(),
+    nemesis: v.string(),
+    target: v.looseObject({}),
+    startNs: count,
+    stopNs: count,
+    startRank: rank,
+    stopRank: rank,
+  }),
 );
 
 export const scriptSchema: v.GenericSchema<unknown, Script> = v.object({
   faults: faultPlanSchema,
+  calls: v.optional(v.array(scriptedCall)),
+  recordedTimeLimitMs: v.optional(durationMs),
   operations: v.array(
     v.object({
-      atNs: count,
+      ...moment,
       client: count,
       node: v.string(),
       isReadOnly: v.boolean(),

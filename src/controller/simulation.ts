@@ -19,6 +19,7 @@ import { commonRules, rulesOf } from './kinds.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
+import type { ScriptRecorder } from './script.ts';
 import { backgroundTimeoutMsOf, maxTimeoutsWithProgress } from './settle/timeouts.ts';
 import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
 import { maxLoadMs, type RunSpec } from './spec/run-spec.ts';
@@ -95,6 +96,7 @@ export interface SimulationOptions extends Definitions {
   readonly inspect?: (cluster: SimCluster, originNs: number) => void;
   /** Called whenever a client asks the workload for its next operation. */
   readonly onNextOperation?: OperationListener;
+  readonly recorder?: ScriptRecorder;
 }
 
 /**
@@ -120,7 +122,7 @@ export async function simulateUnchecked(
 
 async function simulate(
   options: RunSpec,
-  { scriptedFaults, prepare, inspect, onNextOperation, ...definitions }: SimulationOptions,
+  { scriptedFaults, prepare, inspect, onNextOperation, recorder, ...definitions }: SimulationOptions,
 ) {
   const cluster = createSimulation(options, { ...definitions, traced: false });
   const { clock } = cluster;
@@ -141,6 +143,7 @@ async function simulate(
     definitions,
     scriptedFaults,
     onNextOperation,
+    recorder,
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => writer?.append(operation),

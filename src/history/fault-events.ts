@@ -101,7 +101,7 @@ const faultEvidence = v.object({
   ),
 });
 
-interface FaultEvent {
+export interface FaultEvent {
   readonly phase: 'injecting' | 'injected' | 'healing' | 'healed';
   readonly nemesis: string;
   /** The fault's name, or the nemesis's name if the history has none, as one from Jepsen may. */

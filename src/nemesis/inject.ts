@@ -41,7 +41,10 @@ export async function injectAndHeal(
 }
 
 /** Injects a fault, and records its `start-` operation. */
-export async function injectFault({ cluster, record }: FaultDeps, named: Injection): Promise<Evidence> {
+export async function injectFault(
+  { cluster, record, withinFault = (work) => work() }: FaultDeps,
+  named: Injection,
+): Promise<Evidence> {
   const { name, nemesis, target, fault, leader } = named;
   const { leavesQuorum, hit, hub, title, verb, effects, action } = fault;
   const { note } = target;
@@ -63,15 +66,18 @@ export async function injectFault({ cluster, record }: FaultDeps, named: Injecti
   };
 
   record({ type: 'invoke', f: `start-${nemesis}`, value });
-  const injected = await fault.inject(name);
+  const injected = await withinFault(() => fault.inject(name));
   record({ type: 'info', f: `start-${nemesis}`, value: { fault: name, ...injected } });
   return injected;
 }
 
 /** Heals a fault, and records its `stop-` operation. */
-export async function healFault({ record }: FaultDeps, { name, nemesis, fault }: Injection): Promise<Evidence> {
+export async function healFault(
+  { record, withinFault = (work) => work() }: FaultDeps,
+  { name, nemesis, fault }: Injection,
+): Promise<Evidence> {
   record({ type: 'invoke', f: `stop-${nemesis}`, value: { fault: name } });
-  const healed = await fault.heal(name);
+  const healed = await withinFault(() => fault.heal(name));
   record({ type: 'info', f: `stop-${nemesis}`, value: { fault: name, ...healed } });
   return healed;
 }

@@ -2,12 +2,12 @@
 // from a history, and inject it in place of the nemeses.
 
 import { UsageError } from '../base/errors.ts';
-import { cancellableSleep, toDelayMs } from '../base/ports/clock.ts';
+import type { Timer } from '../base/ports/clock.ts';
 import { isMonitored } from '../cluster/inspector.ts';
 import { statusTimeoutsMs } from '../cluster/view.ts';
 import { declarationOf, faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
-import { injectAndHeal, type NamedFault, queryLeader } from './inject.ts';
+import { healFault, injectFault, type NamedFault, queryLeader } from './inject.ts';
 import type { FaultDeps, RunningNemesis } from './ports.ts';
 import { getNemesisKind } from './spec.ts';
 
@@ -19,38 +19,56 @@ export interface PlannedFault extends NamedFault {
    */
   readonly startNs: number;
   readonly stopNs: number;
+  /** In a script, their places among the events of the same instant (controller/sequencer.ts). */
+  readonly startRank?: number | undefined;
+  readonly stopRank?: number | undefined;
 }
 
-/**
- * Injects each fault in a plan at its scheduled time. `originNs` is the run's start time on the
- * cluster's clock.
- */
-export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, originNs: number): RunningNemesis {
-  const { clock } = ports.cluster;
-  const sleeper = cancellableSleep(clock);
-  const sleepUntil = (timeNs: number): Promise<void> => sleeper.sleep(toDelayMs(originNs + timeNs - clock.nowNs()));
+/** Calls `action` at a time since the start of the run, and at a rank within that instant. */
+export type ActAt = (atNs: number, rank: number | undefined, action: () => void) => Timer;
+
+/** Injects each fault in a plan at its scheduled time. */
+export function replayFaults(plan: readonly PlannedFault[], ports: FaultDeps, at: ActAt): RunningNemesis {
+  const { cluster } = ports;
+  const pending = new Set<() => void>();
+  let isStopped = false;
+  // The work begins without an `await`, which would let other things of that instant come first.
+  const schedule = <Result>(atNs: number, rank: number | undefined, work: () => Promise<Result>) =>
+    cluster.clock.promise<Result>((resolve, reject) => {
+      const begin = (): void => {
+        pending.delete(begin);
+        timer.cancel();
+        work().then(resolve, reject);
+      };
+      const timer = at(isStopped ? 0 : atNs, rank, begin);
+      pending.add(begin);
+    });
 
   const runFault = async (planned: PlannedFault): Promise<void> => {
-    // The history records who was leader when a fault began. In a monitored simulation, that is
-    // known at once. Otherwise the nodes must be queried, so start early enough for the query to
-    // finish before the fault is due.
-    const leadMs = isMonitored(ports.cluster) ? 0 : statusTimeoutsMs.brief;
-    await sleepUntil(planned.startNs - leadMs * 1e6);
-    const leader = await queryLeader(ports);
-    // Do not sleep if the fault is already due. Even a sleep of 0 ms would let another fault be
-    // healed first, so that two back-to-back faults would have a gap between them.
-    if (clock.nowNs() < originNs + planned.startNs) {
-      await sleepUntil(planned.startNs);
-    }
-    if (sleeper.isCancelled) {
-      return;
-    }
-
-    const fault = getNemesisKind(planned.nemesis, ports.userNemeses).createFault(planned.target, ports.cluster);
-    await injectAndHeal(ports, { ...planned, fault, leader }, () => sleepUntil(planned.stopNs));
+    // The history records who was leader when a fault began. Real nodes are asked early enough to
+    // respond before the fault is due. In a simulation, a request would change the run's course.
+    const isReal = cluster.backend !== 'sim';
+    const askNs = planned.startNs - statusTimeoutsMs.brief * 1e6;
+    const reported = isReal ? await schedule(askNs, 0, () => queryLeader(ports)) : undefined;
+    await schedule(planned.startNs, planned.startRank, async () => {
+      if (isStopped) {
+        return;
+      }
+      const leader = isReal ? reported : (cluster.view.triggers.leader() ?? (isMonitored(cluster) ? null : undefined));
+      const fault = getNemesisKind(planned.nemesis, ports.userNemeses).createFault(planned.target, cluster);
+      const injection = { ...planned, fault, leader };
+      await injectFault(ports, injection);
+      await schedule(planned.stopNs, planned.stopRank, () => healFault(ports, injection));
+    });
   };
 
-  return { run: async () => void (await Promise.all(plan.map(runFault))), stop: () => sleeper.cancel() };
+  const stop = (): void => {
+    isStopped = true;
+    for (const begin of pending) {
+      begin();
+    }
+  };
+  return { run: async () => void (await Promise.all(plan.map(runFault))), stop };
 }
 
 /**

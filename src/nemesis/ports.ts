@@ -29,6 +29,8 @@ export interface FaultDeps {
    * caller has seen all nodes follow one leader.
    */
   readonly staysStuck?: (isCaughtUp: boolean) => Promise<boolean>;
+  /** Wraps the injection and the healing of each fault, while a script is recorded. */
+  readonly withinFault?: <Result>(work: () => Result) => Result;
 }
 
 /** Reports whether the cluster accepts writes again after a fault. */

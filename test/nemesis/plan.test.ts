@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { Sequencer } from '../../src/controller/sequencer.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
 import type { Operation } from '../../src/history/operation.ts';
 import { extractFaultPlan, type PlannedFault, replayFaults } from '../../src/nemesis/plan.ts';
@@ -37,7 +38,10 @@ it('replays the same faults on the same nodes at the same times', { tags: 'slow'
     const time = cluster.clock.nowNs() - originNs;
     recorded.push({ index: recorded.length, time, process: 'nemesis', ...operation });
   };
-  await cluster.drive(replayFaults(plan, { cluster, record }, originNs).run());
+  const sequencer = new Sequencer(cluster);
+  await cluster.drive(
+    replayFaults(plan, { cluster, record }, (atNs, _, act) => sequencer.at(originNs + atNs, 0, act)).run(),
+  );
   const replayed = extractFaultPlan(recorded);
   const identity = ({ name, nemesis, target }: PlannedFault) => ({ name, nemesis, target });
   expect(replayed.map(identity)).toEqual(plan.map(identity));

@@ -1,5 +1,6 @@
 // Did a run test what was requested? One with too few operations or faults proves nothing, even if
-// it has no anomalies. But a shrunk run is short by design, so it owes only one fault, if it has any.
+// it has no anomalies. But a shrunk run is short by design, so it owes only one fault, if it has
+// any.
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';

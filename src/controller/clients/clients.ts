@@ -6,12 +6,13 @@
 // uses. Workloads and scripts refer to a worker by its index, which they call the client number.
 
 import { assert, present } from '../../base/assert.ts';
-import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
+import type { Clock, Timer } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { NewOperation, RecordOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
 import type { LoadLimit } from '../../nemesis/nemesis.ts';
+import type { ActAt } from '../../nemesis/plan.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { type IdleClient, spareClient, type WorkloadRun } from '../../workload/workload.ts';
@@ -45,7 +46,7 @@ export interface ClientsDeps {
   /** Returns the nodes' current addresses, to resolve the leader hint of a `NotLeader` error. */
   readonly describeNodes: () => readonly NodeDescriptor[];
   /** Called whenever a client asks the workload for its next operation. */
-  readonly onNextOperation?: OperationListener | undefined;
+  readonly onNextOperation?: (operation: Omit<ScriptedOperation, 'atNs'>, isEmpty: boolean) => void;
 }
 
 interface WriteLimit extends LoadLimit {
@@ -183,12 +184,12 @@ export class Clients {
    * Performs a script's operations at their recorded times. If operations come due while their
    * worker is busy, the first of them runs when the worker is free, and the rest are skipped.
    */
-  runScript(script: readonly ScriptedOperation[]): void {
+  runScript(script: readonly ScriptedOperation[], at: ActAt): void {
     this.#isRunning = true;
     const { clock, bursts } = this.#ports;
     this.#startNs = clock.nowNs();
 
-    for (const { atNs, client, node, isReadOnly, random, shared } of script) {
+    for (const { atNs, rank, client, node, isReadOnly, random, shared } of script) {
       const worker = this.#workers[client];
       if (worker?.index !== client) {
         continue;
@@ -204,9 +205,7 @@ export class Clients {
         bursts.random.setState(random);
         this.#startOperation(worker, node, isReadOnly, shared);
       };
-      // Use `soon` so that operations completing at this same instant are handled first. In the
-      // original run, such a completion may be what freed this worker.
-      clock.setTimer(toDelayMs(atNs), () => clock.soon(start));
+      at(atNs, rank, start);
     }
   }
 
@@ -388,7 +387,6 @@ export class Clients {
     const node = this.#needsCleanup(worker) ? worker.lastNode : pickedNode;
     const client = this.#idleClient(worker, node);
 
-    const atNs = this.#ports.clock.nowNs() - this.#startNs;
     const random = bursts.random.getState();
     const next = bursts.generate(shared, () => (isReadOnly ? workload.nextRead?.(client) : workload.next(client)));
     // If the workload has run out of operations in the closing phase, keep the load going with
@@ -396,7 +394,7 @@ export class Clients {
     const invocation = next === 'done' && this.#closing !== null && !isReadOnly ? workload.probe(node) : next;
     const isEmpty = typeof invocation !== 'object';
     if (this.#closing === null) {
-      this.#ports.onNextOperation?.({ atNs, client: worker.index, node, isReadOnly, random, shared }, isEmpty);
+      this.#ports.onNextOperation?.({ client: worker.index, node, isReadOnly, random, shared }, isEmpty);
     }
     if (isEmpty) {
       return false;

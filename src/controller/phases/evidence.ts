@@ -11,7 +11,8 @@ import type { Run } from '../run-state.ts';
 export async function collectEvidence(run: Run): Promise<void> {
   const { cluster, options, record } = run;
 
-  // A `cut-off` run only serves to reproduce one failure, so it does not list what it left untested.
+  // A `cut-off` run only serves to reproduce one failure, so it does not list what it left
+  // untested.
   if (run.ending.kind !== 'cut-off') {
     const hostWarnings = (await cluster.unknownHostWarnings?.()) ?? [];
     const skipped = [

@@ -14,6 +14,7 @@ import { rulesOf } from '../kinds.ts';
 import type { Run } from '../run-state.ts';
 import { isShrunk, maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
+import { recordCalls, replayCall } from './scripted-calls.ts';
 
 /**
  * Runs clients and nemeses until time is up and all faults are healed. The clients are left running
@@ -25,7 +26,7 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
   if (options.script === null) {
     clients.start();
   } else {
-    clients.runScript(options.script.operations);
+    clients.runScript(options.script.operations, run.at);
   }
 
   const nemeses = createNemeses(run);
@@ -42,6 +43,7 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
     await faultsDone;
     await run.cluster.healAll();
     await extendLoad(run);
+    run.noteCall({ kind: 'end-load' });
   } catch (error) {
     nemeses.stop();
     await clients.stop();
@@ -86,7 +88,14 @@ function createNemeses(run: Run): RunningNemesis {
   };
 
   const plan = context.scriptedFaults ?? run.options.script?.faults;
-  return plan === undefined ? scheduleNemeses(run, ports) : replayFaults(plan, ports, run.offsets.originNs);
+  if (plan === undefined) {
+    const create = (deps: FaultDeps) => scheduleNemeses(run, deps);
+    return context.recorder === undefined ? create(ports) : recordCalls(run, ports, create);
+  }
+  // Calls come first, because a restriction of the load has the same rank as a fault after it.
+  const calls = run.options.script?.calls?.map((call) => replayCall(run, call)) ?? [];
+  const faults = replayFaults(plan, ports, run.at);
+  return { ...faults, run: async () => void (await Promise.all([...calls, faults.run()])) };
 }
 
 function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): RunningNemesis {
@@ -128,10 +137,12 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
 function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> {
   const { options, interrupt } = run;
   const { clock } = run.cluster;
-  // Nemeses enforce the time limit themselves. If they have a fixed number of faults or episodes, the run ends
-  // after the last one.
+  // Nemeses enforce the time limit themselves. If they have a fixed number of faults or episodes,
+  // the run ends after the last one.
   const hasFixedCount = options.script === null && (options.episodes ?? requestedFaultCount(options.nemeses)) !== null;
-  const minDurationMs = hasFixedCount ? 0 : options.timeLimitMs;
+  // All times of a script count from the start of the run.
+  const elapsedMs = options.script === null ? 0 : run.moment.atNs / 1e6;
+  const minDurationMs = hasFixedCount ? 0 : Math.max(0, options.timeLimitMs - elapsedMs);
 
   return clock.promise((resolve, reject) => {
     if (interrupt.requested) {

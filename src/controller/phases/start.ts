@@ -176,10 +176,11 @@ function recordViolation({ record }: Run, violation: RuleViolation): void {
 
 /**
  * Whether to call `verifyClients`. A run with a `script` repeats a recorded run, whose clients have
- * already been verified.
+ * already been verified, so shrinking may remove that.
  */
 export function needsClientCheck({ cluster, options }: Run): boolean {
-  return cluster.system.tuning?.skipSetupChecks !== true && options.script === null;
+  const isScripted = options.script?.calls?.some(({ kind }) => kind === 'verify-clients') === true;
+  return cluster.system.tuning?.skipSetupChecks !== true && (options.script === null || isScripted);
 }
 
 /**
@@ -190,6 +191,7 @@ export async function verifyClients(run: Run): Promise<void> {
   const timeout = run.machine.deadline(run.options.recoveryTimeoutMs);
   const deadline = { isExpired: () => run.hasWorkloadFailed || interrupt.requested || timeout.isExpired() };
 
+  run.noteCall({ kind: 'verify-clients' });
   beginEvent(record, 'first-operations');
   try {
     await requireWorkingClients(run, deadline);

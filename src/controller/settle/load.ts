@@ -77,7 +77,8 @@ class StreakSearch implements ClosingLoad {
 
   constructor(run: Run, deadline: Deadline) {
     const { calls, cluster, options, requiredNodes: nodes } = run;
-    const { timeLimitMs, recoveryTimeoutMs, rate } = options;
+    const { recoveryTimeoutMs, rate } = options;
+    const timeLimitMs = options.script?.recordedTimeLimitMs ?? options.timeLimitMs;
     // Episodes end long before the time limit, and use the full rate only in bursts.
     const loadMs = options.episodes === undefined ? timeLimitMs : (1000 * calls.loadCount) / rate;
     this.nodes = nodes;

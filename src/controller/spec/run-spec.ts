@@ -214,7 +214,9 @@ const resolvedSchema = v.object({
    * clients choose at random.
    */
   script: v.nullable(scriptSchema),
-  /** The episodes to play instead of random ones, as in a shrunk run. `episodes` is their number. */
+  /**
+   * The episodes to play instead of random ones, as in a shrunk run. `episodes` is their number.
+   */
   plannedEpisodes: v.exactOptional(listOf<v.GenericSchema<unknown, Episode>>(episodeSchema)),
   /** Which final phases a shrunk run has. Absent in any other run, which has them all. */
   ending: v.exactOptional(endingSchema),

@@ -136,11 +136,11 @@ function validatePlannedEpisodes(
   for (const [index, { steps }] of plannedEpisodes?.entries() ?? []) {
     for (const [position, { kind, target }] of steps.entries()) {
       const where = `step ${position + 1} of episode ${index + 1}`;
-      if (isFaultStep(kind) && !nemeses.some((nemesis) => stepsOf(nemesis, system).includes(kind))) {
-        throw badRun(`${where} is ${kind}, which the run's nemeses or its system do not allow`);
-      }
       if (kind === 'replace' && target !== 'focus') {
         throw badRun(`${where} may replace only the focus: a correct system can lose data if several nodes are wiped`);
+      }
+      if (isFaultStep(kind) && !nemeses.some((nemesis) => stepsOf(nemesis, system).includes(kind))) {
+        throw badRun(`${where} is ${kind}, which the run's nemeses or its system do not allow`);
       }
     }
   }

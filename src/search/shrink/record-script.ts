@@ -4,12 +4,11 @@
 
 import { stringify } from '../../base/stringify.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
-import type { ScriptedOperation } from '../../controller/script.ts';
+import type { ScriptedCall, ScriptedOperation } from '../../controller/script.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateUnchecked } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
-import { isEvent, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { extractFaultPlan } from '../../nemesis/plan.ts';
@@ -37,13 +36,13 @@ type Recording = (FailedScript | FailedEpisodes) & {
 };
 
 export interface FailedScript {
-  /** The failed run as a script that lists all of its faults and operations. */
+  /** The exact repetition of the failed run. */
   readonly run: ScriptedRun;
   /**
-   * The same run, without the script entries where a client polled the workload for an operation
-   * and got none. Polling can change the workload's state, so this run may behave differently.
+   * The same run without what rarely matters: the entries where the workload had no operation for a
+   * client, and the harness's calls, except for a last wait to settle.
    */
-  readonly withoutEmptyCalls: ScriptedRun;
+  readonly plain: ScriptedRun;
   /** The time at which the failure became visible, in milliseconds since the start of the run. */
   readonly detectedMs: number;
   /** The invocation times of the operations that probably caused the failure, in nanoseconds. */
@@ -58,25 +57,12 @@ export function recordScriptIn(pool: SimulationPool, run: FailedRun): Promise<Re
 /**
  * Converts a failed run into a script by repeating it and recording all of its faults and
  * operations. Returns null if the repeated run differs from the original.
- *
- * The original run began with a few operations that only checked that the clients work. The script
- * omits those. Its faults and other operations keep their original times.
  */
 export default async function recordScript(
   { options, results, lines, signature }: FailedRun,
   definitions: Definitions,
 ): Promise<Recording | null> {
-  const recorded: ScriptedOperation[] = [];
-  const emptyCalls = new Set<ScriptedOperation>();
-  const { operations: history } = await simulateUnchecked(options, {
-    ...definitions,
-    onNextOperation: (operation, isEmptyCall) => {
-      recorded.push(operation);
-      if (isEmptyCall) {
-        emptyCalls.add(operation);
-      }
-    },
-  });
+  const { history, ...scripts } = await simulateAndRecord(options, definitions);
   if (history.map(formatOperation).join('') !== lines.join('')) {
     return null;
   }
@@ -95,25 +81,52 @@ export default async function recordScript(
     return { ...target, run: { ...options, plannedEpisodes }, trial };
   }
 
-  // The load began after the check of the clients (`first-operations`). The times in `recorded`
-  // count from then, whereas those in the script count from the start of the run.
-  const loadStartNs = lastEvent(history, 'first-operations')?.time ?? 0;
-  // The load may have continued past the time limit, if too few operations had succeeded by then.
-  const loadEndNs = history.find((operation) => isEvent(operation, 'recovery'))?.time ?? 0;
-  const offsetByLoadStart = (requests: readonly ScriptedOperation[]): readonly ScriptedOperation[] =>
-    requests.map((operation) => ({ ...operation, atNs: operation.atNs + loadStartNs }));
+  return { ...target, ...scripts, detectedMs, suspectTimesNs: findSuspects(anomaly, history) };
+}
+
+/** Simulates a run, and returns its history and its script. */
+export async function simulateAndRecord(options: RunSpec, definitions: Definitions) {
+  const operations: ScriptedOperation[] = [];
+  const nonEmpty: ScriptedOperation[] = [];
+  const calls: ScriptedCall[] = [];
+  const ranks = new Map<string, number>();
+  const { operations: history } = await simulateUnchecked(options, {
+    ...definitions,
+    onNextOperation: (operation, isEmpty) => {
+      operations.push(operation);
+      if (!isEmpty) {
+        nonEmpty.push(operation);
+      }
+    },
+    recorder: {
+      onCall: (call) => calls.push(call),
+      onFault: ({ phase, fault }, rank) => ranks.set(`${phase} ${fault}`, rank),
+    },
+  });
+  if (options.script !== null) {
+    const run = { ...options, script: options.script };
+    return { history, run, plain: withScript(run, { operations: nonEmpty }) };
+  }
+
+  const faults = extractFaultPlan(history).map((fault) => ({
+    ...fault,
+    startRank: ranks.get(`injecting ${fault.name}`),
+    stopRank: ranks.get(`healing ${fault.name}`),
+  }));
+  const { concurrency, readers, timeLimitMs } = options;
+  // The load may have ended before or after the time limit. The call `end-load` has the exact time.
+  const loadEndNs = calls.find(({ kind }) => kind === 'end-load')?.atNs ?? 0;
   const run = {
-    ...toScriptedRun(options, { faults: extractFaultPlan(history), operations: offsetByLoadStart(recorded) }),
-    timeLimitMs: Math.max(options.timeLimitMs + Math.ceil(loadStartNs / 1e6), Math.floor(loadEndNs / 1e6)),
+    ...toScriptedRun(options, { faults, operations, calls, recordedTimeLimitMs: timeLimitMs }),
+    concurrency,
+    readers,
+    timeLimitMs: Math.max(1, Math.floor(loadEndNs / 1e6)),
   };
+  const lastSettle = calls.filter(({ kind }) => kind === 'settle').slice(-1);
   return {
+    history,
     run,
-    withoutEmptyCalls: withScript(run, {
-      operations: offsetByLoadStart(recorded.filter((operation) => !emptyCalls.has(operation))),
-    }),
-    ...target,
-    detectedMs,
-    suspectTimesNs: findSuspects(anomaly, history),
+    plain: withScript(run, { operations: nonEmpty, calls: lastSettle, recordedTimeLimitMs: undefined }),
   };
 }
 

@@ -1,5 +1,5 @@
 // The ways to make a scripted run smaller. These functions only build candidates, and never change
-// their input. shrink.ts decides which to try, and whether they still fail.
+// their input. shrink-script.ts decides which to try, and whether they still fail.
 //
 // A run's script lists its faults and client operations, each with its time since the start. Its
 // ending says what follows the time limit: nothing (`cut-off`), only recovery (`recovery`), only
@@ -71,6 +71,7 @@ export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
   const kept = {
     faults: faults.filter(({ startNs }) => isBefore(startNs)),
     operations: operations.filter(({ atNs }) => isBefore(atNs)),
+    calls: run.script.calls?.filter(({ atNs }) => isBefore(atNs)),
   };
   const isUnchanged = kept.faults.length === faults.length && kept.operations.length === operations.length;
   return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, kept), timeLimitMs };
@@ -89,6 +90,8 @@ export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
   const late = withScript(run, {
     faults: faults.filter(({ stopNs }) => stopNs > fromMs * nsPerMs),
     operations: operations.filter(({ atNs }) => atNs >= fromMs * nsPerMs),
+    // A wait to settle may have begun long before it failed.
+    calls: run.script.calls?.filter(({ kind, atNs }) => kind === 'settle' || atNs >= fromMs * nsPerMs),
   });
   return removeInterval(late, 0, fromMs);
 }
@@ -143,6 +146,7 @@ export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): 
   const shifted = withScript(run, {
     faults: faults.map((fault) => ({ ...fault, startNs: shift(fault.startNs), stopNs: shift(fault.stopNs) })),
     operations: operations.map((operation) => ({ ...operation, atNs: shift(operation.atNs) })),
+    calls: run.script.calls?.map((call) => ({ ...call, atNs: shift(call.atNs) })),
   });
   return { ...shifted, timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs * nsPerMs) / nsPerMs)) };
 }
@@ -178,7 +182,8 @@ export function withNodes(run: ScriptedRun, remaining: readonly string[]): Scrip
     const substitute = nodes[operation.client % nodes.length] ?? operation.node;
     return { ...operation, node: renaming.get(operation.node) ?? substitute };
   });
-  return { ...withScript(run, { faults, operations }), nodes };
+  const calls = run.script.calls?.filter(({ kind }) => kind !== 'status');
+  return { ...withScript(run, { faults, operations, calls }), nodes };
 }
 
 /** Variants of a run in which one of the faults targets one fewer node. */
@@ -187,6 +192,13 @@ export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
   return faults.flatMap((fault, index) =>
     smallerTargets(fault.target).map((target) => withScript(run, { faults: faults.with(index, { ...fault, target }) })),
   );
+}
+
+/** Variants of a run without one kind of the harness's calls, such as its status requests. */
+export function withFewerCalls(run: ScriptedRun): readonly ScriptedRun[] {
+  const { calls = [] } = run.script;
+  const kinds = new Set(calls.map(({ kind }) => kind));
+  return [...kinds].map((kind) => withScript(run, { calls: calls.filter((call) => call.kind !== kind) }));
 }
 
 const maxClients = 4;

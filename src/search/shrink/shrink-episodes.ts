@@ -1,5 +1,5 @@
-// Shrinks a run of episodes: first to fewer episodes, then to fewer steps, and last to simpler ones.
-// Steps name roles and events, so a candidate has a fair chance to fail with any seed.
+// Shrinks a run of episodes: first to fewer episodes, then to fewer steps, and last to simpler
+// ones. Steps name roles and events, so a candidate has a fair chance to fail with any seed.
 
 import { nodeNames } from '../../base/node-names.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';

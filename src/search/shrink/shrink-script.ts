@@ -13,6 +13,7 @@ import {
   sampleOperations,
   tailOf,
   truncateRun,
+  withFewerCalls,
   withFewerClients,
   withFewerNodes,
   withFewerReads,
@@ -88,6 +89,7 @@ export class ScriptShrinker extends Shrinker<ScriptedRun, FailedScript> {
     () => this.#sampleOperations(),
     // Removing a fault simplifies the run more than removing an operation does.
     () => this.#reduceFaults(4 * this.budget),
+    () => this.reduceRepeatedly(withFewerCalls),
     () => this.simplifySettings(),
     () => this.reduceOnce(withFewerNodes),
     () => this.#reduceOperations(),
@@ -103,7 +105,7 @@ export class ScriptShrinker extends Shrinker<ScriptedRun, FailedScript> {
    * for only a few dozen runs, which is too few for a blind search.
    */
   async #trySuspects(): Promise<boolean> {
-    const { withoutEmptyCalls: run, suspectTimesNs } = this.request;
+    const { plain: run, suspectTimesNs } = this.request;
     if (suspectTimesNs.length === 0 || !this.#isProgram()) {
       return false;
     }
@@ -125,21 +127,18 @@ export class ScriptShrinker extends Shrinker<ScriptedRun, FailedScript> {
    * 3. If step 1 did not reproduce the failure, repeats step 2 with more seeds in each round.
    */
   async #findStartingRun(): Promise<void> {
-    const { run, withoutEmptyCalls, detectedMs } = this.request;
+    const { run, plain, detectedMs } = this.request;
     const isDetectedEarly = detectedMs <= run.timeLimitMs;
-    const hasEmptyCalls = withoutEmptyCalls.script.operations.length < run.script.operations.length;
-    const runs = hasEmptyCalls ? [withoutEmptyCalls, run] : [run];
+    const runs = [plain, run];
 
     const cutOffRuns = isDetectedEarly
       ? runs.map((each): ScriptedRun => ({ ...each, ending: { kind: 'cut-off' } }))
       : [];
     const truncated = cutOffRuns.map((candidate) => truncateRun(candidate, detectedMs));
-    const healed = runs.flatMap(withHealedEndings);
+    const healed = withHealedEndings(plain).flatMap((each, index) => [each, withHealedEndings(run)[index]!]);
 
-    const isReproduced =
-      (await this.tryCandidates(truncated, { budget: minimalBudget })) ||
-      (await this.tryCandidates(cutOffRuns, { budget: minimalBudget })) ||
-      (await this.tryCandidates(healed, { budget: minimalBudget }));
+    // The last candidate is the exact repetition, so other seeds are rarely needed.
+    const isReproduced = await this.tryCandidates([...truncated, ...cutOffRuns, ...healed], { budget: minimalBudget });
 
     if (isReproduced) {
       await this.#tryTails([this.smallest!.run], initialBudgets.slice(0, 1));

@@ -3,7 +3,8 @@
 // candidates to try.
 //
 // Any change shifts the timing of all later events, so a candidate may miss the failure by chance.
-// Each candidate is therefore tried with several seeds, beginning with the one that has last failed.
+// Each candidate is therefore tried with several seeds, beginning with the one that has last
+// failed.
 
 import { createHash } from 'node:crypto';
 import { getOrCreate } from '../../base/multimap.ts';

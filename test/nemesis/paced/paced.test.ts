@@ -2,14 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import type { FaultRecord } from '../../../src/checker/verdict.ts';
-import type { ScriptedOperation } from '../../../src/controller/script.ts';
-import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
 import { commandOf } from '../../../src/controller/spec/command.ts';
 import { definitionsOf } from '../../../src/controller/spec/user-module.ts';
 import { hardCases } from '../../../src/nemesis/paced/agenda.ts';
-import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
 import { raft } from '../../../src/node/raft.ts';
-import { toScriptedRun } from '../../../src/search/shrink/reductions.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
 import { nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
@@ -144,18 +141,4 @@ it('gives every nemesis a turn, even if time is short', async () => {
   expect(kinds).toEqual(expect.arrayContaining(['pause', 'membership', 'transfer', 'power', 'network']));
   const { faults } = await run(kinds.join(), { nodeCount: 3 });
   expect(new Set(faults.map(({ nemesis }) => nemesis))).toEqual(new Set(kinds));
-});
-
-it('is reproduced by its script, from which shrinking starts', async () => {
-  // About half of all seeds differ from their script in the order of simultaneous events.
-  const spec = specOf({ ...light, nemeses: ['partition'], nodeCount: 3 }, 1);
-  const operations: ScriptedOperation[] = [];
-  const original = await simulateUnchecked(spec, { onNextOperation: (operation) => void operations.push(operation) });
-  const faults = extractFaultPlan(original.operations);
-  const rerun = await simulateUnchecked(
-    toScriptedRun({ ...spec, ending: { kind: 'cut-off' } }, { faults, operations }),
-  );
-  const successes = (output: SimulationOutput) =>
-    output.operations.filter(({ type, time = 0 }) => type === 'ok' && time < 9e9).map(({ value }) => value);
-  expect(successes(rerun)).toEqual(successes(original));
 });

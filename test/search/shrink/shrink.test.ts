@@ -1,17 +1,18 @@
 import { join } from 'node:path';
+import * as v from 'valibot';
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { checkHistory } from '../../../src/controller/check/check-history.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { fullEnding, type ScriptedOperation } from '../../../src/controller/script.ts';
-import { type SimulationOutput, simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
+import { simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
+import { type RunSpec, runSpecSchema } from '../../../src/controller/spec/run-spec.ts';
 import { readOriginal } from '../../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { formatOperation } from '../../../src/history/writer.ts';
-import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
 import { withPool } from '../../../src/search/pool.ts';
 import { minimizeHistory } from '../../../src/search/shrink/minimize-history.ts';
-import recordScript from '../../../src/search/shrink/record-script.ts';
+import recordScript, { simulateAndRecord } from '../../../src/search/shrink/record-script.ts';
 import {
   removeInterval,
   toScriptedRun,
@@ -21,7 +22,8 @@ import {
   withSmallerTargets,
 } from '../../../src/search/shrink/reductions.ts';
 import { ScriptShrinker } from '../../../src/search/shrink/shrink-script.ts';
-import { requestOf, specOf } from '../../support/spec.ts';
+import { scaled } from '../../support/scale.ts';
+import { drawnSpecOf, requestOf, specOf } from '../../support/spec.ts';
 
 const storedRun = (name: string): string => join(import.meta.dirname, '../../controller/stored-runs', name);
 
@@ -50,34 +52,32 @@ const brief = { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, ra
 const quick = specOf(brief, 4);
 
 describe('a run turned into a script', () => {
-  it('has the same operations, even if they depend on earlier ones', { tags: 'integration' }, async () => {
-    const recorded: ScriptedOperation[] = [];
-    const original = await simulateUnchecked(quick, { onNextOperation: (operation) => void recorded.push(operation) });
-    const run = toScriptedRun(quick, { faults: [], operations: recorded });
-    const rerun = await simulateUnchecked({ ...run, concurrency: quick.concurrency });
-    expect(recorded.length).toBeGreaterThan(20);
-    expect(rerun.operations.map(formatOperation)).toEqual(original.operations.map(formatOperation));
+  // A script does not repeat what the nemeses noted about their intentions and the leader.
+  const withoutNotes = (history: readonly Operation[]) =>
+    history
+      .filter(({ f }) => f !== 'hard-case' && f !== 'not-tried')
+      .map((each) => formatOperation({ ...each, index: 0 }).replace(/"leader":("\w+"|null),/, ''));
+  const expectExactScript = async (spec: RunSpec) => {
+    const { history, run } = await simulateAndRecord(spec, {});
+    const stored = v.parse(runSpecSchema, JSON.parse(JSON.stringify(run)));
+    const { operations } = await simulateUnchecked(stored);
+    expect(withoutNotes(operations), `${spec.scenario}, seed ${spec.seed}`).toEqual(withoutNotes(history));
+    return new Set(run.script.calls?.map(({ kind }) => kind));
+  };
+
+  it('has the same history in any scenario', { tags: 'integration' }, async () => {
+    const specs = Array.from({ length: 150 }, (_, index) => drawnSpecOf({ backend: 'sim', rate: 30 }, index + 1));
+    const byScenario = new Map(specs.filter(({ episodes }) => !episodes).map((spec) => [spec.scenario, spec]));
+    for (const spec of [...byScenario.values()].slice(0, scaled(3))) {
+      await expectExactScript(spec);
+    }
   });
 
-  it.each(['register', 'lock'])(
-    'has the same elections and results for %s, even with faults',
-    { tags: 'integration' },
-    async (workload) => {
-      const nemeses = ['partition:shape=isolate-leader:every=election', 'partition:every=0.6:for=0.3'];
-      const options = specOf({ ...brief, workload, nemeses, timeLimitMs: 4000 }, 4);
-      const recorded: ScriptedOperation[] = [];
-      const original = await simulateUnchecked(options, {
-        onNextOperation: (operation) => void recorded.push(operation),
-      });
-      const faults = extractFaultPlan(original.operations);
-      const run = toScriptedRun({ ...options, ending: { kind: 'cut-off' } }, { faults, operations: recorded });
-      const rerun = await simulateUnchecked(run);
-      const early = ({ operations }: SimulationOutput): readonly string[] =>
-        operations.filter(({ time = 0 }) => time < 3000e6).map(formatOperation);
-      expect(faults.length).toBeGreaterThan(5);
-      expect(early(rerun)).toEqual(early(original));
-    },
-  );
+  it('has the same history if paced nemeses ask the nodes for their status', { tags: 'integration' }, async () => {
+    const spec = specOf({ ...brief, nemeses: ['partition', 'kill'], timeLimitMs: 10_000, rate: 20 }, 1);
+    const calls = await expectExactScript({ ...spec, watched: false });
+    expect([...calls]).toEqual(expect.arrayContaining(['status', 'settle']));
+  });
 
   it.each(['sessions', 'queue', 'lock', 'set'])(
     'reports no false anomaly if operations of the workload %s are removed',
