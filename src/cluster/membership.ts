@@ -177,7 +177,8 @@ export async function restoreMembership(cluster: Cluster, timeoutMs: number): Pr
   return isMajority(reporters, membership) ? outcome : adminFailure('no majority reports the new membership');
 }
 
-function hasMembers(
+/** Whether a node reports exactly this membership as committed. */
+export function hasMembers(
   { members = [], membersCommitted = true }: ReportedStatus,
   { voters, learners }: MemberNames,
 ): boolean {

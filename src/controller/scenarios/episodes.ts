@@ -32,7 +32,7 @@ export function episodes(run: ScenarioRun): Plan {
     return [Math.ceil(maxUs / 10), maxUs] as const;
   };
   return {
-    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.85),
+    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.9),
     ...length,
     rate: electionMs === undefined ? random.pick([25, 50]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
     concurrency: { perNode: random.pick([3, 4]) },

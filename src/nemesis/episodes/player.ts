@@ -37,7 +37,7 @@ const timeouts = {
 /** This outlasts the outage that the check `progress` allows a system without `failoverMs`. */
 const minLivenessTimeoutMs = 5000;
 /** Polls slow down if they send requests, because those take most of a simulation's CPU time. */
-const pollsPerElection = { first: 32, last: 4 };
+const pollsPerElection = { first: 32, last: 3 };
 const maxWritesPerStep = 8;
 const maxRequestsPerStep = 20;
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
@@ -288,7 +288,7 @@ export class EpisodePlayer {
   }
 
   #noteFault(kind: FaultStepKind, { effect, fault, nodes, leader }: ActiveFault): void {
-    if (effect === 'members') {
+    if (effect === 'members' && this.#roles.present.some((node) => node === leader)) {
       this.#roles.voters = this.#roles.nodes.filter((node) => !fault.hit.includes(node));
     }
     const isAbrupt = ['isolate', 'kill', 'cut-power', 'pause'].includes(kind) && nodes.some((node) => node === leader);
@@ -402,6 +402,9 @@ export class EpisodePlayer {
     this.#timers = this.#deps.wait.fork();
     await Promise.all(faults.with('cut', 'stop', 'slow').map((fault) => faults.heal(fault)));
     await faults.awaitTasks();
+    if (faults.with('members').length > 0 && this.#deps.cluster.view.hasStatus) {
+      await this.#until(async () => (await this.#roles.findLeader()) !== undefined, this.#timeoutMs('progress'));
+    }
     await this.#restoreMembers();
 
     this.isStuck ||= faults.hasFailedToHeal;

@@ -14,6 +14,7 @@ import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
   changeMembership,
+  hasMembers,
   isMajority,
   type MemberNames,
   membersReporting,
@@ -230,17 +231,29 @@ async function restoreVoters(cluster: Cluster, offline: readonly string[]): Prom
 function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
   const fault = createFault(stage.learners.length > 0 ? 'demote' : 'remove', [stage], cluster);
+  /** Until this time, `via` may be working on the change without reporting it. */
+  let appliedByMs = Number.POSITIVE_INFINITY;
   return {
     ...fault,
     title: `ask ${via} to change the members (${describeMembership(all.voters, stage)})`,
-    inject: () => sendSingleRequest(cluster, () => requestOnce(cluster, via, stage)),
+    inject: async () => {
+      const evidence = await sendSingleRequest(cluster, () => requestOnce(cluster, via, stage));
+      if (evidence.observed['error'] === null) {
+        appliedByMs = nowMs(cluster.clock) + confirmTimeoutMs * cluster.timeScale;
+      }
+      return evidence;
+    },
     heal: async (name) => {
-      const leader = await cluster.view.leader();
-      const witnesses = (await membersReporting(cluster, all)).filter((node) => node !== via);
-      if (leader === null || !witnesses.includes(leader) || !isMajority(witnesses, all)) {
+      const statuses = await cluster.view.statuses(all.voters, 'normal');
+      const isWitness = (node: string): boolean => node !== via || nowMs(cluster.clock) > appliedByMs;
+      const witnesses = statuses
+        .filter((status) => isWitness(status.node) && hasMembers(status, all))
+        .map(({ node }) => node);
+      const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
+      if (leader === undefined || !witnesses.includes(leader.node) || !isMajority(witnesses, all)) {
         return fault.heal(name);
       }
-      const evidence = [`all nodes are still voters according to ${witnesses.join(' ')}`];
+      const evidence = [`all nodes are voters according to ${witnesses.join(' ')}`];
       return { evidence, effective: false, observed: { error: null } };
     },
   };
