@@ -50,7 +50,7 @@ export function tellEpisode({ number, steps, shownNs, hasEnded }: FindingEpisode
   const heading =
     shownNs === undefined
       ? 'the run had only this episode'
-      : `the failure showed at ${formatStepTime(shownNs)}, ${hasEnded ? 'after' : 'in'} episode ${number}`;
+      : `an anomaly showed at ${formatStepTime(shownNs)}, ${hasEnded ? 'after' : 'in'} episode ${number}`;
   return [steps.length === 0 ? heading : `${heading}:`, ...steps.map(describeStep)];
 }
 
