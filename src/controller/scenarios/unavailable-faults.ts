@@ -10,7 +10,7 @@ import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { type RunSpec, runFactsOf } from '../spec/run-spec.ts';
 import { withoutImpossibleRepairs } from './case-nemeses.ts';
 
 /** The scenario's faults that a run left out for lack of one feature. */
@@ -77,14 +77,16 @@ export function unavailableFaults(
 }
 
 /**
- * Whether a run's episodes should crash containers at breakpoints. That needs the launcher, which
+ * Whether a run's episodes should crash replicas at breakpoints. That needs the launcher, which
  * only the containers that the harness creates in Docker have by default.
  */
-export function crashesAtBreakpoints({ episodes, kubernetes, nemeses }: RunSpec, system: SystemDefinition): boolean {
+export function crashesAtBreakpoints(run: RunSpec, system: SystemDefinition): boolean {
+  const { episodes, kubernetes, nemeses } = run;
+  const isAboutReplicas = episodes !== undefined && runFactsOf(run).hasSpareReplica;
   const hasCrashes = nemeses
     .flatMap((spec) => stepsOf(spec, system))
     .some((kind) => ['kill', 'cut-power'].includes(kind));
-  return episodes !== undefined && hasCrashes && kubernetes === undefined && existingNodesOf(system) === null;
+  return isAboutReplicas && hasCrashes && kubernetes === undefined && existingNodesOf(system) === null;
 }
 
 /**

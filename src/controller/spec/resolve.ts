@@ -92,7 +92,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
 
   // How it is tested: the faults and the load.
-  const chosenNemeses = request.nemeses ?? (request.episodes ? undefined : bug?.nemeses.map(parseNemesis));
+  const chosenNemeses = chosenNemesesOf(request, bug);
   const choose = request.isSeries ? chooseScenario : chooseFallback;
   const plan = chosenNemeses === undefined ? planAvailable(choose(context, seed), context, missing) : undefined;
   const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
@@ -139,6 +139,11 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   };
   validateSpec(spec, definitionsOf(request));
   return noteMissingBreakpoints(spec, system, missing);
+}
+
+/** The faults of a planted bug have targets and times, which episodes choose by themselves. */
+function chosenNemesesOf({ nemeses, episodes }: RunRequest, bug: BugPreset | undefined) {
+  return nemeses ?? (episodes === undefined ? bug?.nemeses.map(parseNemesis) : undefined);
 }
 
 /** The names of the options that differ from their defaults, or that the planted bug presets. */
