@@ -38,9 +38,10 @@ describe('your-own-raft', () => {
     expect(tutorialAt('your-own-raft').files[file]).toBe(pageAt(`examples/rafts/${file}`));
   });
 
-  it('edits a line that the textbook Raft has', () => {
-    const [removed] = captured(pageAt('docs/tutorials/your-own-raft.md'), /^```diff\n-(.*\n)/gm);
-    expect(pageAt('examples/rafts/textbook/raft.js')).toContain(removed);
+  it('edits lines that the textbook Raft has', () => {
+    const removed = captured(pageAt('docs/tutorials/your-own-raft.md'), /^```diff\n-(.*\n)/gm);
+    const program = pageAt('examples/rafts/textbook/raft.js');
+    expect(removed.map((line) => program.includes(line))).toEqual([true, true]);
   });
 });
 

@@ -81,7 +81,7 @@ export class Raft {
   }
 
   // Requests of clients and operators. Each calls `done` with `{ result }`, with `{ notLeader }` or
-  // `{ refused }` if it had no effect, or with `{ unknown: true }` if this node is deposed meanwhile.
+  // `{ refused }` if it had no effect, or with `{ unknown: true }` if the node is deposed first.
 
   /** Replicates and applies a command. */
   propose(command, done) {
@@ -311,7 +311,7 @@ export class Raft {
     this.#progress = new Map();
     this.#trackPeers();
 
-    // Committing this no-op also commits the entries of earlier terms, without waiting for a client.
+    // Committing this no-op also commits entries of earlier terms, without waiting for a client.
     this.propose({}, () => {});
   }
 
@@ -367,7 +367,7 @@ export class Raft {
   }
 
   #sendChunk(peer, progress) {
-    // Once the peer has a chunk, a newer snapshot must not restart the transfer, or it may never end.
+    // A newer snapshot must not restart a transfer that has begun, or that may never end.
     if (progress.sending === null || progress.sending.offset === 0) {
       const { snapshot } = this.#storage;
       progress.sending = { index: snapshot.index, text: JSON.stringify(snapshot), offset: 0 };
@@ -525,7 +525,7 @@ export class Raft {
       return;
     }
 
-    // All nodes' snapshots at one index have the same text, so a new leader can continue a transfer.
+    // All snapshots at one index have the same text, so a new leader can continue a transfer.
     if (this.#incoming?.index !== index) {
       this.#incoming = { index, text: '' };
     }

@@ -139,7 +139,7 @@ const systems = [
   { is: 'correct', system: 'examples/rafts/textbook/system.ts', swarmSize: 30, docker: true },
   { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'dense' },
   { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'dense' },
-  { ...brokenTextbook, option: 'mistake=commits-beyond-match', foundBy: 'hard-cases' },
+  { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'episodes' },
   { ...brokenTextbook, option: 'mistake=no-fsync', foundBy: 'dense' },
   styled('raft-status', 'ok-stale-role', 'broadcast'),
   styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'dense' }),
