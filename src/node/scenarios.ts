@@ -38,23 +38,17 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     `disk:fault=rollback:at=${at * electionMs}ms:for=${duration * electionMs}ms`;
 
   return [
-    // `hard-cases` is one of the general scenarios, and this entry only lowers its weight. The
+    // These are general scenarios, and the entries only lower their weights. The
     // built-in node is checked after every protocol step, so cheaper runs with many short faults
-    // find its bugs sooner than hard cases do.
-    { name: 'hard-cases', weight: 2 },
+    // find its bugs sooner.
+    { name: 'hard-cases', weight: 1 },
+    { name: 'episodes', weight: 14 },
     // Without snapshots, logs are repaired entry by entry.
     {
       name: 'log-repairs',
       weight: 12,
       faults: [['partition:shape=isolate-leader']],
       options: { 'snapshot-every': 'never' },
-    },
-    // With frequent snapshots, nodes fail while they transfer and install one.
-    {
-      name: 'interrupted-catch-ups',
-      weight: 16,
-      faults: [['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']],
-      options: { 'snapshot-every': '4' },
     },
     // One node applies more slowly than the others commit.
     {

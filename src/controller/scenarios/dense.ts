@@ -12,12 +12,14 @@ import {
   allows,
   isLimitedCrash,
   isSchedulable,
+  mayUse,
   plainActions,
   withNemesisOptions,
 } from '../../planning/allowed-faults.ts';
 import {
   hasSpareReplica,
   hasStatus,
+  type Need,
   type Plan,
   type Scenario,
   type ScenarioContext,
@@ -65,10 +67,6 @@ export function allowsDenseFaults(context: ScenarioContext): boolean {
   return candidates(context, mainKinds).length > 0;
 }
 
-export function allowsPlannedChanges(context: ScenarioContext): boolean {
-  return candidates(context, changeKinds).length > 0;
-}
-
 export function dense(run: ScenarioRun): Plan {
   const main = run.random.pick(candidates(run, mainKinds));
   const otherKinds = Object.keys(variants).filter((name) => name !== main.name);
@@ -76,14 +74,57 @@ export function dense(run: ScenarioRun): Plan {
   return densePlan(run, [main, ...others]);
 }
 
-/** Plans membership changes or leadership transfers, without other faults. */
-export function plannedChanges(run: ScenarioRun): Plan {
-  return busyPlan(run, run.random.pick(candidates(run, changeKinds)));
+/** One way to plan a scenario, with the condition for it. */
+type Variant = readonly [Need, (run: ScenarioRun) => Plan];
+
+/** Returns the fields of a scenario whose runs each draw one of the variants that apply. */
+function oneOf(...variants: readonly Variant[]): Pick<Scenario, 'needs' | 'isDense' | 'plan'> {
+  const plansOf = (context: ScenarioContext) => variants.filter(([need]) => need(context)).map(([, plan]) => plan);
+  return {
+    isDense: true,
+    needs: [hasSpareReplica, (context) => plansOf(context).length > 0],
+    plan: (run) => run.random.fork('variant').pick(plansOf(run))(run),
+  };
 }
 
-export function diskErrors(run: ScenarioRun): Plan {
-  // Keep the fault brief, so that a node which ignores the error carries on with a working disk.
-  return busyPlan(run, nemesisSpec('disk', { target: 'one', fault: 'eio', for: '15ms' }));
+const reorderedTransfers = combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']);
+
+export const lateMessages = oneOf(reorderedTransfers, reorderedTransfers, [
+  (context) => hasStatus(context) && allows(context, 'network'),
+  stalledLinks,
+]);
+
+export const plannedChanges = oneOf(
+  [
+    (context) => candidates(context, changeKinds).length > 0,
+    (run) => busyPlan(run, run.random.pick(candidates(run, changeKinds))),
+  ],
+  combining(['membership:target=one:shape=replace', 'membership:shape=churn'], ['partition:shape=isolate-one']),
+  combining(
+    ['membership:target=one:shape=concurrent'],
+    ['partition:shape=isolate-one', 'partition:shape=isolate-leader', 'kill:target=one'],
+  ),
+  [
+    (context) => hasStatus(context) && allows(context, 'membership') && allows(context, 'partition'),
+    (run) => densePlan(run, [parseNemesis('membership:target=one:shape=absent')]),
+  ],
+);
+
+export const diskFaults = oneOf(
+  // Keep errors brief, so that a node which ignores one carries on with a working disk.
+  [
+    (context) => hasStatus(context) && allows(context, 'disk'),
+    (run) => busyPlan(run, parseNemesis('disk:target=one:fault=eio:for=15ms')),
+  ],
+  // Keep outages short to fit in many power cuts, because only some of them tear a write.
+  [mayUse('power'), (run) => densePlan(run, [parseNemesis('power:target=one:call=tear:for=10ms')])],
+  // Default runs never combine damage to files with other faults, so other scenarios rarely have
+  // it.
+  [(context) => fileDamage(context).length > 0, (run) => densePlan(run, [run.random.pick(fileDamage(run))])],
+);
+
+function fileDamage(context: ScenarioContext): readonly NemesisSpec[] {
+  return candidates(context, ['disk']).filter(damagesFiles);
 }
 
 /** A shorter run under more load, for a fault that only affects the requests in flight. */
@@ -93,24 +134,23 @@ function busyPlan(run: ScenarioRun, fault: NemesisSpec): Plan {
 }
 
 /**
- * Returns the fields of a scenario that combines specific faults, to focus on one part of the
+ * Returns a variant that combines specific faults, to focus on one part of the
  * protocol. Each argument lists alternative nemeses, and a run draws one from each list.
  */
-export function combining(...choices: readonly (readonly string[])[]): Pick<Scenario, 'needs' | 'isDense' | 'plan'> {
+function combining(...choices: readonly (readonly string[])[]): Variant {
   const allowed = (context: ScenarioContext) =>
     choices.map((texts) => texts.map(parseNemesis).filter(({ name }) => allows(context, name)));
-  return {
-    isDense: true,
-    needs: [hasSpareReplica, hasStatus, (context) => allowed(context).every((specs) => specs.length > 0)],
-    plan: (run) => densePlan(run, allowed(run).map(run.random.pick)),
-  };
+  return [
+    (context) => hasStatus(context) && allowed(context).every((specs) => specs.length > 0),
+    (run) => densePlan(run, allowed(run).map(run.random.pick)),
+  ];
 }
 
 /**
  * Plans link delays of the order of an election timeout, so that candidates compete, and responses
  * arrive in later terms. Nodes also restart quickly, and get messages sent before their crash.
  */
-export function stalledLinks(run: ScenarioRun): Plan {
+function stalledLinks(run: ScenarioRun): Plan {
   const { given, random } = run;
   const { electionMs, timeLimitMs } = timesOf(run);
   // Use shorter delays if all links are affected, or no election would ever finish.
@@ -124,23 +164,6 @@ export function stalledLinks(run: ScenarioRun): Plan {
   const [crash] = random.shuffle(['kill', 'power'].filter((name) => allows(run, name)));
   const restarts = crash === undefined ? [] : [nemesisSpec(crash, { target: 'one', for: '10ms', times: 30 })];
   return { ...densePlan(run, [stall, ...restarts]), rate: Math.ceil(5000 / electionMs) };
-}
-
-export function allowsFileDamage(context: ScenarioContext): boolean {
-  return candidates(context, ['disk']).some(damagesFiles);
-}
-
-/**
- * Plans damage to files. It needs a scenario of its own, because default runs never combine it with
- * other faults, so the other scenarios rarely have it.
- */
-export function fileDamage(run: ScenarioRun): Plan {
-  return densePlan(run, [run.random.pick(candidates(run, ['disk']).filter(damagesFiles))]);
-}
-
-export function tornWrites(run: ScenarioRun): Plan {
-  // Keep outages short to fit in many power cuts, because only some of them tear a write.
-  return densePlan(run, [nemesisSpec('power', { target: 'one', call: 'tear', for: '10ms' })]);
 }
 
 /**

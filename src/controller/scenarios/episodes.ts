@@ -6,8 +6,12 @@ import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults } from '../../planning/allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
 
-/** With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs. */
+/**
+ * With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs.
+ */
 export const episodesPerRun = 10;
+/** A system that states its timing need not be measured, and has options that each run varies. */
+const episodesPerQuickRun = 3;
 /** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
 export const maxEpisodeMs = 60_000;
 
@@ -15,18 +19,20 @@ export function allowsEpisodes(context: ScenarioContext): boolean {
   return hasSpareReplica(context) && nemesesOf(context).some((spec) => allowsAbsence(spec, context.system));
 }
 
-/** A single run uses all allowed faults. A seed of a swarm omits some, so that the rest meet often. */
+/**
+ * A single run uses all allowed faults. A seed of a swarm omits some, so that the rest meet often.
+ */
 export function episodes(run: ScenarioRun): Plan {
   const { system, options, random, given } = run;
   const all = nemesesOf(run);
-  const count = given.episodes ?? episodesPerRun;
+  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[1];
+  const count = given.episodes ?? (electionMs === undefined ? episodesPerRun : episodesPerQuickRun);
   const length = { episodes: count, timeLimitMs: count * maxEpisodeMs };
   if (run.mode === 'single') {
     return { nemeses: all, ...length };
   }
 
   const [absence] = random.shuffle(all.filter((spec) => allowsAbsence(spec, system)));
-  const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[1];
   const latencyUs = (shareOfTimeout: number) => {
     const maxUs = Math.ceil(shareOfTimeout * (electionMs ?? assumedElectionMs) * 1000);
     return [Math.ceil(maxUs / 10), maxUs] as const;

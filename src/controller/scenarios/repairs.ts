@@ -47,11 +47,7 @@ export function repairs(names: readonly string[]): Pick<Scenario, 'needs' | 'pla
  * client, which then blocks. `snapshot-inside-tail` needs especially many such entries, but only
  * the broadcast checker can handle that much concurrency.
  */
-function loadOf({ mode, system }: ScenarioRun, names: readonly string[]): Omit<Plan, 'nemeses'> {
-  if (mode === 'swarm') {
-    const timeLimitMs = system.tuning?.timing === undefined ? 40_000 : 15_000;
-    return { concurrency: { count: 18 }, rate: 60, timeLimitMs };
-  }
+function loadOf({ system }: ScenarioRun, names: readonly string[]): Omit<Plan, 'nemeses'> {
   const onlyBroadcasts = Object.keys(system.clients).every((kind) => kind === 'broadcast');
   return onlyBroadcasts && names.includes('snapshot-inside-tail')
     ? { concurrency: { count: 90 }, rate: 400 }

@@ -1,19 +1,18 @@
 // The table of scenarios, from which every run gets the faults and load that the user did not
 // specify. Consecutive seeds cycle through the rows that apply, starting with the first row at seed
-// 1 (choice.ts). To add a scenario, add a row here and in docs/reference/faults.md. A system may
-// add rows of its own (system-scenarios.ts).
+// 1 (choice.ts). docs/reference/faults.md lists the rows, and a system may add its own
+// (system-scenarios.ts). Add none for a missed bug: widen the grammar of episodes, or a check.
 //
 // - `needs` says when a row can be used.
 // - `isDense` rows get a small cluster and short timeouts, to fit many faults into a run.
-// - `combining` plans a dense run with one nemesis from each list.
 // - `repairs` plans the given hard cases, in which a deposed leader's log is repaired.
 //
 // `weight` sets a row's share of the runs, not of the CPU time. With these weights, a swarm of a
-// system with a leader spends about four fifths of its CPU time on dense runs. After changing them,
+// system with a leader spends about two thirds of its CPU time on episodes. After changing them,
 // run `npm run mutants`, which measures how well deliberately inserted bugs are found.
 
 import { parseNemesis } from '../../nemesis/spec.ts';
-import { allowedActions, allowsThreadPauses, mayUse } from '../../planning/allowed-faults.ts';
+import { allowedActions, allowsThreadPauses } from '../../planning/allowed-faults.ts';
 import { calm, heavyLoad, mixed } from '../../planning/random-faults.ts';
 import {
   hasDependencies,
@@ -24,19 +23,7 @@ import {
 } from '../../planning/scenario.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { commonRules } from '../kinds.ts';
-import {
-  allowsDenseFaults,
-  allowsFileDamage,
-  allowsPlannedChanges,
-  combining,
-  dense,
-  diskErrors,
-  fileDamage,
-  longOutage,
-  plannedChanges,
-  stalledLinks,
-  tornWrites,
-} from './dense.ts';
+import { allowsDenseFaults, dense, diskFaults, lateMessages, longOutage, plannedChanges } from './dense.ts';
 import { allowsEpisodes, episodes } from './episodes.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
 import { interruptionCases, mayResize, otherSize, repairs, requestCases, snapshotCases } from './repairs.ts';
@@ -71,7 +58,7 @@ export const fallbacks = {
 export const episodeScenario: Scenario = {
   name: 'episodes',
   summary: 'a node leaves, the world changes, and faults strike as it returns; then the cluster must settle',
-  weight: 100,
+  weight: byStatus(60, 2),
   isDense: true,
   plan: episodes,
 };
@@ -162,128 +149,47 @@ export const swarmScenarios: readonly Scenario[] = [
   },
 
   // Swarms of replicated systems.
-  { ...episodeScenario, needs: [allowsEpisodes] },
   {
     name: 'dense',
     summary: 'many short faults of a few kinds, which start at steps of the protocol',
-    needs: [hasSpareReplica, hasStatus, allowsDenseFaults],
-    weight: 20,
+    needs: [hasSpareReplica, allowsDenseFaults],
+    weight: byStatus(20, 3),
     isDense: true,
     plan: dense,
   },
+  { ...episodeScenario, needs: [allowsEpisodes] },
   {
     name: 'hard-cases',
     summary: "Raft's hard cases, provoked one after another with partitions, pauses and kills",
     needs: [allowsHardCases],
-    weight: 10,
+    weight: 8,
     plan: hardCases,
-  },
-  {
-    name: 'repairs',
-    summary: 'leaders are deposed with pending requests or stale entries, catch up, and are then needed for a majority',
-    weight: 2,
-    ...repairs([...requestCases, ...snapshotCases, ...interruptionCases]),
-  },
-  {
-    name: 'short-faults',
-    summary: 'many short faults of a few kinds, at random times',
-    // This is `dense` for systems without `status`. It has a lower weight, because its faults
-    // cannot target leaders or protocol steps.
-    needs: [hasSpareReplica, ({ system }) => system.status === undefined, allowsDenseFaults],
-    weight: 3,
-    isDense: true,
-    plan: dense,
-  },
-  {
-    name: 'stalled-links',
-    summary: 'messages take about as long as an election, while nodes crash and restart at once',
-    needs: [hasSpareReplica, hasStatus, mayUse('network')],
-    weight: 5,
-    isDense: true,
-    plan: stalledLinks,
-  },
-  {
-    name: 'late-messages',
-    summary: 'messages are delayed and reordered while the leadership moves back and forth',
-    weight: 20,
-    ...combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']),
-  },
-  {
-    name: 'log-repairs',
-    summary: 'leaders are cut off again and again, so that their logs must be repaired',
-    weight: 12,
-    ...combining(['partition:shape=isolate-leader']),
-  },
-  {
-    name: 'interrupted-catch-ups',
-    summary: 'single nodes fail again and again, while they or others catch up',
-    weight: 16,
-    ...combining(['kill:target=one', 'power:target=one', 'partition:shape=isolate-one']),
-  },
-  {
-    name: 'interrupted-changes',
-    summary: 'nodes are cut off in the middle of membership changes',
-    weight: 16,
-    ...combining(
-      ['membership:target=one:shape=replace', 'membership:target=one:shape=demote', 'membership:shape=churn'],
-      ['partition:shape=isolate-one'],
-    ),
-  },
-  {
-    name: 'careless-operators',
-    summary: 'operators change the members through all nodes at once, while some are down or cut off',
-    weight: 7,
-    ...combining(
-      ['membership:target=one:shape=concurrent'],
-      ['partition:shape=isolate-one', 'partition:shape=isolate-leader', 'kill:target=one'],
-    ),
-  },
-  {
-    name: 'absent-member',
-    summary: 'a node misses several membership changes, and is asked for outdated ones as it returns',
-    weight: 3,
-    ...combining(['membership:target=one:shape=absent']),
-    needs: [hasSpareReplica, hasStatus, mayUse('membership'), mayUse('partition')],
-  },
-  {
-    name: 'disk-errors',
-    summary: 'reads, writes and syncs fail for a moment',
-    needs: [hasSpareReplica, hasStatus, mayUse('disk')],
-    weight: 8,
-    isDense: true,
-    plan: diskErrors,
-  },
-  {
-    name: 'planned-changes',
-    summary: 'many leadership transfers or membership changes, and no other faults',
-    needs: [hasSpareReplica, allowsPlannedChanges],
-    weight: 8,
-    isDense: true,
-    plan: plannedChanges,
-  },
-  {
-    name: 'torn-writes',
-    summary: 'many power cuts in the middle of writes',
-    needs: [hasSpareReplica, mayUse('power')],
-    weight: 6,
-    isDense: true,
-    plan: tornWrites,
-  },
-  {
-    name: 'file-damage',
-    summary: 'the files of a minority are damaged again and again',
-    needs: [allowsFileDamage],
-    weight: 6,
-    isDense: true,
-    plan: fileDamage,
   },
   {
     name: 'long-outage',
     summary: 'one fault outlasts the timeouts of connections and requests, and then the cluster must recover',
     needs: [hasSpareReplica, hasStatus, allowsDenseFaults],
-    weight: 10,
+    weight: 8,
     isDense: true,
     plan: longOutage,
+  },
+  {
+    name: 'late-messages',
+    summary: 'messages are delayed or reordered, while the leadership moves or nodes restart',
+    weight: 16,
+    ...lateMessages,
+  },
+  {
+    name: 'planned-changes',
+    summary: 'many transfers or membership changes, alone, concurrently, or while nodes are cut off',
+    weight: byStatus(20, 8),
+    ...plannedChanges,
+  },
+  {
+    name: 'disk-faults',
+    summary: 'brief I/O errors, power cuts in the middle of writes, or damage to the files of a minority',
+    weight: byStatus(14, 6),
+    ...diskFaults,
   },
 
   ...commonRules.scenarios,
@@ -314,6 +220,11 @@ export const swarmScenarios: readonly Scenario[] = [
 export function describeScenario(name: string): string {
   const summary = [...seriesScenarios, ...swarmScenarios].find((scenario) => scenario.name === name)?.summary;
   return summary === undefined ? name : `${name}: ${summary}`;
+}
+
+/** Without `status`, faults cannot aim at leaders or events, so rows that would are worth less. */
+function byStatus(weight: number, weightWithout: number): (context: ScenarioContext) => number {
+  return (context) => (hasStatus(context) ? weight : weightWithout);
 }
 
 /**

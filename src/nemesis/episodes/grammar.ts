@@ -225,7 +225,9 @@ export class StepDrawer {
     return Math.min(this.#random.integer(1, max), this.#random.integer(1, max));
   }
 
-  /** Returns up to this many election timeouts, and in half of the cases under an eighth of that. */
+  /**
+   * Returns up to this many election timeouts, and in half of the cases under an eighth of that.
+   */
   #shortMs(maxElections: number): number {
     const root = this.#random.fraction();
     return Math.ceil(maxElections * this.#vocabulary.electionMs * root * root * root);

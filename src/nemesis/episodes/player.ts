@@ -8,6 +8,7 @@ import { plural } from '../../base/format.ts';
 import { nowMs } from '../../base/ports/clock.ts';
 import { faultTitle } from '../../checker/health/faults.ts';
 import { formatList } from '../../checker/verdict.ts';
+import { hasMembers } from '../../cluster/membership.ts';
 import type { Episode, FaultStepKind, PlayedEpisode, Step, StepWait } from '../../history/episode.ts';
 import { recordEvent } from '../../history/events.ts';
 import { waitForBreakpoint } from '../breakpoint-wait.ts';
@@ -370,7 +371,9 @@ export class EpisodePlayer {
     const roles = this.#roles;
     if (faults.with('members').length > 0 && roles.voters.length === roles.nodes.length && roles.hasMajority) {
       const areAnswered = await this.#until(() => !faults.isBusy, this.#timeoutMs('event'));
-      if (areAnswered && !faults.hasUnansweredChange && !this.#hasMissedProgress) {
+      const leader = await roles.findLeader();
+      const isUndone = leader !== undefined && hasMembers(leader, { voters: roles.nodes, learners: [] });
+      if (areAnswered && isUndone && !faults.hasUnansweredChange) {
         await this.#restoreMembers();
       }
     }
@@ -407,7 +410,6 @@ export class EpisodePlayer {
     }
     await this.#restoreMembers();
 
-    this.isStuck ||= faults.hasFailedToHeal;
     if (this.#episode.focus === 'dependency' || this.#episode.focus === 'instance') {
       return this.#awaitReconnection();
     }
@@ -443,6 +445,7 @@ export class EpisodePlayer {
       await this.#faults.heal(fault);
     }
     this.#roles.voters = this.#roles.nodes;
+    this.isStuck ||= this.#faults.hasFailedToHeal;
   }
 
   /** Resolves to whether all nodes were seen to reach the leader's commit index. */

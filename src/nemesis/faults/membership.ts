@@ -223,10 +223,10 @@ async function restoreVoters(cluster: Cluster, offline: readonly string[]): Prom
 }
 
 /**
- * Creates a fault that sends the node `via` a single request for these members. If another node leads
- * by the time of healing, and the change has not taken effect, healing does not ask to restore the
- * voters. `via` should then discard its uncommitted change by itself, and a new membership entry
- * would hide a bug in which it fails to do so.
+ * Creates a fault that sends the node `via` a single request for these members. If another node
+ * leads by the time of healing, and the change has not taken effect, healing does not ask to
+ * restore the voters. `via` should then discard its uncommitted change by itself, and a new
+ * membership entry would hide a bug in which it fails to do so.
  */
 function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };

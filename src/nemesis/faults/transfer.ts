@@ -34,8 +34,8 @@ export const transfer: NemesisKind = {
     if (target['via'] === undefined) {
       return fault;
     }
-    // An episode or a hard case sets `via` to the leader, and may keep the transfer from completing. So send that
-    // node a single request, and do not wait for a new leader.
+    // An episode or a hard case sets `via` to the leader, and may keep the transfer from
+    // completing. So send that node a single request, and do not wait for a new leader.
     const via = targetedNodes({ nodes: [target['via']] }, cluster)[0]!;
     return {
       ...fault,

@@ -202,7 +202,7 @@ const systems = [
   styled('replaced-mirrors', 'bad-no-backfill', 'set', { foundBy: 'planned-changes' }),
   styled('damaged-mirrors', 'ok-plain', 'set', { docker: true }),
   styled('damaged-mirrors', 'ok-fail-stop', 'set'),
-  styled('damaged-mirrors', 'bad-no-checksum', 'set', { foundBy: 'file-damage' }),
+  styled('damaged-mirrors', 'bad-no-checksum', 'set', { foundBy: 'disk-faults' }),
   styled('followers', 'ok-slow', 'broadcast'),
   styled('followers', 'bad-stuck', 'broadcast', { foundBy: 'dense' }),
   styled('followers', 'ok-slow', 'unique-ids'),
@@ -234,7 +234,7 @@ const systems = [
   // Only about one seed in 70 plays repairs, and each such run has time for only some of them.
   styled('operated', 'ok-plain', 'set', { swarmSize: 150 }),
   styled('operated', 'bad-transfer', 'set', { swarmSize: 150 }),
-  styled('operated', 'bad-members', 'set', { swarmSize: 150, foundBy: 'repairs' }),
+  styled('operated', 'bad-members', 'set', { foundBy: 'episodes' }),
   styled('snapshots', 'ok-plain', 'set', { swarmSize: 60 }),
   styled('snapshots', 'bad-stale-tail', 'set', { swarmSize: 60, foundBy: 'hard-cases' }),
   styled('snapshots', 'bad-resume', 'set', { swarmSize: 60 }),
