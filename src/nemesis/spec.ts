@@ -4,6 +4,7 @@
 // and creates the `Nemesis`.
 
 import { didYouMean, UsageError, unknownNameError } from '../base/errors.ts';
+import { shellQuote } from '../base/escape.ts';
 import { formatPairs } from '../base/options.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { action } from './faults/action.ts';
@@ -202,7 +203,7 @@ export function getNemesisKind(name: string, userNemeses?: UserNemeses): Nemesis
 
   if (isModule(name)) {
     throw new UsageError('unknown-nemesis', `the module ${name} has not been loaded`, {
-      remedy: `If you trust it, pass --nemesis ${name}.`,
+      remedy: `If you trust it, pass --nemesis ${shellQuote(name)}.`,
     });
   }
   const known = nemesisKinds.map((candidate) => candidate.name);

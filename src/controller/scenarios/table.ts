@@ -58,7 +58,7 @@ export const fallbacks = {
 export const episodeScenario: Scenario = {
   name: 'episodes',
   summary: 'a node leaves, the world changes, and faults strike as it returns; then the cluster must settle',
-  weight: byStatus(60, 2),
+  weight: byStatus(80, 2),
   isDense: true,
   plan: episodes,
 };
@@ -162,7 +162,7 @@ export const swarmScenarios: readonly Scenario[] = [
     name: 'hard-cases',
     summary: "Raft's hard cases, provoked one after another with partitions, pauses and kills",
     needs: [allowsHardCases],
-    weight: 8,
+    weight: byStatus(6, 10),
     plan: hardCases,
   },
   {

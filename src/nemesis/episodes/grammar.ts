@@ -35,10 +35,10 @@ function times<const Item>(count: number, ...items: readonly Item[]): readonly I
 const crashes: Kinds = ['kill', 'kill', 'cut-power', 'cut-power', 'cut-power', 'terminate'];
 const partialCuts: Kinds = ['cut-inbound', 'cut-outbound', 'cut-from-leader'];
 /** A node that is only cut off goes on working, so it returns with the most outdated state. */
-const absences: Kinds = [...times(14, 'isolate'), ...crashes, ...times(3, 'pause')];
+const absences: Kinds = [...times(18, 'isolate'), ...crashes, ...times(3, 'pause')];
 const slowdowns: Kinds = ['slow-links', 'slow-links', 'slow-disk'];
-const requests: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter', 'action', 'action', 'transfer'];
-const changes: Kinds = [...requests, 'restore-members', 'write'];
+const memberChanges: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter'];
+const changes: Kinds = [...memberChanges, 'action', 'action', 'transfer', 'restore-members', 'write'];
 const strikes: Kinds = [...crashes, ...times(3, 'isolate', 'pause'), 'reset-connections', 'write'];
 const anyNode: Targets = ['focus', 'focus', 'leader', 'other'];
 const mostlyFocus: Targets = ['focus', 'focus', 'focus', ...anyNode];
@@ -51,8 +51,8 @@ export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   // The focus returns to a leader that brings it up to date, or to a cluster that needs its vote.
   const parts =
     random.fraction() < 0.7
-      ? [leave(draw, anyNode), change(draw), returnToLeader(draw)]
-      : [leave(draw, mostlyOthers), change(draw), returnToElection(draw)];
+      ? [leave(draw, anyNode), change(draw, draw.pick([progress, draw.longTime()])), returnToLeader(draw)]
+      : [leave(draw, mostlyOthers), change(draw, progress), returnToElection(draw)];
   return {
     focus: random.pick(['leader', 'leader', 'follower']),
     choice: draw.fraction(),
@@ -72,24 +72,27 @@ function leave(draw: StepDrawer, targets: Targets): Step[] {
     ),
     // A leader that is cut off does not know it yet, and begins work that it cannot finish.
     ...draw.some(0, 1, () => draw.step(['write'], ['all'])),
-    ...draw.some(0, 2, () => draw.step(requests, targets)),
+    ...requests(draw, targets, () => undefined),
   ];
 }
 
-function change(draw: StepDrawer): Step[] {
+/**
+ * `lastWait` may be long, because after a short absence, the focus catches up from what is buffered
+ * in its old connections.
+ */
+function change(draw: StepDrawer, lastWait: StepWait): Step[] {
   const next = (kinds: Kinds, targets: Targets = ['all']) => draw.step(kinds, targets, progress);
   const restart = () => draw.briefly(next(crashes, ['leader', 'other', 'all']));
   // Without an action, only writes can make the others compact the entries that the focus lacks.
   const compaction = () => [
     ...next(draw.has('action') ? [...times(24, 'write'), 'fill-log'] : ['write', 'fill-log']),
     ...draw.maybe(0.8, () => draw.step(['silence'], ['all'])),
-    // After a short absence, the focus catches up from what is buffered in its old connections.
-    ...draw.step(['action'], ['leader'], draw.pick([progress, draw.longTime()])),
+    ...draw.step(['action'], ['leader'], lastWait),
   ];
   return [
     ...draw.some(0, 3, () => draw.firstOf(draw.maybe(0.1, restart), next(changes, mostlyFocus))),
     // Nobody helps a node that is no longer a member to catch up.
-    ...draw.maybe(0.8, () => next(['restore-members'])),
+    ...draw.maybe(0.9, () => next(['restore-members'])),
     ...draw.firstOf(draw.maybe(0.65, compaction), next(['silence', 'write'])),
   ];
 }
@@ -97,7 +100,7 @@ function change(draw: StepDrawer): Step[] {
 function returnToLeader(draw: StepDrawer): Step[] {
   const fault = () => strike(draw, 'catch-up');
   // Requests go first, because a fault ends the work that they are meant to overlap with.
-  const first = draw.maybe(0.75, () => draw.some(1, 2, () => draw.step(requests, mostlyFocus, draw.event('catch-up'))));
+  const first = draw.maybe(0.8, () => requests(draw, mostlyFocus, () => draw.event('catch-up')));
   return [
     ...draw.maybe(0.5, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
     ...draw.step(['return'], ['focus'], progress),
@@ -116,6 +119,13 @@ function returnToElection(draw: StepDrawer): Step[] {
     ...draw.step(['write'], ['all'], progress),
     ...draw.step(['settle'], ['all']),
   ];
+}
+
+/** Returns up to two of an operator's requests. Two of one kind would mostly undo each other. */
+function requests(draw: StepDrawer, targets: Targets, wait: () => StepWait | undefined): Step[] {
+  const request = (chance: number, kinds: Kinds) => draw.maybe(chance, () => draw.step(kinds, targets, wait()));
+  const steps = [...request(0.6, ['action']), ...request(0.6, memberChanges), ...request(0.3, ['transfer'])];
+  return draw.pick([steps, steps.toReversed()]).slice(0, 2);
 }
 
 function strike(draw: StepDrawer, topic: EventTopic): Step[] {
