@@ -2,7 +2,6 @@ import type { CrashOrigins } from '../checker/health/crashes.ts';
 import type { ServerErrors } from '../checker/health/failed-requests.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { ShutdownValue } from '../history/event-values.ts';
-import type { VirtualClock } from '../simulator/world/clock.ts';
 import type { NodeStatus } from '../system/node-status.ts';
 import type { Trigger } from '../system/observer.ts';
 
@@ -14,7 +13,8 @@ import type { Trigger } from '../system/observer.ts';
  * state and checks it against the protocol's rules.
  */
 export interface Inspector {
-  readonly events: VirtualClock['events'];
+  /** Lets a replay act between two simultaneous events. See `VirtualClock.events`. */
+  readonly events: { countInInstant(): number; afterEach(listener: () => void): void };
   /**
    * Returns the current leader. The property is null unless a monitor sees the nodes' state;
    * without one, callers must query the nodes.
