@@ -37,6 +37,11 @@ describe('a swarm of a system with dependencies', () => {
     expect(faultsOf({ dependencies: { db: program } })).not.toMatch(/drop-commits|(kill|pause):nodes=db/);
   });
 
+  it('leaves a nemesis without steps to the scenarios without episodes', () => {
+    const specs = drawn({ dependencies: { db } }, { nemeses: ['partition', 'clock'] });
+    expect(new Set(specs.filter(({ episodes }) => episodes).flatMap(nemesesIn))).toEqual(new Set(['partition']));
+  });
+
   it('keeps to `survives`', () => {
     expect(faultsOf({ dependencies: { db }, survives: ['kill'] })).not.toMatch(/network|partition|pause/);
     expect(faultsOf({ dependencies: { db }, survives: ['kill:target=one'] })).not.toContain('nodes=db');

@@ -128,12 +128,16 @@ function drawForCluster(request: RunRequest, choice: ScenarioChoice | null, rand
     latencyUs: { link, sync, read },
   };
   // A scenario may use only some of the user's nemeses. Resolve the spec with all of them first, so
-  // that all are validated, and then again with the scenario's selection.
-  const spec = resolveSpec(drawn, seed);
+  // that all are validated, and then again with the scenario's selection. Only the user's own
+  // `--episodes` must have a step for each of them.
   if (scenario === undefined) {
-    return spec;
+    return resolveSpec(drawn, seed);
   }
-  return { ...(request.nemeses === undefined ? spec : resolveSpec({ ...drawn, nemeses }, seed)), scenario };
+  if (request.nemeses !== undefined) {
+    const { episodes: _, ...withoutEpisodes } = drawn;
+    resolveSpec(request.episodes === undefined ? withoutEpisodes : drawn, seed);
+  }
+  return { ...resolveSpec({ ...drawn, nemeses }, seed), scenario };
 }
 
 /**
