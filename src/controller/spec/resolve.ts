@@ -100,7 +100,6 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
   const values = { ...(request.episodes && { timeLimitMs: request.episodes * maxEpisodeMs }), ...plan, ...request };
   const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
   const plain = withDefaults(plainOptions, values);
-  const defaults = system.tuning?.defaults;
   const opTimeoutMs = defaultOpTimeoutMsOf(context);
   const hasTransactions = [append.name, rwRegister.name].includes(workload.name);
 
@@ -129,7 +128,7 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
     ...openEndOf({ system, nodeCount: nodes.length }, nemeses, values.timeLimitMs),
     ...clientCounts(values, nodes.length, workload),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
-    recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaults?.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
+    recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
     seed,
     bug: bug?.name ?? null,
     latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...plan?.latencyUs, ...request.latencyUs } : null,
@@ -305,7 +304,7 @@ function describeMissing(system: SystemDefinition, ...fields: readonly ('image' 
  */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
   const restartMs = backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
-  return Math.max(minDefaultRecoveryMs, restartMs);
+  return system.definition.tuning?.defaults?.recoveryTimeoutMs ?? Math.max(minDefaultRecoveryMs, restartMs);
 }
 
 function systemSpec(
