@@ -98,11 +98,14 @@ export interface SystemDefinition<Options extends string = string> {
   readonly files?: (node: NodeDescriptor, cluster: ClusterInfo<Options>) => Readonly<Record<string, string>>;
   /** The port that clients connect to. */
   readonly port: number;
-  /** The number of nodes, unless overridden by `--nodes`. Defaults to 5. */
+  /**
+   * The number of nodes, unless overridden by `--nodes`. Defaults to 5. Some runs of a swarm or a
+   * series have more, if a replicated system sets `minNodes` or can change its members.
+   */
   readonly nodes?: number;
   /**
    * The size of the smallest cluster that keeps the guarantees. Fewer nodes are refused. If it is
-   * less than `nodes`, the scenario `smallest-cluster` tests it in Docker.
+   * less than `nodes`, the scenario `smallest-cluster` tests it in Docker, and so do swarms.
    */
   readonly minNodes?: number;
   /**

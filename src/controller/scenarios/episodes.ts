@@ -43,7 +43,7 @@ export function episodes(run: ScenarioRun): Plan {
     rate: electionMs === undefined ? random.pick([25, 50]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
     concurrency: { perNode: random.pick([3, 4]) },
     latencyUs: {
-      link: latencyUs(random.pick([0.002, 0.01])),
+      link: latencyUs(random.pick([0.0005, 0.002, 0.01])),
       sync: latencyUs(random.pick([0.005, 0.02])),
       read: [5, 50],
     },

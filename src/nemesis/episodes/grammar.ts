@@ -49,15 +49,17 @@ const progress: StepWait = { for: 'progress' };
 export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
   // The focus returns to a leader that brings it up to date, or to a cluster that needs its vote.
-  const parts =
-    random.fraction() < 0.7
-      ? [leave(draw, anyNode), change(draw, draw.pick([progress, draw.longTime()])), returnToLeader(draw)]
-      : [leave(draw, mostlyOthers), change(draw, progress), returnToElection(draw)];
+  const findsLeader = random.fraction() < 0.7;
+  const leaving = leave(draw, findsLeader ? anyNode : mostlyOthers);
+  // After a short cut, the focus catches up from what is buffered in its old connections.
+  const staysLong = findsLeader && !leaving.some(({ kind }) => crashes.includes(kind)) && random.fraction() < 0.8;
+  const changing = change(draw, staysLong ? draw.longTime() : progress);
+  const returning = findsLeader ? returnToLeader(draw) : returnToElection(draw);
   return {
     focus: random.pick(['leader', 'leader', 'follower']),
     choice: draw.fraction(),
     electionMs: vocabulary.electionMs,
-    steps: [...parts, dependOnFocus(draw)].flat(),
+    steps: [...leaving, ...changing, ...returning, ...dependOnFocus(draw)],
   };
 }
 
@@ -71,22 +73,18 @@ function leave(draw: StepDrawer, targets: Targets): Step[] {
       draw.step([...absences, ...partialCuts, ...times(4, 'replace')], ['focus'], wait),
     ),
     // A leader that is cut off does not know it yet, and begins work that it cannot finish.
-    ...draw.some(0, 1, () => draw.step(['write'], ['all'])),
-    ...requests(draw, targets, () => undefined),
+    ...draw.maybe(0.6, () => draw.step(['write'], ['all'])),
+    ...requests(draw, targets),
   ];
 }
 
-/**
- * `lastWait` may be long, because after a short absence, the focus catches up from what is buffered
- * in its old connections.
- */
 function change(draw: StepDrawer, lastWait: StepWait): Step[] {
   const next = (kinds: Kinds, targets: Targets = ['all']) => draw.step(kinds, targets, progress);
   const restart = () => draw.briefly(next(crashes, ['leader', 'other', 'all']));
   // Without an action, only writes can make the others compact the entries that the focus lacks.
   const compaction = () => [
     ...next(draw.has('action') ? [...times(24, 'write'), 'fill-log'] : ['write', 'fill-log']),
-    ...draw.maybe(0.8, () => draw.step(['silence'], ['all'])),
+    ...draw.maybe(0.9, () => draw.step(['silence'], ['all'])),
     ...draw.step(['action'], ['leader'], lastWait),
   ];
   return [
@@ -100,9 +98,9 @@ function change(draw: StepDrawer, lastWait: StepWait): Step[] {
 function returnToLeader(draw: StepDrawer): Step[] {
   const fault = () => strike(draw, 'catch-up');
   // Requests go first, because a fault ends the work that they are meant to overlap with.
-  const first = draw.maybe(0.8, () => requests(draw, mostlyFocus, () => draw.event('catch-up')));
+  const first = draw.maybe(0.8, () => requests(draw, mostlyFocus, 'catch-up'));
   return [
-    ...draw.maybe(0.5, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
+    ...draw.maybe(0.4, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
     ...draw.step(['return'], ['focus'], progress),
     ...first,
     ...(first.length === 0 ? draw.some(1, 3, fault) : draw.maybe(0.5, fault)),
@@ -121,11 +119,19 @@ function returnToElection(draw: StepDrawer): Step[] {
   ];
 }
 
-/** Returns up to two of an operator's requests. Two of one kind would mostly undo each other. */
-function requests(draw: StepDrawer, targets: Targets, wait: () => StepWait | undefined): Step[] {
-  const request = (chance: number, kinds: Kinds) => draw.maybe(chance, () => draw.step(kinds, targets, wait()));
-  const steps = [...request(0.6, ['action']), ...request(0.6, memberChanges), ...request(0.3, ['transfer'])];
-  return draw.pick([steps, steps.toReversed()]).slice(0, 2);
+/**
+ * Returns up to two of an operator's requests, at once or at events of this topic. Two of one kind
+ * would mostly undo each other.
+ */
+function requests(draw: StepDrawer, targets: Targets, topic?: EventTopic): Step[] {
+  const request = (chance: number, kinds: Kinds) =>
+    draw.maybe(chance, () => draw.step(kinds, targets, topic && draw.event(topic)));
+  const steps = [
+    ...request(topic ? 0.7 : 0.15, ['action']),
+    ...request(0.6, memberChanges),
+    ...request(0.3, ['transfer']),
+  ];
+  return draw.pick([steps, steps, steps.toReversed()]).slice(0, 2);
 }
 
 function strike(draw: StepDrawer, topic: EventTopic): Step[] {
@@ -198,7 +204,7 @@ export class StepDrawer {
   }
 
   longTime(): StepWait {
-    return { for: 'time', delayMs: Math.ceil((3 + 3 * this.fraction()) * this.#vocabulary.electionMs) };
+    return { for: 'time', delayMs: Math.ceil((4 + 2 * this.fraction()) * this.#vocabulary.electionMs) };
   }
 
   /** A status changes less often than the protocol takes a step. Time covers what lies between. */

@@ -42,7 +42,8 @@ export function drawSpec(request: RunRequest, seed: number): RunSpec {
 
   // Some faults need a cluster of a certain size, so the run gets the first size that works.
   const { nodes, minNodes = nodes ?? 1 } = context.system;
-  const drawnCounts = [isDense ? denseNodeCounts : [], usualNodeCounts].flatMap(random.fork('nodes').shuffle);
+  const usualCounts = nodes === undefined ? usualNodeCounts : [nodes, nodes, nodes, nodes, 5, minNodes];
+  const drawnCounts = [isDense ? denseNodeCounts : [], usualCounts].flatMap(random.fork('nodes').shuffle);
   const otherCounts = mayChooseSize(context) ? drawnCounts.filter((count) => count >= minNodes) : [];
   const nodeCounts = [...new Set([...otherCounts, context.nodeCount])].filter(
     (nodeCount) => choice === null || isApplicable(choice.scenario, { ...context, nodeCount }),
