@@ -52,13 +52,7 @@ export async function awaitEvent(
   if (isMonitored(cluster)) {
     unsubscribe = inspector?.onTrigger((trigger) => trigger.node === node && listener(triggerEvents[trigger.kind]));
   } else if (seesProtocol(cluster)) {
-    let previous: NodeEvent | undefined;
-    unsubscribe = inspector?.onTraceLine(node, (line) => {
-      const event = describeTraceLine(line);
-      // After a start, a node only states the members that it had before.
-      listener(previous === triggerEvents.start && event === triggerEvents['config-change'] ? undefined : event);
-      previous = event;
-    });
+    unsubscribe = followTrace(cluster, node, listener);
   } else if (view.hasStatus) {
     void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
   } else {
@@ -81,15 +75,41 @@ const triggerEvents: Readonly<Partial<Record<DenseTriggerKind, NodeEvent>>> = {
   'config-change': ['changes its members', 'catch-up'],
 };
 
+const snapshotPart: NodeEvent = ['receives a part of a snapshot', 'catch-up'];
+
+/** Returns a function that removes the listener. */
+function followTrace({ inspector, nodes }: Cluster, node: string, listener: Listener): () => void {
+  let previous: NodeEvent | undefined;
+  let isHeard = false;
+  const onOwnLine = (line: string): void => {
+    const event = describeTraceLine(parseLine(line));
+    // After a start, a node only states the members that it had before. And after a cut, it gets
+    // retries of a snapshot's first part until its own connection has recovered too.
+    const isRestated = previous === triggerEvents.start && event === triggerEvents['config-change'];
+    listener(isRestated || (event === snapshotPart && !isHeard) ? undefined : event);
+    previous = event;
+  };
+  const onPeerLine = (line: string): void => {
+    isHeard ||= parseLine(line)['from'] === node;
+  };
+  const removals = nodes.map((each) => inspector?.onTraceLine(each, each === node ? onOwnLine : onPeerLine));
+  return () => {
+    for (const remove of removals) {
+      remove?.();
+    }
+  };
+}
+
 /** The line has the format of docs/reference/raft-traces.md. The trace check reports a bad one. */
-function describeTraceLine(line: string): NodeEvent | undefined {
-  let parsed: unknown;
+function parseLine(line: string): Readonly<Record<string, unknown>> {
   try {
-    parsed = JSON.parse(line);
+    return recordOf(JSON.parse(line));
   } catch {
-    return undefined;
+    return {};
   }
-  const { event, kind, role, installed } = recordOf(parsed);
+}
+
+function describeTraceLine({ event, kind, role, installed }: Readonly<Record<string, unknown>>): NodeEvent | undefined {
   switch (event) {
     case 'recovered':
       return triggerEvents.start;
@@ -105,7 +125,7 @@ function describeTraceLine(line: string): NodeEvent | undefined {
       return kind === 'append-rejected' ? ['rejects entries'] : undefined;
     case 'receive':
       if (kind === 'install-snapshot') {
-        return ['receives a part of a snapshot', 'catch-up'];
+        return snapshotPart;
       }
       return electionMessages.includes(kind) ? [`receives ${kind}`, 'election'] : undefined;
     default:

@@ -3,7 +3,7 @@
 //   leave    [a change] [a slowdown]   the focus leaves    [writes] [requests to the old leader]
 //   change   up to three changes       [all vote again]    [silence] [a compaction]
 //   return   [a slowdown or a loss]    the focus returns   one to three strikes at its next events
-//   settle   everything heals          [the cluster depends on the focus]
+//   settle   everything heals          [the cluster depends on the focus] [it restarts]
 //
 // The order matters, and so does the waiting for events: the same steps reach far fewer bugs if
 // they are shuffled, or timed by the clock alone.
@@ -149,11 +149,16 @@ function strike(draw: StepDrawer, topic: EventTopic): Step[] {
 function dependOnFocus(draw: StepDrawer): Step[] {
   const write = () => draw.step(['write'], ['all'], progress);
   const lead = () => [...draw.step(absences, ['leader-side']), ...draw.step(['return'], ['followers']), ...write()];
+  const restart = () => draw.step(crashes, [...times(5, 'focus'), 'all']).map((step) => ({ ...step, forMs: 0 }));
   return [
-    ...draw.maybe(0.3, () =>
-      draw.step(crashes, ['focus', 'focus', 'focus', 'all']).map((step) => ({ ...step, forMs: 0 })),
-    ),
-    ...draw.maybe(0.35, () => [...draw.step(absences, ['followers'], progress), ...write(), ...draw.maybe(0.6, lead)]),
+    ...draw.maybe(0.35, () => [
+      ...draw.maybe(0.3, restart),
+      ...draw.step(absences, ['followers'], progress),
+      ...write(),
+      ...draw.maybe(0.6, lead),
+    ]),
+    // A node that serves from memory hides what is wrong with its files, until it replaces them.
+    ...draw.maybe(0.65, restart),
   ];
 }
 
