@@ -56,7 +56,10 @@ describe('crash-points', () => {
     expect(status).toBe(2);
   });
 
-  it('rejects --nemesis', async () => {
-    expect((await crashPoints('--nemesis', 'kill')).stderr).toContain('--nemesis does not apply');
+  it.each([
+    ['--nemesis', 'kill'],
+    ['--episodes', '1'],
+  ])('rejects %s', async (flag, value) => {
+    expect((await crashPoints(flag, value)).stderr).toContain(`${flag} does not apply`);
   });
 });

@@ -54,7 +54,7 @@ export function configure(command: Command, exit: Exit): void {
 
 /** Adds `run crash-points`, a run whose only faults are power cuts, one at each crash point. */
 function addCrashPointsCommand(command: Command, exit: Exit): void {
-  const { nemeses: _, timeLimitMs, ...commonOptions } = runOptions;
+  const { nemeses: _nemeses, episodes: _episodes, timeLimitMs, ...commonOptions } = runOptions;
   const timeLimit = {
     ...timeLimitMs,
     description: 'how long clients and power cuts may run',
