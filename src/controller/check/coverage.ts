@@ -121,9 +121,7 @@ export function checkFaults(
   const faults = extractFaults(history);
   const missing = shortfalls.missingFaults(faults);
   if (missing !== null || faults.length === 0) {
-    return unknown(
-      missing ?? `${formatNemeses(spec.nemeses)} was requested, but the run was stopped before the first fault`,
-    );
+    return unknown(missing ?? `${formatNemeses(spec.nemeses)} was requested, but the run ended before the first fault`);
   }
   const reason = `the run had ${countFaultsAndActions(faults)}`;
   const missed = missedCrashPoints(history);
