@@ -3,6 +3,7 @@
 // mutants has a process of its own.
 
 import { fork } from 'node:child_process';
+import { expectedLoadMs } from '../../dist/controller/spec/run-spec.js';
 import { workerFlags } from '../../dist/search/pool.js';
 
 const maxProcesses = 12;
@@ -46,7 +47,7 @@ export class Workers {
    */
   async simulate(spec, on) {
     // Many times what a run of this size takes.
-    const cpuLimitS = 10 + (spec.timeLimitMs / 1000) * (0.5 + spec.rate / 200);
+    const cpuLimitS = 10 + (expectedLoadMs(spec) / 1000) * (0.5 + spec.rate / 200);
     const worker = this.#processFor(on.filter((id) => this.moduleLevel.includes(id)));
     await worker.started;
     const startMs = performance.now();
