@@ -1,0 +1,114 @@
+// @module-tag integration
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import type { Episode, Step, StepWait } from '../../../src/history/episode.ts';
+import { lastEvent } from '../../../src/history/events.ts';
+import { root } from '../../support/pages.ts';
+import { specOf } from '../../support/spec.ts';
+
+const progress: StepWait = { for: 'progress' };
+const nemeses = ['partition', 'kill', 'membership'];
+let folder: string;
+let system: Awaited<ReturnType<typeof loadSystem>>;
+
+beforeAll(async () => {
+  const { plant } = await import(join(root, 'scripts/mutants/subjects/textbook.mjs'));
+  folder = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
+  system = await loadSystem(plant(folder));
+});
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function step(kind: Step['kind'], target: Step['target'], wait?: StepWait): Step {
+  return { ...(wait && { wait }), kind, target, choice: 0, size: 0.5 };
+}
+
+/** Plays one episode on the textbook Raft. */
+async function play(focus: Episode['focus'], steps: Step[], systemOptions = {}) {
+  const load = { workload: 'broadcast', rate: 60, finalRestart: 'none' } as const;
+  const spec = specOf({ backend: 'sim', system, systemOptions, nemeses, episodes: 1, ...load }, 1);
+  const plannedEpisodes = [{ focus, choice: 0, electionMs: 1000, steps }];
+  const { results, operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
+  const played = lastEvent(operations, 'episode')!.value;
+  const transcript = played.taken.map(({ sentence }) => sentence.replaceAll(played.focus, 'FOCUS'));
+  return { ...results, operations, transcript };
+}
+
+it('tells the steps that it took, and skips impossible ones', async () => {
+  const { valid, transcript } = await play('leader', [
+    step('kill', 'focus'),
+    step('kill', 'focus'),
+    step('write', 'all', progress),
+    step('silence', 'all'),
+    step('return', 'focus'),
+    step('return', 'focus'),
+    step('settle', 'all'),
+  ]);
+  expect(valid).toBe(true);
+  expect(transcript).toMatchInlineSnapshot(`
+    [
+      "kill the leader FOCUS",
+      "clients make 3 writes",
+      "clients fall silent",
+      "FOCUS returns",
+      "heal everything, and wait without writes",
+    ]
+  `);
+});
+
+it('sends no write while the cluster settles', async () => {
+  // Without a leader, settling takes at least the shortest election timeout.
+  const { valid, operations, faults } = await play('leader', [step('kill', 'all'), step('write', 'all')]);
+  const writes = operations.filter(({ type, f }) => type === 'invoke' && f === 'broadcast');
+  const next = writes.find(({ time }) => time! > faults[0]!.stopTime!)!;
+  expect(valid).toBe(true);
+  expect(next.time! - faults[0]!.stopTime!).toBeGreaterThan(600e6);
+});
+
+it.each([
+  ['an event of its trace', 'yes', /^kill .*FOCUS.*, as FOCUS becomes follower$/],
+  ['a change of its status', 'no', /^kill .*FOCUS.*, as FOCUS reports a new role$/],
+])('strikes the focus at %s', async (_, traces, strike) => {
+  const stepsDown: StepWait = { for: 'event', topic: 'election', nth: 1, delayMs: 0 };
+  const steps = [step('isolate', 'focus'), step('kill', 'focus', stepsDown)];
+  const { valid, transcript } = await play('leader', steps, { traces });
+  expect(valid).toBe(true);
+  expect(transcript[1]).toMatch(strike);
+});
+
+it('crashes the focus while it stores a received snapshot, without any action', async () => {
+  const { valid, transcript } = await play('follower', [
+    step('isolate', 'focus'),
+    step('fill-log', 'all'),
+    step('silence', 'all'),
+    // By then, no old connection can still deliver the missing entries.
+    step('return', 'focus', { for: 'time', delayMs: 5000 }),
+    step('kill', 'focus', { for: 'io', when: 'before', nth: 2, isUnusual: true }),
+  ]);
+  expect(valid).toBe(true);
+  expect(transcript.at(-1)).toMatch(/^kill .*FOCUS.*, just before ".*snapshot\.received/);
+});
+
+it('waits for an election that the cluster owes, which shows a refused candidate', async () => {
+  // The old leader removes a node from its own members only, and must later vote for that node.
+  const stepsOf = (choice: number) => [
+    step('isolate', 'focus'),
+    { ...step('toggle-member', 'other'), choice },
+    step('write', 'all', progress),
+    step('isolate', 'leader-side', progress),
+    step('return', 'focus'),
+    step('write', 'all', progress),
+  ];
+  const playWith = (mistake: string, choice: number) => play('leader', stepsOf(choice), { mistake });
+
+  // The mistake stays hidden if the removed node is the next leader. Then remove the other one.
+  const first = await playWith('unknown-candidate-refused', 0.5);
+  const choice = first.valid === true ? 0 : 0.5;
+  const broken = first.valid === true ? await playWith('unknown-candidate-refused', choice) : first;
+  expect(broken, broken.transcript.join('\n')).toMatchObject({ valid: false, findings: [{ kind: 'no-progress' }] });
+  expect((await playWith('none', choice)).valid).toBe(true);
+});
