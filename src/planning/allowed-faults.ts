@@ -22,7 +22,14 @@ import { upgradeImageOf } from '../system/image.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import { listedFaults } from '../system/scenarios.ts';
 import type { SystemOptions } from '../system/tuning.ts';
-import { hasSpareReplica, machineCountOf, type Need, type ScenarioContext, type ScenarioRun, type SystemConfig } from './scenario.ts';
+import {
+  hasSpareReplica,
+  machineCountOf,
+  type Need,
+  type ScenarioContext,
+  type ScenarioRun,
+  type SystemConfig,
+} from './scenario.ts';
 import { repeatSchedule } from './schedules.ts';
 
 /** The nemeses that a system is expected to survive if its definition lists none. */

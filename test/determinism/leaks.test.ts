@@ -35,6 +35,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'base/subprocess/call-stack.ts': 'converts URLs to paths, which has no other effect',
   'cluster/stack-origin.ts': 'shortens the path of a crash site, which is not part of the history',
   'controller/signature.ts': 'parses a path with node:path, which has no other effect',
+  'controller/phases/scripted-calls.ts': 'tells callers apart with node:async_hooks, which schedules nothing',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
   'base/format.ts': 'writes numbers for people, once the run is over',
   'cluster/sim/collect.ts': 'writes the logs when the run is over',

@@ -28,8 +28,9 @@ describe('stubs', () => {
     ['api.stripe.com', true],
     ['stripe', false],
   ])('%s gets http-errors by default: %s', (name, isStub) => {
-    for (const spec of [specOf(serviceWith(name), 3), drawSpec(requestOf(serviceWith(name)), 3)]) {
-      expect(nemesesIn(spec).join().includes('http-errors')).toBe(isStub);
+    const swarm = Array.from({ length: 10 }, (_, index) => drawSpec(requestOf(serviceWith(name)), index + 1));
+    for (const specs of [[specOf(serviceWith(name), 3)], swarm]) {
+      expect(specs.flatMap(nemesesIn).join().includes('http-errors')).toBe(isStub);
     }
   });
 

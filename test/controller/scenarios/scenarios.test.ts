@@ -47,13 +47,24 @@ it('gives a replicated system the scenarios for its dependencies, but not those 
 
 it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
   const system = systemWith({ kind: 'replicated', survives: ['pause:target=minority', 'kill:target=minority'] });
-  const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'short-faults');
+  const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'dense');
   expect(dense).not.toEqual([]);
   for (const spec of dense) {
     expect(spec.nemeses).toMatchObject([{ name: 'pause', options: { target: 'minority', every: 'dense' } }]);
   }
-  expect(namesIn({ system })).not.toContain('torn-writes');
-  expect(namesIn({ system, nodeCount: 1 })).not.toContain('short-faults');
+  expect(namesIn({ system })).not.toContain('disk-faults');
+  expect(namesIn({ system, nodeCount: 1 })).not.toContain('dense');
+});
+
+it("adds the operator's actions to dense runs, unless --nemesis omits them", () => {
+  const status = async () => ({ isLeader: true });
+  const system = systemWith({ status, survives: ['pause'], actions: { compact: async () => undefined } });
+  const denseFaults = (options: Partial<TestRequest>) =>
+    swarmOf({ system, ...options })
+      .filter(({ scenario }) => scenario === 'dense')
+      .flatMap(nemesesIn);
+  expect(denseFaults({})).toContain('action:fault=none:every=dense');
+  expect(denseFaults({ nemeses: ['pause'] }).join()).not.toContain('action');
 });
 
 it("runs the operator's actions before the first long fault, so that they are demanded afterwards", () => {
@@ -71,7 +82,7 @@ it("gives any system with the built-in node's capabilities its scenarios, in the
   const { status, actions, options, survives } = raft;
   const names = namesIn({ system: systemWith({ status, actions, options, survives }) });
   expect(names).toEqual(namesIn({ system: systemWith(tuned) }));
-  expect(names).toEqual(expect.arrayContaining(['late-messages', 'log-repairs', 'long-outage', 'stalled-links']));
+  expect(names).toEqual(expect.arrayContaining(['episodes', 'late-messages', 'long-outage', 'planned-changes']));
 });
 
 describe('a replicated program', () => {
@@ -139,12 +150,11 @@ describe('--nemesis in a swarm', () => {
       new Set([
         'dense',
         'log-repairs',
-        'interrupted-catch-ups',
+        'episodes',
         'long-outage',
         'slow-catch-up',
         'slow-backups',
         'hard-cases',
-        'repairs',
         'mixed',
         'calm',
         'heavy-load',

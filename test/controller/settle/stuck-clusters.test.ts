@@ -22,8 +22,9 @@ async function run(definition: SystemDefinition, request: Partial<TestRequest>) 
   return { ...results, operations, found, actions };
 }
 
-async function runStyle(style: string, request: Partial<TestRequest>) {
-  const system = await loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/stuck.mjs'));
+async function runStyle(style: string, request: Partial<TestRequest>, fields: Pick<SystemDefinition, 'tuning'> = {}) {
+  const loaded = await loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/stuck.mjs'));
+  const system = { ...loaded, definition: { ...loaded.definition, ...fields } };
   return run(system.definition, { system, workload: 'unique-ids', systemOptions: { style }, ...request });
 }
 
@@ -55,6 +56,27 @@ describe('a state that the next paced fault would cure', () => {
     const { valid, summary, faults } = await runStyle('ok-late', { nemeses: ['pause:nodes=n3'], timeLimitMs: 25_000 });
     expect(valid, summary).toBe(true);
     expect(faults.length).toBeGreaterThan(1);
+  });
+});
+
+describe('a dense run', () => {
+  const nemeses = ['pause:nodes=n3:every=dense:for=0.5', 'action:fault=none:every=dense'];
+  const request = { nemeses, timeLimitMs: 13_000, rate: 5 };
+  // With this timing, it first settles after 2 to 10 seconds.
+  const tuning = { timing: () => ({ electionTimeoutMs: [200, 400] as const, heartbeatIntervalMs: 50 }) };
+
+  it('calls actions, and goes on after it has settled', async () => {
+    const { valid, summary, faults } = await runStyle('ok-plain', request, { tuning });
+    expect(valid, summary).toBe(true);
+    expect(new Set(faults.map(({ nemesis }) => nemesis))).toEqual(new Set(['pause', 'action']));
+    expect(faults.at(-1)?.startTime).toBeGreaterThan(10e9);
+  });
+
+  it('notices a stuck node when it settles, before a later fault cures it', async () => {
+    const pauses = ['pause:nodes=n3:at=0.5:for=0.5', 'pause:nodes=n3:every=dense:for=0.5:from=11'];
+    const { found, faults } = await runStyle('bad-behind-once', { ...request, nemeses: pauses }, { tuning });
+    expect(found).toMatch(/not-converged: n3/);
+    expect(faults).toHaveLength(1);
   });
 });
 

@@ -109,6 +109,27 @@ it('only chooses sizes that the given nemeses support', { tags: 'integration' },
   expect(new Set(ring.map(({ nodes }) => nodes.length))).toEqual(new Set([4, 5, 7]));
 });
 
+it.each([
+  ['is fixed by `nodes`', { nodes: 3 }, {}, [3]],
+  ['varies down to `minNodes`', { nodes: 5, minNodes: 4 }, {}, [4, 5]],
+  ['only grows if members can change', { nodes: 3, actions: { changeMembers: async () => undefined } }, {}, [3, 4, 5]],
+  ['is fixed by --nodes', { nodes: 3, minNodes: 1 }, { nodeCount: 4 }, [4]],
+  ['is fixed for a service', { kind: 'service' as const, nodes: 3, minNodes: 1 }, {}, [3]],
+])('draws a size that %s', (_, fields, given, sizes) => {
+  const definition = defineSystem({
+    name: 'store',
+    kind: 'replicated',
+    port: 80,
+    simulate: async () => undefined,
+    status: async () => ({ isLeader: true }),
+    clients: { 'unique-ids': () => ({ generate: async () => 1 }) },
+    ...fields,
+  });
+  const system = { module: './store.ts', definition };
+  const specs = seeds.slice(0, 50).map((seed) => drawnSpecOf({ backend: 'sim', system, ...given }, seed));
+  expect(new Set(specs.map(({ nodes }) => nodes.length))).toEqual(new Set(sizes));
+});
+
 it('keeps the other options when one is given', () => {
   for (const seed of seeds.slice(0, 50)) {
     const { rate, ...others } = drawnSpecOf({ backend: 'sim' }, seed);
