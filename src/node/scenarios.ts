@@ -46,7 +46,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     // Without snapshots, logs are repaired entry by entry.
     {
       name: 'log-repairs',
-      weight: 12,
+      weight: 6,
       faults: [['partition:shape=isolate-leader']],
       options: { 'snapshot-every': 'never' },
     },

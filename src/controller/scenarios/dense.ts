@@ -88,8 +88,10 @@ function oneOf(...variants: readonly Variant[]): Pick<Scenario, 'needs' | 'isDen
 }
 
 const reorderedTransfers = combining(['network:target=one:fault=reorder:percent=30'], ['transfer:hops=3']);
+/** TCP delivers an old leader's messages once the cut is healed, which may be terms later. */
+const isolatedLeaders = combining(['partition:shape=isolate-leader']);
 
-export const lateMessages = oneOf(reorderedTransfers, reorderedTransfers, [
+export const lateMessages = oneOf(reorderedTransfers, isolatedLeaders, [
   (context) => hasStatus(context) && allows(context, 'network'),
   stalledLinks,
 ]);

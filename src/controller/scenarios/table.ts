@@ -176,7 +176,7 @@ export const swarmScenarios: readonly Scenario[] = [
   {
     name: 'late-messages',
     summary: 'messages are delayed or reordered, while the leadership moves or nodes restart',
-    weight: 16,
+    weight: 24,
     ...lateMessages,
   },
   {

@@ -102,9 +102,24 @@ function returnToLeader(draw: StepDrawer): Step[] {
   return [
     ...draw.maybe(0.4, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
     ...draw.step(['return'], ['focus'], progress),
-    ...first,
-    ...(first.length === 0 ? draw.some(1, 3, fault) : draw.maybe(0.5, fault)),
+    ...draw.firstOf(
+      draw.maybe(0.12, () => overtake(draw)),
+      [...first, ...(first.length === 0 ? draw.some(1, 3, fault) : draw.maybe(0.5, fault))],
+    ),
     ...draw.step(['settle'], ['all'], draw.pick([draw.moment(), progress])),
+    // A node that has caught up may still get nothing new from this leader.
+    ...draw.step(['write'], ['all']).map((step) => ({ ...step, size: 0 })),
+    ...draw.step(['settle'], ['all']),
+  ];
+}
+
+/** The world changes again, while the focus is held up in the middle of catching up. */
+function overtake(draw: StepDrawer): Step[] {
+  return [
+    ...draw.step(['pause', 'isolate'], ['focus'], draw.event('catch-up')),
+    ...draw.step(['write'], ['all']),
+    ...draw.step(['action', 'action', 'action', 'transfer'], ['leader']),
+    ...draw.step(['return'], ['focus'], progress),
   ];
 }
 
