@@ -120,7 +120,5 @@ export const playedEpisode = v.object({
   ),
   /** Set if the run ran out of time, or was stopped, before the episode had ended. */
   isCutShort: v.optional(v.literal(true)),
-  /** The names of its faults. */
-  faults: v.array(v.string()),
 });
 export type PlayedEpisode = ValueOf<typeof playedEpisode>;

@@ -131,7 +131,7 @@ function withEpisodes(...others: Timed[]): Operation[] {
   const taken = [1, 3].map((atS, index) => ({ index, elapsedNs: atS * 1e9, sentence: 'kill n1' }));
   return [10, 20]
     .flatMap((atS) => [
-      ...span(atS, atS + 5, 'episode', { number: atS / 10, episode, focus: 'n1', taken, faults: [] }),
+      ...span(atS, atS + 5, 'episode', { number: atS / 10, episode, focus: 'n1', taken }),
       ...kill(atS + 1, atS + 2, 'n1'),
       ...kill(atS + 3, atS + 4, 'n1'),
     ])

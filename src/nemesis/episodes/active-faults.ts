@@ -13,8 +13,6 @@ export interface ActiveFault extends Injection {
 }
 
 export class ActiveFaults {
-  /** The names of all faults so far. */
-  readonly names: string[] = [];
   /** Whether a fault could not be healed. */
   hasFailedToHeal = false;
   /** Whether a change of members has failed, so that its entry may still be committed. */
@@ -59,7 +57,6 @@ export class ActiveFaults {
 
   /** In a simulation, a crash takes effect before this function returns. */
   inject(fault: ActiveFault): Promise<void> {
-    this.names.push(fault.name);
     this.#injecting.add(fault);
     if (fault.effect === 'stop') {
       this.#startCounts.set(

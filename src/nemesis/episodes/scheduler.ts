@@ -11,7 +11,8 @@ import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
 import type { Vocabulary } from './grammar.ts';
-import { EpisodePlayer, idleLoadShare, type PlayerDeps } from './player.ts';
+import { idleLoadShare, type PlayerDeps } from './pace.ts';
+import { EpisodePlayer } from './player.ts';
 
 /** The election timeout that is assumed until a failover has been measured, and its lower bound. */
 export const assumedElectionMs = 1000;

@@ -1,0 +1,116 @@
+// The time and the load of one episode. Its waits are measured in election timeouts, and all of
+// them end when the episode is over.
+
+import { nowMs } from '../../base/ports/clock.ts';
+import type { LoadControl } from '../nemesis.ts';
+import type { FaultDeps, WriteMonitor } from '../ports.ts';
+import type { Waits } from '../waits.ts';
+
+/** Outside the steps that write, clients send only this share of the run's rate. */
+export const idleLoadShare = 1 / 8;
+
+/** The timeouts of the waits, in election timeouts. */
+const timeouts = {
+  injection: 0.1,
+  request: 0.3,
+  write: 0.6,
+  nextEvent: 1,
+  event: 2,
+  progress: 3,
+  fillLog: 8,
+  liveness: 7,
+};
+export type Timeout = keyof typeof timeouts;
+/** This outlasts the outage that the check `progress` allows a system without `failoverMs`. */
+const minLivenessTimeoutMs = 5000;
+/** Polls slow down if they send requests, because those take most of a simulation's CPU time. */
+const pollsPerElection = { first: 32, last: 3 };
+
+export interface PlayerDeps extends FaultDeps {
+  readonly writes: WriteMonitor;
+  readonly load: LoadControl;
+  readonly wait: Waits;
+  /** The patterns of the file operations and lines of output that clients' requests cause. */
+  readonly routine: readonly string[];
+  /** Called with the duration of a failover that nothing has sped up or slowed down. */
+  readonly onFailover: (durationMs: number) => void;
+}
+
+export class Pace {
+  /** Whether the cluster has failed to settle. No further fault may then be injected. */
+  isStuck = false;
+  readonly #deps: PlayerDeps;
+  readonly #electionMs: number;
+  #isSilent = false;
+
+  constructor(deps: PlayerDeps, electionMs: number) {
+    this.#deps = deps;
+    this.#electionMs = electionMs;
+  }
+
+  get isSilent(): boolean {
+    return this.#isSilent;
+  }
+
+  get isOver(): boolean {
+    return this.isStuck || this.#deps.wait.isStopped || this.#deps.wait.remainingMs() <= 0;
+  }
+
+  setSilent(isSilent: boolean): void {
+    if (isSilent !== this.#isSilent) {
+      this.#isSilent = isSilent;
+      this.#deps.load.restrict(isSilent ? { nodes: [] } : null);
+    }
+  }
+
+  async atFullRate<Result>(wait: () => Promise<Result>): Promise<Result> {
+    this.setSilent(false);
+    this.#deps.load.throttle(1);
+    const result = await wait();
+    this.#deps.load.throttle(idleLoadShare);
+    return result;
+  }
+
+  /** Returns a function that counts the acknowledged writes that begin from now on. */
+  writeCounter(): () => number {
+    const { cluster, writes } = this.#deps;
+    const sinceNs = cluster.clock.nowNs();
+    return () => writes.acknowledged().filter(({ beginNs }) => beginNs >= sinceNs).length;
+  }
+
+  async awaitWrite(): Promise<boolean> {
+    const countWrites = this.writeCounter();
+    const hasWritten = () => countWrites() > 0;
+    const isQuick = await this.atFullRate(() => this.until(hasWritten, this.timeoutMs('injection')));
+    return isQuick || this.until(hasWritten, this.livenessTimeoutMs());
+  }
+
+  /** Resolves to false on timeout. */
+  async until(holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
+    const { clock } = this.#deps.cluster;
+    const endMs = nowMs(clock) + timeoutMs;
+    for (let polls = pollsPerElection.first; ; ) {
+      const result = holds();
+      if (await result) {
+        return true;
+      }
+      if (this.isOver || nowMs(clock) >= endMs) {
+        return false;
+      }
+      await this.sleep(this.#electionMs / polls);
+      polls = typeof result === 'boolean' ? polls : Math.max(pollsPerElection.last, polls / 4);
+    }
+  }
+
+  sleep(durationMs: number): Promise<void> {
+    return this.#deps.wait.sleep(Math.min(durationMs, this.#deps.wait.remainingMs()));
+  }
+
+  timeoutMs(wait: Timeout): number {
+    return Math.min(timeouts[wait] * this.#electionMs, this.#deps.wait.remainingMs());
+  }
+
+  livenessTimeoutMs(): number {
+    return Math.max(minLivenessTimeoutMs, this.timeoutMs('liveness'), this.#deps.service?.timeoutMs ?? 0);
+  }
+}
