@@ -51,7 +51,7 @@ const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
     // In the last episode of a default run, a dependency leaves instead of a replica.
     drawEpisode: (random, vocabulary, nth, cluster) =>
       nth % episodesPerRun === 0 && dependenciesOf(cluster.system).size > 0
-        ? services.rules.drawEpisode(random, vocabulary, nth, cluster)
+        ? services.commonRules.drawLongOutage(random, vocabulary, cluster)
         : drawEpisode(random, vocabulary),
     maxEpisodeMs,
     finalPhase: services.commonRules.awaitPendingWork,

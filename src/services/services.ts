@@ -12,7 +12,7 @@ import { optionalOutageRow } from './optional-outage.ts';
 import { awaitPendingWork, hangTimeoutMsOf } from './phases/hangs.ts';
 import { drainAndShutDown, recordShutdowns } from './phases/shutdown.ts';
 import { withDependencyFaults } from './scenarios/dependency-faults.ts';
-import { drawOutage } from './scenarios/grammar.ts';
+import { drawLongOutage, drawOutage } from './scenarios/grammar.ts';
 import { oneAtATime } from './scenarios/one-at-a-time.ts';
 import { maxEpisodeMs } from './scenarios/plans.ts';
 import { episodeScenario, scenarios } from './scenarios/table.ts';
@@ -23,7 +23,15 @@ export const services = {
    * The rules for what surrounds a service: databases, stubs and cron jobs. A replicated system may
    * have such dependencies too, so these apply to every kind.
    */
-  commonRules: { scenarios, withDependencyFaults, validateNemesis, awaitPendingWork, hangTimeoutMsOf, checkHangs },
+  commonRules: {
+    scenarios,
+    drawLongOutage,
+    withDependencyFaults,
+    validateNemesis,
+    awaitPendingWork,
+    hangTimeoutMsOf,
+    checkHangs,
+  },
 
   /** The rules for systems of the kind `service`. */
   rules: {

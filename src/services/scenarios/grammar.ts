@@ -35,8 +35,23 @@ const claims: Readonly<Partial<Record<FaultStepKind, string>>> = {
 const crashes: readonly FaultStepKind[] = ['kill', 'terminate', 'cut-power'];
 const silences: readonly FaultStepKind[] = ['isolate', 'isolate', 'pause'];
 
-/** Draws a run's nth episode. If no dependency can leave, a node does. */
-export function drawOutage(random: Random, vocabulary: Vocabulary, nth: number, { system, backend }: Cluster): Episode {
+/** Draws the nth episode of a service's run. */
+export function drawOutage(random: Random, vocabulary: Vocabulary, nth: number, cluster: Cluster): Episode {
+  return outage(random, vocabulary, cluster, { hasRestarts: nth % 2 === 1 });
+}
+
+/** Restarts no node, so it also suits replicas, whose failed starts nothing supervises. */
+export function drawLongOutage(random: Random, vocabulary: Vocabulary, cluster: Cluster): Episode {
+  return outage(random, vocabulary, cluster, { hasRestarts: false });
+}
+
+/** If no dependency can leave, a node does. */
+function outage(
+  random: Random,
+  vocabulary: Vocabulary,
+  { system, backend }: Cluster,
+  { hasRestarts }: { hasRestarts: boolean },
+): Episode {
   // The load goes on between the strikes, and `failoverMs` must not expire before the backoff has.
   const electionMs = Math.min(vocabulary.electionMs, system.failoverMs ?? Infinity);
   const draw = new StepDrawer(random, { ...vocabulary, electionMs });
@@ -51,7 +66,7 @@ export function drawOutage(random: Random, vocabulary: Vocabulary, nth: number, 
     .map(([index, dependency]) => ({ index, absences: isWorker(dependency) ? [] : absencesOf(dependency, draw) }))
     .filter(({ absences }) => absences.length > 0);
   const absences = focus?.absences ?? [...crashes, ...silences, 'refuse'];
-  const restarts = focus !== undefined && nth % 2 === 1 ? restart(draw, dependencies.filter(isWorker)) : [];
+  const restarts = focus !== undefined && hasRestarts ? restart(draw, dependencies.filter(isWorker)) : [];
   const strike = () => draw.step([...absences, 'reset-connections', 'slow-links'], ['focus'], draw.moment());
 
   return {
