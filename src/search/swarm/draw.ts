@@ -9,8 +9,9 @@ import { chooseScenario, type NamedPlan, planRun, type ScenarioChoice } from '..
 import { type RunRequest, resolveSpec, scenarioContext } from '../../controller/spec/resolve.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
-import { isSchedulable, mayChooseSize, survivesFullRestart } from '../../planning/allowed-faults.ts';
+import { stepsOf } from '../../nemesis/episodes/steps.ts';
+import { formatNemeses, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { allowedFaults, isSchedulable, mayChooseSize, survivesFullRestart } from '../../planning/allowed-faults.ts';
 import { drawRate } from '../../planning/random-faults.ts';
 import { isApplicable, type ScenarioContext } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
@@ -32,6 +33,7 @@ const operationsPerEpisode = 50;
 export function drawSpec(request: RunRequest, seed: number): RunSpec {
   const random = seededRandom(seed).fork('swarm');
   const context = scenarioContext(request, 'swarm');
+  requireSteps(context);
   const choice = leavesScheduleOpen(request) ? chooseScenario(context, seed) : null;
   const isDense = choice?.scenario.isDense === true;
   const fixedOptions = { ...choice?.scenario.systemOptions?.(context), ...request.systemOptions };
@@ -152,6 +154,26 @@ function requireRandomFaults({ system, options, given: { nemeses } }: ScenarioCo
     throw new UsageError('bad-option', `survives: cannot generate random faults for ${unsupported.join(', ')}`, {
       remedy: 'Specify the faults with --nemesis, or use --backend docker.',
     });
+  }
+}
+
+/**
+ * A bare name in `--nemesis` inherits options from `survives`, which `--episodes` may not honour.
+ */
+function requireSteps(context: ScenarioContext): void {
+  const { system, given } = context;
+  const hasSteps = (spec: NemesisSpec) => stepsOf(spec, system).length > 0;
+  for (const { name } of given.episodes === undefined ? [] : (given.nemeses ?? []).filter(hasSteps)) {
+    const claims = allowedFaults(context).filter((spec) => spec.name === name);
+    if (claims.length > 0 && !claims.some(hasSteps)) {
+      throw new UsageError(
+        'bad-option',
+        `--episodes has no step for ${formatNemeses(claims)}, to which \`survives\` limits ${name}`,
+        {
+          remedy: `Omit ${name} from --nemesis, or omit --episodes.`,
+        },
+      );
+    }
   }
 }
 
