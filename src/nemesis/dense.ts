@@ -138,7 +138,7 @@ export class DenseScheduler {
 
       this.#isSettling = true;
       load?.restrict({ nodes: [] });
-      await Promise.all(this.#attempts);
+      await this.#wait.forHealing(Promise.all(this.#attempts), () => load?.restrict(null));
       await this.#wait.poll(this.#toMs(maxElection), () => cluster.view.leader('normal'), this.#toMs(0.25));
       if (remainingMs() > 0 && (await staysStuck?.(false))) {
         this.#wait.stop();

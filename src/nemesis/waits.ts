@@ -10,6 +10,8 @@ const writePollMs = 2;
 /** `forFailover` leaves one interval for its last request, so that must not take longer. */
 const failoverPollMs = statusTimeoutsMs.election;
 const defaultPollMs = 20;
+/** Half of the time after which the healing of a change of members is given up. */
+const maxSilentHealingMs = 15_000;
 
 /** The things that a nemesis waits for between and during its faults. `stop` ends every wait. */
 export class Waits {
@@ -110,6 +112,19 @@ export class Waits {
   async forService(service: ServiceMonitor, hit: readonly string[], sinceNs: number): Promise<void> {
     const deadlineNs = Math.min(this.#endNs, sinceNs + service.timeoutMs * 1e6);
     await this.#pollBefore(deadlineNs, failoverPollMs * this.#cluster.timeScale, () => service.isServed(sinceNs, hit));
+  }
+
+  /**
+   * Waits for faults to heal while clients are silent, and calls `resumeLoad` if that takes long. A
+   * new leader that appends no no-op entry cannot change its members until a client has written.
+   */
+  async forHealing(healing: Promise<unknown>, resumeLoad: () => void): Promise<void> {
+    const timer = this.#clock.setTimer(maxSilentHealingMs * this.#cluster.timeScale, resumeLoad);
+    try {
+      await healing;
+    } finally {
+      timer.cancel();
+    }
   }
 
   /** Waits until all nodes have acknowledged a write. Resolves to false on timeout. */

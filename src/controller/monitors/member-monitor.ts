@@ -103,7 +103,11 @@ export class MemberMonitor {
     const { goal, confirmedBy } = dispute;
     const hasCommitted = ({ commitIndex }: ReportedStatus): boolean =>
       isAtRest ? (commitIndex ?? goal) >= goal : (commitIndex ?? 0) > goal;
-    const areLevelAtRest = isAtRest && latest.status.commitIndex === other.status.commitIndex;
+    // Without a no-op entry, only a client's write replaces a deposed leader's uncommitted change.
+    const areLevelAtRest =
+      isAtRest &&
+      statuses.every(({ commitIndex, lastIndex = commitIndex }) => lastIndex === commitIndex) &&
+      latest.status.commitIndex === other.status.commitIndex;
     if (!areLevelAtRest && !statuses.every(hasCommitted)) {
       return;
     }

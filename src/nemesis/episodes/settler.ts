@@ -33,8 +33,8 @@ export class Settler {
   async settle(): Promise<void> {
     const faults = this.#faults;
     this.#pace.setSilent(true);
-    await this.#injector.healNodes();
-    await faults.awaitTasks();
+    const healing = this.#injector.healNodes().then(() => faults.awaitTasks());
+    await (this.#episode.steps.some(({ kind }) => kind === 'replace') ? this.#awaitChange(healing) : healing);
     if (faults.with('members').length > 0 && this.#deps.cluster.view.hasStatus) {
       await this.#pace.until(
         async () => (await this.#roles.findLeader()) !== undefined,
@@ -71,13 +71,12 @@ export class Settler {
    * timeout of a check runs meanwhile. Then every node must acknowledge a write.
    */
   async #awaitReconnection(): Promise<void> {
-    const { cluster, wait, writes, record } = this.#deps;
+    const { cluster, wait, writes } = this.#deps;
     const { firstFaultMs } = this.#injector;
     await wait.sleep(firstFaultMs === null ? 0 : Math.ceil(2 * (nowMs(cluster.clock) - firstFaultMs)));
     this.#pace.setSilent(false);
     if (!(await this.#pace.until(() => writes.haveAllWritten(), writes.timeoutMs)) && !this.#pace.isOver) {
-      this.#pace.isStuck = true;
-      recordEvent(record, 'not-tried', ['the episodes ended, because a node acknowledged no write after one']);
+      this.#giveUp('a node acknowledged no write');
     }
   }
 
@@ -90,10 +89,28 @@ export class Settler {
       this.#faults.hasIndeterminateChange = false;
     }
     for (const fault of this.#faults.with('members')) {
-      await this.#faults.heal(fault);
+      await this.#awaitChange(this.#faults.heal(fault));
     }
     this.#roles.voters = this.#roles.nodes;
-    this.#pace.isStuck ||= this.#faults.hasFailedToHeal;
+    if (this.#faults.hasFailedToHeal) {
+      this.#giveUp('the members could not be restored');
+    }
+  }
+
+  async #awaitChange(healing: Promise<void>): Promise<void> {
+    const wasSilent = this.#pace.isSilent;
+    await this.#deps.wait.forHealing(healing, () => this.#pace.setSilent(false));
+    this.#pace.setSilent(wasSilent);
+  }
+
+  /**
+   * The final phases may cure the cluster, so a valid verdict must say why episodes are missing.
+   */
+  #giveUp(reason: string): void {
+    if (!this.#pace.isStuck) {
+      this.#pace.isStuck = true;
+      recordEvent(this.#deps.record, 'not-tried', [`the episodes ended, because ${reason} after one`]);
+    }
   }
 
   /** Resolves to whether all nodes were seen to reach the leader's commit index. */

@@ -3,6 +3,7 @@ import { mistakes as libraryMistakes } from '../../../scripts/mutants/subjects/l
 import { plant as plantTextbook } from '../../../scripts/mutants/subjects/textbook.mjs';
 import { root } from '../case.mjs';
 import * as npmBugs from '../npm-bugs/suite.mjs';
+import { plantLazyRaft } from './lazy-raft.mjs';
 import { handlers } from './systems/races-workload.mjs';
 
 const libraryApp = 'scripts/mutants/subjects/library-app/system.mjs';
@@ -137,6 +138,11 @@ const systems = [
   styled('dropped-commits', 'bad-retry-transaction', 'counter', { foundBy: 'mixed' }),
 
   { is: 'correct', system: 'examples/rafts/textbook/system.ts', swarmSize: 30, docker: true },
+  {
+    is: 'correct',
+    system: 'runs/planted/lazy-raft/system.ts',
+    prepare: () => plantLazyRaft(join(root, 'runs/planted/lazy-raft')),
+  },
   { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'dense' },
   { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'dense' },
   { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'episodes' },

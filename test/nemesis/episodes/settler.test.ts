@@ -1,0 +1,51 @@
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import type { Episode, Step } from '../../../src/history/episode.ts';
+import { eventsOf } from '../../../src/history/events.ts';
+import { root } from '../../support/pages.ts';
+import { specOf } from '../../support/spec.ts';
+
+const { edit } = await import(join(root, 'scripts/mutants/planted.mjs'));
+const { plantLazyRaft } = await import(join(root, 'test/verdicts/accuracy/lazy-raft.mjs'));
+const folder = join(root, 'runs/planted/settler');
+
+function step(delayMs: number, kind: Step['kind'], target: Step['target'] = 'focus'): Step {
+  return { wait: { for: 'time', delayMs }, kind, target, choice: 0, size: 0 };
+}
+
+/** Plays these steps in silence, and then an empty episode. */
+async function play(steps: Step[], path = plantLazyRaft(join(folder, 'lazy'))) {
+  const system = await loadSystem(path);
+  const spec = specOf(
+    { backend: 'sim', system, episodes: 2, rate: 25, recoveryTimeoutMs: 5000, finalRestart: 'none' },
+    1,
+  );
+  const plannedEpisodes = [[step(0, 'silence'), ...steps], []].map(
+    (each): Episode => ({ focus: 'leader', choice: 0, electionMs: 1000, steps: each }),
+  );
+  const { results, operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
+  return { valid: results.valid, played: eventsOf(operations, 'episode').length, text: JSON.stringify(results) };
+}
+
+describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
+  const removal = step(100, 'toggle-member', 'other');
+
+  it('gets the write that it needs to restore its members', async () => {
+    expect(await play([removal, step(500, 'kill')])).toMatchObject({ valid: true, played: 2 });
+  });
+
+  it("is not blamed for a deposed leader's uncommitted members", async () => {
+    const steps = [step(500, 'isolate'), removal, step(5000, 'return'), step(5000, 'settle')];
+    expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+  });
+
+  it('is told why its episodes ended, if its members cannot be restored', async () => {
+    const path = plantLazyRaft(join(folder, 'refusing'));
+    edit(join(path, '../raft.js'), { from: 'if (!this.#isConfigCommitted ||', to: 'if (wanted.length === 3 ||' });
+    const { played, text } = await play([removal, step(500, 'settle')], path);
+    expect(played).toBe(1);
+    expect(text).toContain('the episodes ended, because the members could not be restored');
+  });
+});
