@@ -29,7 +29,7 @@ function step(kind: Step['kind'], target: Step['target'], wait?: StepWait): Step
 
 /** Plays one episode on the textbook Raft. */
 async function play(focus: Episode['focus'], steps: Step[], systemOptions = {}) {
-  const load = { workload: 'broadcast', rate: 60, finalRestart: 'none' } as const;
+  const load = { workload: 'broadcast', rate: 60, concurrency: { count: 12 }, finalRestart: 'none' } as const;
   const spec = specOf({ backend: 'sim', system, systemOptions, nemeses, episodes: 1, ...load }, 1);
   const plannedEpisodes = [{ focus, choice: 0, electionMs: 1000, steps }];
   const { results, operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
@@ -49,10 +49,10 @@ it('tells the steps that it took, and skips impossible ones', async () => {
     step('settle', 'all'),
   ]);
   expect(valid).toBe(true);
-  expect(transcript).toMatchInlineSnapshot(`
+  expect(transcript.map((line) => line.replace(/\d+/, 'N'))).toMatchInlineSnapshot(`
     [
       "kill the leader FOCUS",
-      "clients make 3 writes",
+      "clients make N writes",
       "clients fall silent",
       "FOCUS returns",
       "heal everything, and wait without writes",
@@ -62,7 +62,7 @@ it('tells the steps that it took, and skips impossible ones', async () => {
 
 it('sends no write while the cluster settles', async () => {
   // Without a leader, settling takes at least the shortest election timeout.
-  const { valid, operations, faults } = await play('leader', [step('kill', 'all'), step('write', 'all')]);
+  const { valid, operations, faults } = await play('leader', [step('kill', 'all')]);
   const writes = operations.filter(({ type, f }) => type === 'invoke' && f === 'broadcast');
   const next = writes.find(({ time }) => time! > faults[0]!.stopTime!)!;
   expect(valid).toBe(true);
