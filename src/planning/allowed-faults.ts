@@ -87,11 +87,13 @@ export function allows(context: ScenarioContext, nemesis: string): boolean {
 
 /**
  * Whether a run may have another number of nodes. A system that sets `nodes` is assumed to need
- * exactly that many, unless it also sets `minNodes`, or supports membership changes.
+ * exactly that many, unless it has a lower `minNodes`, or supports membership changes.
  */
 export function mayChooseSize(context: ScenarioContext): boolean {
   const { system, given } = context;
-  const isFlexible = hasSpareReplica(context) && (system.minNodes !== undefined || allows(context, 'membership'));
+  const isFlexible =
+    hasSpareReplica(context) &&
+    ((system.minNodes ?? context.nodeCount) < context.nodeCount || allows(context, 'membership'));
   return given.nodeCount === undefined && (system.nodes === undefined || isFlexible);
 }
 

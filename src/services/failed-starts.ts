@@ -17,10 +17,10 @@ export function superviseStarts({ cluster, options, faults, calls }: LiveRun): v
   if (servers.length === 0) {
     return;
   }
-  const isOutage = (): boolean =>
+  const isOutage = (linkEffects: readonly ('cut' | 'degraded')[] = ['cut', 'degraded']): boolean =>
     [...faults.active.values()].some(
       (fault) =>
-        nodesWith(fault, 'cut', 'degraded').length > 0 ||
+        nodesWith(fault, ...linkEffects).length > 0 ||
         nodesWith(fault, 'down', 'paused').some((node) => servers.includes(node)),
     );
 
@@ -31,7 +31,9 @@ export function superviseStarts({ cluster, options, faults, calls }: LiveRun): v
     onCompletion: ({ node, outcome, endNs }) => {
       if (isOutage()) {
         lastOutageNs = endNs;
-      } else if (outcome === 'succeeded') {
+      }
+      // A degraded link may spoil a start, but a node that has served over it is past its start.
+      if (outcome === 'succeeded' && !isOutage(['cut'])) {
         const isRecovered = endNs > lastOutageNs + options.recoveryTimeoutMs * 1e6 || lastOutageNs === 0;
         for (const name of isRecovered ? [node, ...workers] : [node]) {
           lastWorking.set(name, { startCount: cluster.startCount(name), timeNs: endNs });

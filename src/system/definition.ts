@@ -100,7 +100,7 @@ export interface SystemDefinition<Options extends string = string> {
   readonly port: number;
   /**
    * The number of nodes, unless overridden by `--nodes`. Defaults to 5. Some runs of a swarm or a
-   * series have more, if a replicated system sets `minNodes` or can change its members.
+   * series have more, if a replicated system has a lower `minNodes` or can change its members.
    */
   readonly nodes?: number;
   /**

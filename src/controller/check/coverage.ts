@@ -131,7 +131,14 @@ export function checkFaults(
 }
 
 /** If a number of faults was requested, each must have happened, and at the requested moment. */
-function describeMissingFaults({ nemeses }: RunSpec, history: readonly Operation[], faults: readonly FaultRecord[]) {
+function describeMissingFaults(
+  { nemeses, episodes }: RunSpec,
+  history: readonly Operation[],
+  faults: readonly FaultRecord[],
+) {
+  if (episodes !== undefined && eventsOf(history, 'episode')[0]?.value.isCutShort) {
+    return 'the run ended before its first episode did; omit --time-limit, or raise it';
+  }
   const requested = requestedFaultCount(nemeses);
   if (requested !== null && faults.length < requested) {
     const share = `${faults.length} of ${plural(requested, 'fault')}`;

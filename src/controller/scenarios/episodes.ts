@@ -16,7 +16,8 @@ const episodesPerQuickRun = 3;
 export const maxEpisodeMs = 60_000;
 
 export function allowsEpisodes(context: ScenarioContext): boolean {
-  return hasSpareReplica(context) && nemesesOf(context).some((spec) => allowsAbsence(spec, context.system));
+  const hasTime = (context.given.timeLimitMs ?? maxEpisodeMs) >= maxEpisodeMs / 3;
+  return hasTime && hasSpareReplica(context) && nemesesOf(context).some((spec) => allowsAbsence(spec, context.system));
 }
 
 /**
