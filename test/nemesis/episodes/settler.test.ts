@@ -49,3 +49,11 @@ describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
     expect(text).toContain('the episodes ended, because the members could not be restored');
   });
 });
+
+it('gives no verdict if the time limit ends the first episode', { tags: 'integration' }, async () => {
+  const spec = specOf({ backend: 'sim', nodeCount: 3, episodes: 1, timeLimitMs: 2000 }, 1);
+  const steps = [step(0, 'isolate'), step(5000, 'return')];
+  const plannedEpisodes: Episode[] = [{ focus: 'follower', choice: 0, electionMs: 600, steps }];
+  const { results } = await simulateRun({ ...spec, plannedEpisodes });
+  expect(results).toMatchObject({ valid: 'unknown', summary: expect.stringContaining('before its first episode') });
+});
