@@ -159,6 +159,190 @@ export const mistakes = [
     from: "'candidate' && term === this.#term",
     to: "'candidate'",
   },
+
+  // Blind set B, without the two that equal `empty-log-votes-for-anyone` and `old-vote-counts`.
+  {
+    name: 'snapshot-replaced-while-sent',
+    summary: 'a leader reads chunks from its latest snapshot, even if it began to send another',
+    like: 'eBay/NuRaft#212',
+    file: 'raft.js',
+    from: 'const { index, text, offset } = progress.sending;',
+    to: `const { index, offset } = progress.sending;
+      const text = JSON.stringify(this.#storage.snapshot);`,
+  },
+  {
+    name: 'start-refuses-log-behind-snapshot',
+    summary: 'recovery takes a log that ends before the snapshot for corrupt',
+    like: 'canonical/raft#199',
+    file: 'storage.js',
+    from: 'if (!this.has(this.snapshot)) {',
+    to: `if (this.lastIndex < this.snapshot.index) throw new Error('the last entry is behind the snapshot');
+      if (!this.has(this.snapshot)) {`,
+  },
+  {
+    name: 'writes-kept-after-step-down',
+    summary: 'a deposed leader acknowledges its waiting writes when other entries commit at their indexes',
+    like: 'databendlabs/openraft#500',
+    file: 'raft.js',
+    from: '...this.#pendingWrites.values(), ',
+    to: '',
+    also: [{ from: 'this.#pendingWrites.clear();', to: '' }],
+  },
+  {
+    name: 'chunk-offset-never-rewinds',
+    summary: 'a leader does not return to the start of a snapshot when the follower has lost its chunks',
+    like: 'databendlabs/openraft#1113',
+    file: 'raft.js',
+    from: 'offset !== sending.offset',
+    to: 'offset > sending.offset',
+  },
+  {
+    name: 'obsolete-snapshot-unanswered',
+    summary: 'a follower does not respond to a snapshot that it has already applied',
+    like: 'rabbitmq/ra#508',
+    file: 'raft.js',
+    from: 'index <= Math.min(this.#commitIndex, this.#storage.durableIndex)',
+    to: 'false',
+  },
+  {
+    name: 'built-snapshot-not-synced',
+    summary: 'a node compacts its log without syncing the contents of its own snapshot',
+    like: 'hashicorp/consul#3362',
+    file: 'storage.js',
+    from: 'fsync(file, ',
+    to: 'setImmediate(',
+  },
+  {
+    name: 'install-keeps-conflicting-log',
+    summary: 'a follower keeps a log that reaches an installed snapshot, even if the terms conflict',
+    like: 'hashicorp/raft#697',
+    file: 'storage.js',
+    from: 'this.has(snapshot)',
+    to: 'this.lastIndex >= snapshot.index',
+  },
+  {
+    name: 'nonvoting-leader-counts-itself',
+    summary: 'a leader that is no longer a voter counts its own log toward a commit',
+    like: 'RedisLabs/raft#5',
+    file: 'raft.js',
+    from: 'this.#voters.map(',
+    to: '[...new Set([...this.#voters, this.#self])].map(',
+    also: [{ from: 'matchIndexes.length', to: 'this.#voters.length' }],
+  },
+  {
+    name: 'transfer-flag-outlives-leadership',
+    summary: 'a leader that is deposed during a transfer to a lagging node refuses all writes once re-elected',
+    like: 'hashicorp/raft#696',
+    file: 'raft.js',
+    from: 'this.#role = role;',
+    to: `if (this.#transfer && this.#progress.get(this.#transfer.to)?.matchIndex < this.#storage.lastIndex) this.awaitsTarget = true;
+      this.#role = role;`,
+    also: [
+      {
+        from: 'this.#transfer !== null) {\n      return done(',
+        to: `this.#transfer !== null || (this.awaitsTarget && Object.keys(command).length > 0)) {
+      return done(`,
+      },
+    ],
+  },
+  {
+    name: 'match-kept-across-terms',
+    summary: 'a re-elected leader keeps the match indexes of its earlier term',
+    like: 'atomix/copycat#29',
+    file: 'raft.js',
+    from: 'this.#progress = new Map();\n    this.#trackPeers();',
+    to: `const known = this.#progress;
+      this.#progress = new Map();
+      this.#trackPeers();
+      for (const [id, progress] of this.#progress) progress.matchIndex = known?.get(id)?.matchIndex ?? 0;`,
+  },
+
+  // Blind set C, without the two that equal `stale-config-survives-install` and
+  // `commits-beyond-match`.
+  {
+    name: 'durable-index-survives-truncation',
+    summary: 'a node does not lower its durable index when it overwrites entries',
+    like: 'rabbitmq/ra#637',
+    file: 'storage.js',
+    from: 'this.durableIndex = Math.min(this.durableIndex, from - 1);',
+    to: '',
+  },
+  {
+    name: 'heartbeat-acks-unsynced',
+    summary: 'a follower acknowledges unsynced entries if a request brings no new ones',
+    like: 'yugabyte/yugabyte-db#32875',
+    file: 'raft.js',
+    from: '{ index: storedIndex }',
+    to: '{ index }',
+  },
+  {
+    name: 'snapshot-stores-uncommitted-config',
+    summary: 'a snapshot stores the latest configuration, even an uncommitted one',
+    like: 'canonical/raft#250',
+    file: 'raft.js',
+    from: 'config: storage.configAt(index)',
+    to: 'config: this.#config',
+  },
+  {
+    name: 'read-before-commit-in-term',
+    summary: 'a new leader serves reads before it has committed an entry of its term',
+    like: 'etcd-io/etcd#7331',
+    file: 'raft.js',
+    from: 'if (!this.#hasCommittedInTerm)',
+    to: 'if (false)',
+  },
+  {
+    name: 'vote-cleared-on-learning-leader',
+    summary: 'a follower clears its vote when it learns who leads the term',
+    like: 'camunda/camunda#5356',
+    file: 'raft.js',
+    from: 'this.#leader = leader;',
+    to: `if (this.#leader !== leader && this.#storage.votedFor !== null) this.#storage.saveVote(this.#term, null);
+      this.#leader = leader;`,
+  },
+  {
+    name: 'config-survives-truncation',
+    summary: 'a node keeps using a configuration whose entry was truncated',
+    like: 'camunda/camunda#57393',
+    file: 'raft.js',
+    from: 'index <= this.#config.index || ',
+    to: '',
+  },
+  {
+    name: 'learner-ignores-vote-requests',
+    summary: 'a node that takes itself for a learner ignores requests for votes and pre-votes',
+    like: 'tikv/raft-rs#57',
+    file: 'raft.js',
+    from: 'switch (message.kind) {',
+    to: `const isLearner = this.#config.members.some(({ id, role }) => id === this.#self && role === 'learner');
+      if (isLearner && ['request-prevote', 'request-vote'].includes(message.kind)) return;
+      switch (message.kind) {`,
+  },
+  {
+    name: 'outdated-prevote-dropped',
+    summary: 'a node drops a pre-vote request with an outdated term, so its sender does not learn the higher one',
+    like: 'etcd-io/etcd#8501',
+    file: 'raft.js',
+    from: 'const hasLeader =',
+    to: `if (request.term <= this.#term) return;
+      const hasLeader =`,
+  },
+  {
+    name: 'delayed-response-confirms-read',
+    summary: 'a response to a heartbeat that was sent before a read arrived confirms that read',
+    like: 'etcd-io/etcd#20418',
+    file: 'raft.js',
+    from: 'Math.max(progress.round, response.round)',
+    to: 'this.#round',
+  },
+  {
+    name: 'log-rename-not-synced',
+    summary: 'a node does not sync the folder after it renames its write-ahead log',
+    like: 'baidu/braft#254',
+    file: 'storage.js',
+    from: "this.#rename('wal.new', 'wal');",
+    to: "renameSync(this.#folder + '/wal.new', this.#folder + '/wal');",
+  },
 ];
 
 /**
