@@ -137,12 +137,19 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
     );
   });
 
-  scenario('a breakpoint ignores its exceptions', 'breakpoints', async (_, cluster) => {
+  scenario('a breakpoint ignores its exceptions', 'breakpoints', async (breakpoints, cluster) => {
     const [node] = named(cluster.nodes);
+    const excepted = await breakpoints.set(
+      node,
+      { when: 'before', event: '*.wal', except: ['log *', '* /data/*'] },
+      () => {},
+    );
     let writing: Promise<void> | undefined;
     const trigger = () => (writing = untilBroadcast(cluster, node, 'past a breakpoint'));
-    const point = { when: 'before', event: '*', except: ['log *', 'write *'], trigger } as const;
-    expect(await waitForBreakpoint(cluster, node, point, () => false)).toMatch(/^(sync|truncate|rename|remove) /);
+    const point = { when: 'before', event: '*.wal', except: ['log *'], trigger } as const;
+    expect(await waitForBreakpoint(cluster, node, point, () => false)).toMatch(/\.wal$/);
+    expect(await excepted.take()).toEqual([]);
+    await excepted.end();
     await writing;
   });
 

@@ -76,7 +76,8 @@ it('sees the truncation of the log of a deposed leader', { tags: 'integration' }
 });
 
 it('gives the same history when its faults are replayed as a plan', { tags: 'integration' }, async () => {
-  const spec = denseSpec(['partition', 'power', 'pause']);
+  // With `times=`, the run never settles. Only a script would also repeat that pause of the load.
+  const spec = denseSpec(['partition', 'power', 'pause'].map((name) => `${name}:times=1000`));
   const original = await simulateRun(spec);
   const replayed = await simulateRun(spec, { scriptedFaults: extractFaultPlan(original.operations) });
   expect(replayed.operations).toEqual(original.operations);

@@ -160,7 +160,8 @@ export const mistakes = [
     to: "'candidate'",
   },
 
-  // Blind set B, without the two that equal `empty-log-votes-for-anyone` and `old-vote-counts`.
+  // The first twelve unseen mistakes, without the two that equal `empty-log-votes-for-anyone` and
+  // `old-vote-counts`.
   {
     name: 'snapshot-replaced-while-sent',
     summary: 'a leader reads chunks from its latest snapshot, even if it began to send another',
@@ -257,7 +258,7 @@ export const mistakes = [
       for (const [id, progress] of this.#progress) progress.matchIndex = known?.get(id)?.matchIndex ?? 0;`,
   },
 
-  // Blind set C, without the two that equal `stale-config-survives-install` and
+  // The second twelve, without the two that equal `stale-config-survives-install` and
   // `commits-beyond-match`.
   {
     name: 'durable-index-survives-truncation',

@@ -151,6 +151,7 @@ describe('--nemesis in a swarm', () => {
         'dense',
         'log-repairs',
         'episodes',
+        'late-messages',
         'long-outage',
         'slow-catch-up',
         'slow-backups',

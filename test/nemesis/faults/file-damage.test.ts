@@ -53,10 +53,10 @@ it('damages files within any ten consecutive seeds of a default swarm', async ()
 
 it('reports that a swarm was too short to damage files', { tags: 'integration' }, () =>
   withDirectory(async (directory) => {
-    const request = { backend: 'sim', system: await loadSystem(moduleOf('damaged')), timeLimitMs: 8000 } as const;
+    const request = { backend: 'sim', system: await loadSystem(moduleOf('damaged')), timeLimitMs: 20_000 } as const;
     const onlyKills = (seed: number) => drawnSpecOf(request, seed).nemeses[0]?.name === 'kill';
     const seed = Array.from({ length: 60 }, (_, index) => index + 1).find((at) => onlyKills(at) && onlyKills(at + 1));
-    const flags = `--option style=bad-no-checksum --backend sim --time-limit 8 --seed ${seed} --seeds 2`.split(' ');
+    const flags = `--option style=bad-no-checksum --backend sim --time-limit 20 --seed ${seed} --seeds 2`.split(' ');
     const { stdout } = await run(['run', '--system', moduleOf('damaged'), ...flags, '--runs-dir', directory]);
     expect(stdout).toContain('not tested: disk faults;');
   }),
