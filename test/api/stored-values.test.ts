@@ -229,7 +229,7 @@ it('so does the forged report of a shrunk run', () => {
   return fuzz(run, /\.label$|target\.options/, (forged) => replay(storeReport(forged)));
 });
 
-it('so does a forged history, even with a matching hash', () => {
+it('so does a forged history, even with a matching hash', { tags: 'slow' }, () => {
   const lines = readFileSync(join(original, 'history.jsonl'), 'utf8').trim().split('\n');
   const history: object[] = lines.map((line) => JSON.parse(line));
   const faultOption = /target\.options/;

@@ -122,6 +122,9 @@ function startCall(
   const hasConnected = watchConnection(httpRequest);
   const wasIdle = watchIdleTime(httpRequest, clock);
   httpRequest.on('error', (error) => {
+    if (!settled && httpRequest.reusedSocket) {
+      closeIdleConnections(agent, address);
+    }
     const code = hasConnected() ? connectionErrorCode(error) : 'connection-refused';
     if (wasIdle()) {
       fail(code, `${error.message} (on an idle keep-alive connection)`, { idleConnection: true });
@@ -141,6 +144,16 @@ function startCall(
 
   httpRequest.end(body);
   return () => abort('connection-lost', 'the client was closed');
+}
+
+/**
+ * After a power cut, all idle connections to a node are dead. If each failed a call, a light load
+ * would see an outage long after the node's return.
+ */
+function closeIdleConnections(agent: Agent, { host, port }: Address): void {
+  for (const socket of [...(agent.freeSockets[agent.getName({ host, port })] ?? [])]) {
+    socket.destroy();
+  }
 }
 
 /**

@@ -82,7 +82,11 @@ export class Pace {
     const countWrites = this.writeCounter();
     const hasWritten = () => countWrites() > 0;
     const isQuick = await this.atFullRate(() => this.until(hasWritten, this.timeoutMs('injection')));
-    return isQuick || this.until(hasWritten, this.livenessTimeoutMs());
+    if (isQuick || (await this.until(hasWritten, this.timeoutMs('progress')))) {
+      return true;
+    }
+    // A few requests could all fail on a driver's dead connections, which is no outage.
+    return this.atFullRate(() => this.until(hasWritten, this.livenessTimeoutMs()));
   }
 
   /** Resolves to false on timeout. */

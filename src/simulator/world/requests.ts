@@ -61,7 +61,15 @@ export function networkRequestClient(network: Network, clock: Clock): RequestCli
         return;
       }
       const connection = idlePoolFor(address).pop() ?? connect(address);
-      connection.call(request, timeoutMs, done);
+      connection.call(request, timeoutMs, (outcome) => {
+        // After a power cut, all idle connections are dead too. Each would fail another call.
+        if (!outcome.ok && outcome.error.code === 'connection-lost') {
+          for (const other of idlePoolFor(address).splice(0)) {
+            other.abort('connection-lost', 'another connection was lost');
+          }
+        }
+        done(outcome);
+      });
     },
     close: () => {
       closed = true;

@@ -7,7 +7,8 @@ export default defineSystem({
   program: '../services/followers.js',
   environment: ({ name }, { nodes, options }) => ({ STYLE: options.style, NAME: name, LEADER: nodes[0].host }),
   nodes: 3,
-  survives: ['partition', 'pause'],
+  // The leader is fixed, so nobody could take over if it paused.
+  survives: ['partition', 'pause:nodes=n2'],
   status: async (node) => ({ ...(await method(node, 'status')()), applied: method(node, 'applied') }),
   clients: {
     broadcast: (node) => ({ broadcast: method(node, 'append'), deliveries: method(node, 'deliveries') }),
