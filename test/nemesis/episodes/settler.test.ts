@@ -58,23 +58,19 @@ it('gives no verdict if the time limit ends the first episode', { tags: 'integra
   expect(results).toMatchObject({ valid: 'unknown', summary: expect.stringContaining('before its first episode') });
 });
 
-it.each(['test/verdicts/accuracy/systems/leader-only.mjs', 'examples/rafts/textbook/system.ts'])(
-  'does not spend a request on each connection that a power cut has left dead: %s',
-  { tags: 'integration' },
-  async (path) => {
-    const system = await loadSystem(join(root, path));
-    const spec = specOf({ backend: 'sim', system, episodes: 1, rate: 25, finalRestart: 'none' }, 1);
-    // Requests pile up at the paused nodes, and so open many connections.
-    const steps = [step(0, 'pause', 'all'), step(0, 'write'), step(0, 'settle'), step(0, 'silence')];
-    steps.push({ ...step(100, 'cut-power', 'all'), forMs: 0 });
-    const plannedEpisodes: Episode[] = [steps, [step(10_000, 'settle')]].map((each) => ({
-      focus: 'leader',
-      choice: 0,
-      electionMs: 1000,
-      steps: each,
-    }));
-    const { operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
-    const lost = operations.filter(({ error }) => error?.code === 'connection-lost');
-    expect(lost.length).toBeLessThanOrEqual(spec.nodes.length);
-  },
-);
+it('does not spend a request on each connection that a power cut has left dead', { tags: 'integration' }, async () => {
+  const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/leader-only.mjs'));
+  const spec = specOf({ backend: 'sim', system, episodes: 1, rate: 25, finalRestart: 'none' }, 1);
+  // Requests pile up at the paused nodes, and so open many connections.
+  const steps = [step(0, 'pause', 'all'), step(0, 'write'), step(0, 'settle'), step(0, 'silence')];
+  steps.push({ ...step(100, 'cut-power', 'all'), forMs: 0 });
+  const plannedEpisodes: Episode[] = [steps, [step(10_000, 'settle')]].map((each) => ({
+    focus: 'leader',
+    choice: 0,
+    electionMs: 1000,
+    steps: each,
+  }));
+  const { operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
+  const lost = operations.filter(({ error }) => error?.code === 'connection-lost');
+  expect(lost.length).toBeLessThanOrEqual(spec.nodes.length);
+});
