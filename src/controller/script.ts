@@ -25,7 +25,7 @@ export interface Moment {
   readonly rank?: number | undefined;
 }
 
-/** What else the harness did until the end of the load. See phases/scripted-calls.ts. */
+/** The other acts of the harness until the end of the load. See phases/scripted-calls.ts. */
 export type HarnessCall =
   | { readonly kind: 'verify-clients' | 'end-load' }
   | { readonly kind: 'status'; readonly node: string; readonly timeoutMs: number }

@@ -11,7 +11,7 @@ import type { DenseTriggerKind } from '../../system/observer.ts';
 import { quote } from '../nemesis.ts';
 import type { Waits } from '../waits.ts';
 
-/** What a node does, as in `starts an election`. */
+/** A step of a node, as in `starts an election`. */
 type NodeEvent = readonly [deed: string, topic?: EventTopic];
 /** Gets undefined for routine work. */
 type Listener = (event: NodeEvent | undefined) => void;

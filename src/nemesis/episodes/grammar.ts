@@ -15,7 +15,7 @@ import type { Random } from '../../base/random.ts';
 import type { Episode, EventTopic, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
 import { isAbsence, isFaultStep } from './steps.ts';
 
-/** What the episodes of a run are made of. */
+/** The steps and events that the episodes of a run may use. */
 export interface Vocabulary {
   readonly kinds: readonly FaultStepKind[];
   readonly electionMs: number;

@@ -11,7 +11,7 @@ import type { Pace, PlayerDeps } from './pace.ts';
 import type { Roles } from './roles.ts';
 import { faultStepTable, isAbsence } from './steps.ts';
 
-/** What the parts of an episode's player share. */
+/** The dependencies that all parts of a player share. */
 export interface Stage {
   readonly episode: Episode;
   readonly deps: PlayerDeps;

@@ -32,7 +32,7 @@ export class TracedNode {
   /** The leader of `highestTerm`, or null if the node has received nothing from it. */
   leader: string | null = null;
   log = new TracedLog(0, 0);
-  /** Where the log started when the node recovered it. */
+  /** The start of the log when the node recovered it. */
   recoveredStart = 0;
   commitIndex = 0;
   /** The members in use. The list is empty while a new node waits to join. */

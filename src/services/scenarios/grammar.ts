@@ -25,7 +25,7 @@ const durationsMs = {
   docker: { before: [6000], short: [5000, 8000], long: [20_000] },
 };
 
-/** What a dependency must survive for each step that stops it. */
+/** The fault that a dependency must survive for each step that stops it. */
 const claims: Readonly<Partial<Record<FaultStepKind, string>>> = {
   kill: 'kill',
   terminate: 'restart',
