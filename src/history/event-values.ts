@@ -143,6 +143,15 @@ export const driverError = v.object({
 });
 export type DriverErrorValue = ValueOf<typeof driverError>;
 
+/** A value is null if the node was down, or if it could not be read. */
+const nodeUsage = v.object({
+  /** The anonymous resident memory of the node's processes. */
+  memoryBytes: v.nullable(v.number()),
+  /** The space that is allocated to the files in `/data`, apart from the trace. */
+  dataBytes: v.nullable(v.number()),
+});
+export type NodeUsage = ValueOf<typeof nodeUsage>;
+
 export const machineLoad = v.object({
   /** The worst timer delay, for the `controller` and for each node's machine. */
   timersLateMs: numbersByName,
@@ -152,6 +161,8 @@ export const machineLoad = v.object({
   diskWriteMs: numbersByName,
   /** The share of time that processes were stalled (Linux PSI), if the kernel reports it. */
   pressurePercent: asReported<Record<'cpu' | 'io' | 'memory', number> | null>(),
+  /** The nodes that were sampled in this period. Only charts use it, and no check does. */
+  usage: v.optional(v.record(v.string(), nodeUsage)),
 });
 export type MachineLoadValue = ValueOf<typeof machineLoad>;
 

@@ -2,6 +2,7 @@ import { tryConnection } from './connection.ts';
 import { loadMeter } from './load.ts';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
+import { usageSampler } from './usage.ts';
 
 /**
  * Returns the agent's handlers for the requests that signal the node's processes, inspect them and
@@ -9,12 +10,13 @@ import type { AgentHandlers } from './protocol.ts';
  */
 export function processHandlers(processes: NodeProcesses): AgentHandlers<'signal' | 'observe' | 'load'> {
   const load = loadMeter(() => processes.threads());
+  const takeUsage = usageSampler(() => processes.pids().map((pid) => `/proc/${pid}`));
   return {
     signal: ({ signal }) => processes.signal(signal),
     observe: async ({ address, port, waitMs }) => {
       const [process, connection] = await Promise.all([processes.inspect(), tryConnection(address, port, waitMs)]);
       return { process, connection };
     },
-    load: async () => load.takeSample(),
+    load: async () => ({ ...load.takeSample(), usage: takeUsage() }),
   };
 }

@@ -11,6 +11,7 @@ import type {
 } from '../../base/ports/conditions.ts';
 import type { Address } from '../../base/ports/network.ts';
 import type { StubCertificate } from '../../base/real/stub-certificate.ts';
+import type { NodeUsage } from '../../history/event-values.ts';
 import type { FlippedBit } from '../../system/observer.ts';
 import type { Breakpoint } from '../breakpoints.ts';
 import type { EchoStats } from '../cluster.ts';
@@ -169,9 +170,9 @@ export interface AgentCalls {
   detach: { params: object; result: null };
   /**
    * Returns the longest stalls that machine load has caused the node and this agent since the
-   * previous `load` request.
+   * previous `load` request, and the node's usage if it has been sampled since then.
    */
-  load: { params: object; result: AgentLoad };
+  load: { params: object; result: AgentLoad & { readonly usage?: NodeUsage | undefined } };
 }
 
 export const nameServerAddress = '127.0.0.54';

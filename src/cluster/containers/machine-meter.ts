@@ -7,7 +7,7 @@ import type { AgentLink } from './agent-link.ts';
 type Pressure = NonNullable<MachineLoadValue['pressurePercent']>;
 
 /**
- * Measures machine load using data from this process, the agents and the kernel. The measurements
+ * Measures machine load using data from this process, the agents and the kernel. The delays
  * are independent of the program under test.
  */
 export class AgentMeter implements MachineMeter {
@@ -28,6 +28,7 @@ export class AgentMeter implements MachineMeter {
       }),
     );
     const loads = responses.flat();
+    const usages = loads.flatMap(({ node, usage }) => (usage === undefined ? [] : [[node, usage] as const]));
 
     const now = readPressure();
     const pressurePercent = pressureBetween(this.#previousPressure, now);
@@ -48,6 +49,7 @@ export class AgentMeter implements MachineMeter {
       processorWaitMs: valuesByNode((load) => load.processorWaitMs),
       diskWriteMs: valuesByNode((load) => load.diskWriteMs),
       pressurePercent,
+      usage: usages.length === 0 ? undefined : Object.fromEntries(usages),
     };
   }
 
