@@ -508,7 +508,7 @@ export interface Cluster {
   startCount(node: string): number;
 
   /**
-   * Writes the output and files of each node to `directory/<node>/`. Also works for dead nodes.
+   * Writes the output and trace of each node to `directory/<node>/`. Also works for dead nodes.
    *
    * `stdout.log` has exactly what the node printed, without added timestamps, because the system's
    * `failurePatterns` are matched against it. Line n of `stdout.origins.jsonl` describes line n of
@@ -517,6 +517,8 @@ export interface Cluster {
    * same goes for `stderr.log`.
    */
   collect(directory: string, originNs?: number): Promise<void>;
+  /** Copies the files that the system's `keepFiles` selects to `directory/<node>/data/`. */
+  collectData(directory: string): Promise<void>;
   /**
    * An alternative to `stop` that ends the run but leaves the nodes running. Resolves to each
    * node's connection details. Null if the backend does not support it.

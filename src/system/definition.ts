@@ -167,8 +167,9 @@ export interface SystemDefinition<Options extends string = string> {
   /** Returns the system's version for the report. Called once, on a single node. */
   readonly version?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<string>;
   /**
-   * Selects which files in `/data` are kept with a run. It is matched against paths relative to
-   * `/data`. By default, Docker keeps all files and a simulation keeps none.
+   * Selects which files in `/data` are kept with a run that is not valid. It is matched against
+   * paths relative to `/data`. By default, containers that the harness creates keep all files, and
+   * other nodes none.
    */
   readonly keepFiles?: RegExp;
   /**

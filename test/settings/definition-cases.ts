@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { ClusterChanges } from '../../src/system/actions.ts';
@@ -36,6 +37,15 @@ const fullRun = ({ probe }: Runner) =>
       '--option greeting=moin',
     ),
     true,
+  );
+
+/** Only a run that is not valid keeps data files. */
+const failedRun = ({ probe }: Runner, fields: string) =>
+  expectVerdict(
+    probe(
+      `environment: () => ({ PRINT: 'sum is off', WAL_BYTES: '16000000' }), failurePatterns: [/is off/], ${fields}`,
+    ),
+    false,
   );
 
 const output = ({ file }: Outcome, node: string) => file(`nodes/${node}/stdout.log`);
@@ -122,7 +132,14 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
   },
   version: async (runner) => expect((await fullRun(runner)).file('report.html')).toContain('named 4.5.6'),
   keepFiles: async (runner) => {
-    const { file } = await fullRun(runner);
+    expect((await fullRun(runner)).file('nodes/n1/data/kept.txt')).toBeNull();
+    const { file, json } = await failedRun(runner, 'keepFiles: /kept|wal/');
+    const { size, blocks } = statSync(`${json['folder']}/nodes/n1/data/wal`);
+    expect(size).toBe(16e6);
+    // Other file systems, such as APFS, may fill small holes.
+    if (runner.backend === 'docker' && process.platform === 'linux') {
+      expect(blocks * 512).toBeLessThan(1e6);
+    }
     expect([file('nodes/n1/data/kept.txt'), file('nodes/n1/data/dropped.txt')]).toEqual(['kept.txt', null]);
   },
   addOns: async ({ probe, backend, directory }) => {
@@ -392,7 +409,8 @@ export const dependencyCases: Readonly<Record<keyof HookedDependency, Case>> = {
     await expectUsageError(runner.probe(withDb('ready: { cluster: async () => {} }')), 'dependencies.db.ready.cluster');
   },
   keepFiles: async (runner) => {
-    const { file } = await fullRun(runner);
+    expect((await fullRun(runner)).file('nodes/db/data/dropped.txt')).toBeNull();
+    const { file } = await failedRun(runner, withDb('keepFiles: /dropped/'));
     expect([file('nodes/db/data/kept.txt'), file('nodes/db/data/dropped.txt')]).toEqual([null, 'dropped.txt']);
   },
   simulate: {

@@ -4,7 +4,7 @@ import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 /** These run several swarms each. */
 export const slowInSimulator = ['definition survives', 'option --keep-going', 'option --shrink'];
 
-/** These share one run. All cases together take many minutes. */
+/** These share two runs. All cases together take many minutes. */
 const quickInDocker = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keepFiles'];
 export const isQuickInDocker = (setting: string): boolean =>
   quickInDocker.some((name) => setting === `definition ${name}`);

@@ -47,6 +47,7 @@ import { ClusterView } from '../view.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { AgentLinkFaults } from './link-faults.ts';
 import { AgentMeter } from './machine-meter.ts';
+import { copyData, copyTrace } from './node-files.ts';
 import type { Pod } from './pod.ts';
 import { type ExitHandling, PodSet } from './pod-set.ts';
 import { waitUntilReady } from './readiness.ts';
@@ -309,22 +310,36 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.podSet.crashListeners.push(listener);
   }
 
-  /** Saves each node's output and files in a subfolder of `directory`. */
   async collect(directory: string, originNs = 0): Promise<void> {
     const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
-    const isCreatedByHarness = existingNodesOf(this.system) === null;
-    // Containers that the harness did not create have files and output from before the run. Their
-    // old output is left out, and by default so are all their files.
-    const everyFile = /^/;
-    const keptByDefault = isCreatedByHarness ? everyFile : null;
-    const sinceS = isCreatedByHarness ? 0 : this.#createdAtS;
+    // Containers that the harness did not create have output from before the run.
+    const sinceS = existingNodesOf(this.system) === null ? 0 : this.#createdAtS;
 
     await settleAll(
-      this.podSet.pods.map(async (pod) => {
-        const keep = programOf(this.system, pod.node).keepFiles ?? keptByDefault;
-        await pod.process.collect(join(directory, pod.node), { keep, sinceS, originMs });
+      this.podSet.pods.map(async ({ node, process }) => {
+        await process.collect(join(directory, node), { sinceS, originMs });
+        if (this.#keptFiles(node) !== null) {
+          await copyTrace(join(directory, node), process.extract);
+        }
       }),
     );
+  }
+
+  async collectData(directory: string): Promise<void> {
+    await settleAll(
+      this.podSet.pods.map(async ({ node, process }) => {
+        const keep = this.#keptFiles(node);
+        // A system sets /^$/ to keep no files. Then skip the archive, which may be gigabytes.
+        if (keep !== null && keep.source !== '^$') {
+          await copyData(join(directory, node), keep, process.extract);
+        }
+      }),
+    );
+  }
+
+  /** By default, no file is read from a container that the harness did not create. */
+  #keptFiles(node: string): RegExp | null {
+    return programOf(this.system, node).keepFiles ?? (existingNodesOf(this.system) === null ? /^/ : null);
   }
 
   async stop(): Promise<void> {

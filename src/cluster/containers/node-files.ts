@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, normalize } from 'node:path';
-import { withWriteError } from './untar.ts';
+import { withWriteError } from '../../base/real/sparse-file.ts';
 
 /** The node's data directory inside its container. */
 export const dataDirectory = '/data';
@@ -26,37 +26,24 @@ export async function writeLogs(
 }
 
 /**
- * Copies the trace to `trace.jsonl`, and the data files whose paths match `keep` to `data/`.
- * `extract` fetches a path from the container as a tar archive. It writes each entry, such as
- * `data/wal` for the path `/data`, to `destinationOf(entry)`, unless that is null. It resolves to
- * whether the path exists and its archive was complete.
+ * Fetches a path from a container as a tar archive, if it exists. Writes each entry, such as
+ * `data/wal` for the path `/data`, to `destinationOf(entry)`, unless that is null.
  */
-export async function copyData(
-  directory: string,
-  keep: RegExp,
-  extract: (path: string, destinationOf: (entry: string) => string | null) => Promise<boolean>,
-): Promise<void> {
-  const tracePath = join(directory, traceName);
-  let hasTrace = false;
-  const destinationOf = (path: string): string | null => {
-    const relativePath = normalize(path).replace(/^data\//, '');
-    if (relativePath === traceName) {
-      hasTrace = true;
-      return tracePath;
-    }
-    const isOutside = relativePath.startsWith('..') || relativePath.startsWith('/');
+export type Extract = (path: string, destinationOf: (entry: string) => string | null) => Promise<void>;
+
+export function copyTrace(directory: string, extract: Extract): Promise<void> {
+  return extract(`${dataDirectory}/${traceName}`, (entry) => (entry === traceName ? join(directory, traceName) : null));
+}
+
+/** Copies the data files whose paths match `keep` to `data/`. */
+export function copyData(directory: string, keep: RegExp, extract: Extract): Promise<void> {
+  return extract(dataDirectory, (entry) => {
+    const path = normalize(entry).replace(/^data\//, '');
+    const isData = path !== traceName && !path.startsWith('..') && !path.startsWith('/');
     // Use `search` rather than `test`, which resumes from the previous match if the regex has the
     // `g` flag.
-    return isOutside || relativePath.search(keep) < 0 ? null : join(directory, 'data', relativePath);
-  };
-
-  // A system sets `keep` to /^$/ to keep no files. Then skip the archive, which may be gigabytes.
-  const isComplete = keep.source !== '^$' && (await extract(dataDirectory, destinationOf));
-  // Fetch the trace separately if it may be missing. An archive is cut short if any file shrinks
-  // while it is being read.
-  if (!isComplete || !hasTrace) {
-    await extract(`${dataDirectory}/${traceName}`, (path) => (path === traceName ? tracePath : null));
-  }
+    return isData && path.search(keep) >= 0 ? join(directory, 'data', path) : null;
+  });
 }
 
 /** Matches `2026-12-29T03:00:00.123456789Z `, and captures the digits that `Date.parse` drops. */

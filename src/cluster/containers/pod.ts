@@ -4,6 +4,7 @@ import type { AgentState, NodeInspection } from '../agent/protocol.ts';
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from './agent-link.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import type { Extract } from './node-files.ts';
 
 /**
  * A node in a container, with an agent in its network namespace. This is the interface that Docker,
@@ -56,12 +57,12 @@ export interface PodProcess {
    * otherwise null.
    */
   killCause(): Promise<ExitCause | null>;
+  /** Saves the node's output in `directory`. */
   collect(directory: string, options: CollectOptions): Promise<void>;
+  readonly extract: Extract;
 }
 
 export interface CollectOptions {
-  /** Selects the files in the data directory. If it is null, only the output is collected. */
-  readonly keep: RegExp | null;
   /** Output from before this Unix time is left out. */
   readonly sinceS: number;
   /** The Unix time that the recorded times of output lines are relative to. */

@@ -1,23 +1,20 @@
-import { mkdir, open } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { writeError } from '../../base/errors.ts';
+import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { writeSparseFile } from '../../base/real/sparse-file.ts';
 
 /**
  * Extracts the regular files from a tar stream. `mapPath` maps each archive path, which may be
  * malicious, to a path on disk, or to null to skip the file. Rejects with a ChaosError if a file
- * cannot be written. Resolves to whether the archive was complete.
+ * cannot be written.
  *
  * If a node truncates a file while it is being copied, the container engine's stream ends in the
  * middle of that file. This function keeps all the bytes received up to then. The `tar-stream`
  * package is not used because it would drop the last of those bytes.
  */
-export async function untar(
-  archive: AsyncIterable<Buffer>,
-  mapPath: (path: string) => string | null,
-): Promise<boolean> {
+export async function untar(archive: AsyncIterable<Buffer>, mapPath: (path: string) => string | null): Promise<void> {
   const chunks = archive[Symbol.asyncIterator]();
   try {
-    return await extract(new ByteReader(chunks), mapPath);
+    await extract(new ByteReader(chunks), mapPath);
   } finally {
     // Close the stream explicitly. Padding may follow the end-of-archive marker, and unread bytes
     // would keep the connection open.
@@ -29,12 +26,12 @@ export async function untar(
  * Each entry of an archive is a header block, and its content padded to whole blocks. A path that
  * is too long for the header comes in an entry of its own, before the file's.
  */
-async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<boolean> {
+async function extract(reader: ByteReader, mapPath: (path: string) => string | null): Promise<void> {
   let longPath: string | null = null;
   for (;;) {
     const header = await reader.readExactly(blockSize);
     if (header === null || header.every((byte) => byte === 0)) {
-      return header !== null;
+      return;
     }
     const size = parseSize(header);
     const padding = (blockSize - (size % blockSize)) % blockSize;
@@ -43,7 +40,7 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
     if (kind === kinds.paxHeader || kind === kinds.gnuLongName) {
       const content = await reader.readExactly(size);
       if (content === null) {
-        return false;
+        return;
       }
       longPath = kind === kinds.paxHeader ? (paxPath(content) ?? longPath) : cString(content);
     } else {
@@ -51,7 +48,7 @@ async function extract(reader: ByteReader, mapPath: (path: string) => string | n
       const target = isRegularFile ? mapPath(longPath ?? parsePath(header)) : null;
       longPath = null;
       if (!(await copy(reader, size, target))) {
-        return false;
+        return;
       }
     }
     await reader.readExactly(padding);
@@ -103,53 +100,23 @@ class ByteReader {
 }
 
 /**
- * Awaits a filesystem operation. On failure, throws an error that includes the path and a remedy.
- */
-export async function withWriteError<T>(path: string, work: Promise<T>): Promise<T> {
-  try {
-    return await work;
-  } catch (thrown) {
-    throw writeError(thrown, path);
-  }
-}
-
-/**
  * Copies one file from the archive, or skips it if `target` is null. Returns false if the stream
  * ends partway through the file.
  */
 async function copy(reader: ByteReader, size: number, target: string | null): Promise<boolean> {
-  const file = target === null ? null : await create(target);
   let remainingBytes = size;
-  try {
+  async function* content(): AsyncGenerator<Buffer> {
     while (remainingBytes > 0) {
       const bytes = await reader.readUpTo(remainingBytes);
       if (bytes === null) {
-        break;
+        return;
       }
       remainingBytes -= bytes.length;
-      await file?.append(bytes);
+      yield bytes;
     }
-  } catch (thrown) {
-    // Ignore errors from `close`, so that the caller sees the original error.
-    await file?.close().catch(() => undefined);
-    throw thrown;
   }
-  await file?.close();
+  await (target === null ? finished(Readable.from(content()).resume()) : writeSparseFile(target, content()));
   return remainingBytes === 0;
-}
-
-interface OutputFile {
-  append(bytes: Buffer): Promise<void>;
-  close(): Promise<void>;
-}
-
-async function create(path: string): Promise<OutputFile> {
-  await withWriteError(path, mkdir(dirname(path), { recursive: true }));
-  const file = await withWriteError(path, open(path, 'w'));
-  return {
-    append: (bytes) => withWriteError(path, file.appendFile(bytes)),
-    close: () => withWriteError(path, file.close()),
-  };
 }
 
 /**

@@ -1,21 +1,20 @@
 import type Docker from 'dockerode';
-import { present } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
-import { copyData, dataDirectory, writeLogs } from '../containers/node-files.ts';
+import { dataDirectory, type Extract, writeLogs } from '../containers/node-files.ts';
 import type { CollectOptions } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch, reportedCause } from '../last-lines.ts';
 import { engineMessage, nullIfNotFound } from './engine.ts';
 
 /**
- * Copies a node's output and files to `directory`, even if the node is dead. `containers` lists its
+ * Copies a node's output to `directory`, even if the node is dead. `containers` lists its
  * containers, oldest first. A node gets a new container whenever it is upgraded or its data is
- * wiped. `keep` matches the data files to copy. If it is null, only the output is copied.
+ * wiped.
  */
 export async function collectNode(
   containers: readonly Docker.Container[],
   directory: string,
-  { keep, sinceS, originMs }: CollectOptions,
+  { sinceS, originMs }: CollectOptions,
 ): Promise<void> {
   try {
     const logs = await Promise.all(
@@ -23,20 +22,28 @@ export async function collectNode(
     );
     const output = { stdout: logs.flatMap(({ stdout }) => stdout), stderr: logs.flatMap(({ stderr }) => stderr) };
     await writeLogs(directory, output, originMs);
-    if (keep === null) {
-      return;
-    }
-
-    // After an upgrade, the last container has the current data.
-    const container = present(containers.at(-1), 'every node must have a container');
-    await copyData(directory, keep, async (path, destinationOf) => {
-      const archive = await nullIfNotFound(container.getArchive({ path }));
-      return archive !== null && untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
-    });
   } catch (thrown) {
-    const shortId = containers.at(-1)?.id.slice(0, 12);
-    throw asChaosError(thrown, `cannot collect logs and files from container ${shortId}: ${engineMessage(thrown)}`);
+    throw collectError(thrown, containers.at(-1));
   }
+}
+
+export async function extractFrom(
+  container: Docker.Container,
+  ...[path, destinationOf]: Parameters<Extract>
+): Promise<void> {
+  try {
+    const archive = await nullIfNotFound(container.getArchive({ path }));
+    if (archive !== null) {
+      await untar(archive as unknown as AsyncIterable<Buffer>, destinationOf);
+    }
+  } catch (thrown) {
+    throw collectError(thrown, container);
+  }
+}
+
+function collectError(thrown: unknown, container: Docker.Container | undefined): Error {
+  const shortId = container?.id.slice(0, 12);
+  return asChaosError(thrown, `cannot collect logs and files from container ${shortId}: ${engineMessage(thrown)}`);
 }
 
 export async function hasDataDirectory(container: Docker.Container): Promise<boolean> {

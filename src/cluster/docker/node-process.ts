@@ -21,8 +21,9 @@ import type { AgentCalls, NodeInspection, NodeSignal } from '../agent/protocol.t
 import type { NodeObservation, PauseMethod } from '../cluster.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
 import { killedExitCode, type Lifecycle } from '../containers/lifecycle.ts';
+import type { Extract } from '../containers/node-files.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
-import { collectNode, lastOutput, oomCause } from './collect.ts';
+import { collectNode, extractFrom, lastOutput, oomCause } from './collect.ts';
 import { engineMessage, withEngineTimeout } from './engine.ts';
 import { execInContainer } from './exec.ts';
 import { launcherFailure } from './launcher.ts';
@@ -238,6 +239,9 @@ export class NodeProcess implements PodProcess {
   collect(directory: string, options: CollectOptions): Promise<void> {
     return collectNode(this.#containers, directory, options);
   }
+
+  /** After an upgrade, the last container has the current data. */
+  readonly extract: Extract = (path, destinationOf) => extractFrom(this.#containers.at(-1)!, path, destinationOf);
 
   async #kill(): Promise<void> {
     this.#shouldStayDown = true;

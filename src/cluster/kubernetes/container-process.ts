@@ -7,7 +7,7 @@ import type { CommandResult } from '../../system/tested-node.ts';
 import { serialQueue } from '../agent/promises.ts';
 import type { NodeSignal } from '../agent/protocol.ts';
 import { type NodeObservation, terminationGraceMs } from '../cluster.ts';
-import { copyData, writeLogs } from '../containers/node-files.ts';
+import { type Extract, writeLogs } from '../containers/node-files.ts';
 import { type CollectOptions, connectTimeoutMs, observationOf, type PodProcess } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
 import { lastLines, lastMatch } from '../last-lines.ts';
@@ -170,24 +170,23 @@ export class ContainerProcess implements PodProcess {
     return isProbeSuspected ? 'liveness-probe' : null;
   }
 
-  /** Saves the node's logs in `directory`, along with the data files that `keep` selects. */
-  async collect(directory: string, { keep, originMs }: CollectOptions): Promise<void> {
-    const { logs, lifecycle, agents, options } = this.#pod;
+  async collect(directory: string, { originMs }: CollectOptions): Promise<void> {
+    const { logs, lifecycle, options } = this.#pod;
     await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
     await writeLogs(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
     // Fail if the watch on the pods was lost, because crashes may then have gone unnoticed.
     options.watch.throwIfClosed();
-
-    const agent = agents.get('network');
-    if (keep === null || agent === undefined) {
-      return;
-    }
-    await agent.started;
-    await copyData(directory, keep, (path, destinationOf) => {
-      const args = agent.execArgs(['sh', '-c', archiveScript(path)]);
-      return options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: copyTimeoutMs });
-    });
   }
+
+  readonly extract: Extract = async (path, destinationOf) => {
+    const { agents, options } = this.#pod;
+    const agent = agents.get('network');
+    if (agent !== undefined) {
+      await agent.started;
+      const args = agent.execArgs(['sh', '-c', archiveScript(path)]);
+      await options.kubectl.read(args, (archive) => untar(archive, destinationOf), { timeoutMs: copyTimeoutMs });
+    }
+  };
 
   async #observe(): Promise<NodeObservation> {
     const pod = this.#pod;

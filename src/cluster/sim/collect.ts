@@ -3,8 +3,7 @@ import { dirname, join, posix } from 'node:path';
 import type { SimNode } from './sim-node.ts';
 
 /**
- * Writes a node's output and trace to `directory/<node>/`, and copies the files in its simulated
- * `/data` that match `keepPattern` to `directory/<node>/data/`. This is the only part of a
+ * Writes a node's output and trace to `directory/<node>/`. This module is the only part of a
  * simulation that writes real files.
  *
  * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` describes line n of
@@ -13,17 +12,9 @@ import type { SimNode } from './sim-node.ts';
  * `crashes.json` has a `CrashOrigin` for each of the node's crashes, and `errors.json` a
  * `ServerError` for each of its 5xx responses.
  */
-export function collectSimNode(
-  node: SimNode,
-  directory: string,
-  keepPattern: RegExp | undefined,
-  originNs: number,
-): void {
-  const { name, log, logOrigins, crashOrigins, host } = node;
-  const write = (path: string, content: string | Uint8Array): void => {
-    mkdirSync(dirname(join(directory, name, path)), { recursive: true });
-    writeFileSync(join(directory, name, path), content);
-  };
+export function collectSimNode(node: SimNode, directory: string, originNs: number): void {
+  const { name, log, logOrigins, crashOrigins } = node;
+  const write = (path: string, content: string | Uint8Array) => writeFile(join(directory, name, path), content);
 
   write('stdout.log', log);
   const origins = logOrigins.map(({ time, source }) => `${JSON.stringify({ time: time - originNs, source })}\n`);
@@ -36,7 +27,10 @@ export function collectSimNode(
     write('errors.json', JSON.stringify(errors));
   }
   write('trace.jsonl', node.wholeTrace());
+}
 
+/** Copies the files in a node's `/data` that match `keepPattern` to `directory/<node>/data/`. */
+export function collectSimData({ name, host }: SimNode, directory: string, keepPattern: RegExp | undefined): void {
   // The pattern /^$/ is how a system asks to keep no files.
   if (keepPattern === undefined || keepPattern.source === '^$') {
     return;
@@ -44,11 +38,16 @@ export function collectSimNode(
   const copy = (path: string): void => {
     const content = host.disk.content(posix.join('/data', path));
     if (content !== null && path.search(keepPattern) >= 0) {
-      write(`data/${path}`, content);
+      writeFile(join(directory, name, 'data', path), content);
     }
     for (const entry of host.disk.names(posix.join('/data', path))) {
       copy(posix.join(path, entry));
     }
   };
   copy('');
+}
+
+function writeFile(path: string, content: string | Uint8Array): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
 }

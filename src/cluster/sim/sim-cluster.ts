@@ -42,7 +42,7 @@ import { ClusterView } from '../view.ts';
 import { AddressTable } from './addresses.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
 import { SimClients } from './clients.ts';
-import { collectSimNode } from './collect.ts';
+import { collectSimData, collectSimNode } from './collect.ts';
 import { createDiskFaults } from './disk-faults.ts';
 import { mustRequestsEnd } from './hangs.ts';
 import { SimInspector } from './inspector.ts';
@@ -351,7 +351,13 @@ export class SimCluster implements Cluster {
 
   async collect(directory: string, originNs = 0): Promise<void> {
     for (const node of this.#nodes.values()) {
-      collectSimNode(node, directory, programOf(this.system, node.name).keepFiles, originNs);
+      collectSimNode(node, directory, originNs);
+    }
+  }
+
+  async collectData(directory: string): Promise<void> {
+    for (const node of this.#nodes.values()) {
+      collectSimData(node, directory, programOf(this.system, node.name).keepFiles);
     }
   }
 

@@ -1,10 +1,10 @@
 // Moves the nodes' files into a run's folder, without their secrets.
 
-import { createReadStream, createWriteStream, mkdirSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { pipeline } from 'node:stream/promises';
+import { createReadStream, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { writeError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
+import { writeSparseFile } from '../../base/real/sparse-file.ts';
 import { overwriteSecrets, redact, redactData } from '../../base/secrets/secrets.ts';
 import { formatJson, parseJson } from '../../history/formats/json.ts';
 
@@ -18,9 +18,7 @@ const maxLineBytes = 1 << 24;
 export async function moveRedacted(fromFolder: string, toFolder: string): Promise<void> {
   try {
     for (const { path } of listFilesRecursive(fromFolder)) {
-      const copy = join(toFolder, path);
-      mkdirSync(dirname(copy), { recursive: true });
-      await pipeline(redactedChunks(fromFolder, path), createWriteStream(copy));
+      await writeSparseFile(join(toFolder, path), redactedChunks(fromFolder, path));
     }
   } catch (error) {
     throw writeError(error, toFolder);

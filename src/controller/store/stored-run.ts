@@ -1,15 +1,16 @@
-// Executes a run that is stored in a folder. Afterwards it collects the nodes' files, removes the
-// cluster, checks the history and stores the results. Any step may fail or be interrupted. The
+// Executes a run that is stored in a folder. Afterwards it collects the nodes' files, checks the
+// history, removes the cluster and stores the results. Any step may fail or be interrupted. The
 // later steps still run, so that the cluster does not leak and a failure of the harness never hides
 // a failure of the system under test.
 
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, realpathSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AbortedError, asChaosError, ChaosError, UsageError, writeError } from '../../base/errors.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
+import { listSubdirectories } from '../../base/real/folder-files.ts';
 import { updateLatest } from '../../base/real/latest-run.ts';
 import { redact, redactData } from '../../base/secrets/secrets.ts';
 import type { Results } from '../../checker/verdict.ts';
@@ -158,8 +159,13 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
 
   // Check the history even if the harness failed. A harness error must not mask a failure in the
   // system under test.
-  const { results, failure } = await checkRecordedRun(request, recorder, harnessFailure);
-  const { detached = [], teardownFailure } = isRunning ? await keepClusterUnlessValid(cluster, results) : {};
+  const { results, failure } = await checkRecordedRun(request, recorder, harnessFailure).catch(async (error) => {
+    await (isRunning ? endCluster({ ...request, keepCluster: false }, cluster, recorder, 'unknown') : null);
+    throw error;
+  });
+  const { detached = [], teardownFailure } = isRunning
+    ? await endCluster(request, cluster, recorder, results.valid)
+    : {};
 
   const historySha256 = recorder.historySha256();
   const ending = { historySha256, interrupted: interrupt.requested };
@@ -170,6 +176,8 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     writeRunJson(folder, runFiles.test, test);
     if (results.valid === false) {
       storeLostWrites(folder, lostWrites, operations, recorder.originNs);
+    } else if (results.valid === true) {
+      removeData(folder);
     }
   } catch (error) {
     return addLateFailure(run, asChaosError(error, 'the results'));
@@ -178,12 +186,12 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
 }
 
 /**
- * Collects and searches the nodes' files, and removes the cluster unless the user may want to keep
- * it. Each of these can fail. `failure` is only the first error, counting `runFailure`, because
- * later ones are often consequences of it.
+ * Collects and searches the nodes' files, and removes the cluster unless that waits for the
+ * verdict. Each of these can fail. `failure` is only the first error, counting `runFailure`,
+ * because later ones are often consequences of it.
  */
 async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, runFailure: unknown) {
-  const { folder, test } = recorder;
+  const { folder } = recorder;
   // If this machine lacks a feature that a fault needs, the caller retries the run instead of
   // reporting the error. A failure to remove the cluster therefore takes priority over that error,
   // or it would never be reported.
@@ -191,15 +199,17 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
     return { isRunning: false, failure: (await catchError(cluster.stop())) ?? runFailure };
   }
 
-  // Node files that may contain secrets are collected in a temporary folder, and are redacted as
-  // they are moved to the run's folder. CI uploads the run's folder even if this process dies, so
-  // it must never hold unredacted files.
-  const collected = mayHaveSecrets(request.options) ? join(tmpdir(), `raft-chaos-nodes-${test.runId}`) : folder;
+  const collected = collectionFolder(request, recorder);
   const asFailure = (error: unknown) => writeError(error, join(collected, runFiles.nodes));
   const collectFailure = await collectNodeFiles(cluster, recorder, collected).catch(asFailure);
 
-  // If the user may want to keep the cluster, defer its removal until the verdict is known.
-  const isRunning = request.keepCluster === true && recorder.operations !== null && !request.interrupt.forced;
+  // The verdict decides whether the data files, and perhaps the cluster, are kept. But checking
+  // blocks the thread, and only a cluster that can be detached does without the harness for long.
+  // The data of any other is copied now, and removed if the run is valid.
+  const canWait = cluster.detach !== null && recorder.operations !== null && !request.interrupt.forced;
+  const isRunning = canWait && (request.keepCluster === true || !(runFailure ?? collectFailure));
+  const copiesData = !isRunning && collectFailure === undefined;
+  const dataFailure = copiesData ? await cluster.collectData(join(collected, runFiles.nodes)).catch(asFailure) : null;
   // The output and traces of simulated nodes have already been checked during the run.
   const isSearched = collectFailure === undefined && cluster.backend !== 'sim';
   const [searchFailure, stopFailure] = await Promise.all([
@@ -207,7 +217,10 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
     isRunning ? null : catchError(cluster.stop()),
   ]);
   const moveFailure = collected === folder ? null : await catchError(moveRedacted(collected, folder));
-  return { isRunning, failure: runFailure ?? collectFailure ?? searchFailure ?? moveFailure ?? stopFailure };
+  return {
+    isRunning,
+    failure: runFailure ?? collectFailure ?? dataFailure ?? searchFailure ?? moveFailure ?? stopFailure,
+  };
 }
 
 /** Executes the run itself. A forced stop rejects at once. */
@@ -269,12 +282,37 @@ export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
   return { ...run, results, failure: run.failure ?? withFolder(failure, run.folder) };
 }
 
-async function keepClusterUnlessValid(cluster: Cluster, { valid }: Results) {
-  if (valid === true || cluster.detach === null) {
-    return { teardownFailure: await catchError(cluster.stop()) };
+/**
+ * Node files that may contain secrets are collected in a temporary folder, and are redacted as they
+ * are moved to the run's folder. CI uploads the run's folder even if this process dies, so it must
+ * never hold unredacted files.
+ */
+function collectionFolder({ options }: StoredRunRequest, { folder, test }: Recorder): string {
+  return mayHaveSecrets(options) ? join(tmpdir(), `raft-chaos-nodes-${test.runId}`) : folder;
+}
+
+async function storeData(cluster: Cluster, collected: string, folder: string): Promise<void> {
+  mkdirSync(collected, { recursive: true, mode: 0o700 });
+  await cluster
+    .collectData(join(collected, runFiles.nodes))
+    .finally(() => (collected === folder ? undefined : moveRedacted(collected, folder)));
+}
+
+function removeData(folder: string): void {
+  for (const node of listSubdirectories(join(folder, runFiles.nodes))) {
+    rmSync(join(folder, runFiles.nodes, node, 'data'), { recursive: true, force: true });
+  }
+}
+
+/** Unless the run is valid, stores the data files, and leaves the nodes running if asked to. */
+async function endCluster(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, valid: Results['valid']) {
+  const collected = collectionFolder(request, recorder);
+  const dataFailure = valid === true ? null : await catchError(storeData(cluster, collected, recorder.folder));
+  if (valid === true || !request.keepCluster || cluster.detach === null) {
+    return { teardownFailure: (await catchError(cluster.stop())) ?? dataFailure };
   }
   try {
-    return { detached: await cluster.detach() };
+    return { detached: await cluster.detach(), teardownFailure: dataFailure };
   } catch (teardownFailure) {
     await catchError(cluster.stop());
     return { teardownFailure };

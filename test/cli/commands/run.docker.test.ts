@@ -75,6 +75,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       }
       for (const node of ['n1', 'n3']) {
         expect(readFileSync(join(latest, 'nodes', node, 'stdout.log'), 'utf8')).toContain('is ready');
+        expect(existsSync(join(latest, 'nodes', node, 'data'))).toBe(false);
         expect(readFileSync(join(latest, 'nodes', node, 'trace.jsonl'), 'utf8')).toContain('"event":"receive"');
       }
       expect(await leftoversIn(results.folder)).toEqual([]);

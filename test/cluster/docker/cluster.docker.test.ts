@@ -138,6 +138,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-test-'));
       try {
         await cluster.collect(directory);
+        await cluster.collectData(directory);
         for (const node of nodes) {
           expect(await readFile(join(directory, node, 'stdout.log'), 'utf8')).toContain('is ready');
           const trace = await readFile(join(directory, node, 'trace.jsonl'), 'utf8');

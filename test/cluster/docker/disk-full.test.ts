@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { copyTrace } from '../../../src/cluster/containers/node-files.ts';
 import { untar } from '../../../src/cluster/containers/untar.ts';
-import { collectNode } from '../../../src/cluster/docker/collect.ts';
+import { collectNode, extractFrom } from '../../../src/cluster/docker/collect.ts';
 import { needsLinux, needsProgram } from '../../support/needs.ts';
 
 /** Every write to this device fails, because it is always full. */
@@ -65,10 +66,9 @@ describe.skipIf(!needsLinux('/dev/full') || !needsProgram('tar', '--version'))('
   it.each(['stdout.log', 'stderr.log', 'trace.jsonl'])('reports an error that names %s', async (name) => {
     const target = join(directory, 'out', name);
     symlinkSync(fullDisk, target);
-    const collecting = collectNode(
-      [containerWith(packed('trace.jsonl', Buffer.alloc(100_000)))],
-      join(directory, 'out'),
-      { keep: /^/, sinceS: 0, originMs: 0 },
+    const container = containerWith(packed('trace.jsonl', Buffer.alloc(100_000, 'x')));
+    const collecting = collectNode([container], join(directory, 'out'), { sinceS: 0, originMs: 0 }).then(() =>
+      copyTrace(join(directory, 'out'), (...args) => extractFrom(container, ...args)),
     );
     await expect(collecting).rejects.toMatchObject(refusal(target));
   });

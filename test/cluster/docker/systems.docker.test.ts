@@ -85,6 +85,7 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
     it('only keeps the files selected by the system', async () => {
       const directory = await mkdtemp(join(tmpdir(), 'raft-chaos-test-'));
       await cluster.collect(directory);
+      await cluster.collectData(directory);
       expect(await readdir(join(directory, 'n1', 'data'))).toEqual(['kept.log']);
       expect(await readFile(join(directory, 'n1', 'stdout.log'), 'utf8')).toBe('listening\n');
       await rm(directory, { recursive: true });

@@ -92,7 +92,7 @@ describe('the output of nodes', () => {
     const frames = [frame('00.500000000', 'up\n'), frame('02.000250000', 'lo'), frame('03.000000000', 'ng\n')];
     const container = { logs: async () => Buffer.concat(frames) } as unknown as Docker.Container;
     const originMs = Date.parse('2026-03-01T10:15:01Z');
-    await collectNode([container], join(folder, 'nodes/d'), { keep: null, sinceS: 0, originMs });
+    await collectNode([container], join(folder, 'nodes/d'), { sinceS: 0, originMs });
     expect(readOutput(folder, ['d']).lines).toMatchObject([
       { time: -0.5, text: 'up' },
       { time: 1.00025, text: 'long' },

@@ -4,11 +4,14 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 
-const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON, FAIL } = process.env;
+const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON, FAIL, WAL_BYTES } = process.env;
 const print = (line) => process.stdout.write(`${line}\n`);
 const isFirstStart = !existsSync('/data/kept.txt');
 for (const name of ['kept.txt', 'dropped.txt']) {
   writeFileSync(`/data/${name}`, name);
+}
+if (WAL_BYTES !== undefined) {
+  writeFileSync('/data/wal', Buffer.alloc(Number(WAL_BYTES)));
 }
 const file = existsSync('/etc/probe.conf') ? readFileSync('/etc/probe.conf', 'utf8') : 'none';
 print(`args ${process.argv.slice(2)}; greeting ${GREETING}; file ${file}; port ${PORT}`);
