@@ -44,15 +44,24 @@ export const broadcast: Workload<BroadcastClient> = {
 };
 
 const retryDelayMs = 100;
+/** A log of up to this many messages is read again in full after every restart. */
+const shortLogMessages = 10_000;
+const tailMessages = 1000;
 
 /**
- * The position at which the next read of a node's deliveries starts. It resets to 1 after a
- * restart, to check that the node redelivers the same messages.
+ * The position at which the next read of a node's deliveries starts. It goes back after a restart,
+ * to check that the node redelivers the same messages. Going back to 1 every time would make the
+ * history quadratic. So a long log is read in full only if it has doubled, and by the final reads.
+ * Otherwise the cursor goes back by `tailMessages`.
  */
 interface ReadCursor {
   /** The node's boot count at its latest read, or 0 before the first read. */
   boot: number;
   next: number;
+  /** The number of messages at the start of the log that were not read from this boot. */
+  skipped: number;
+  /** The length of the log when a restart last took the cursor back to 1. */
+  rereadEnd: number;
 }
 
 export class BroadcastRun implements WorkloadRun {
@@ -129,7 +138,8 @@ export class BroadcastRun implements WorkloadRun {
   }
 
   lag(nodes: readonly string[]): Lag {
-    const missing = nodes.reduce((sum, node) => sum + this.#end - (this.#cursor(node).next - 1), 0);
+    const cursors = nodes.map((node) => this.#cursor(node));
+    const missing = cursors.reduce((sum, { next, skipped }) => sum + this.#end - (next - 1) + skipped, 0);
     return { missing, progress: this.#progress };
   }
 
@@ -146,6 +156,10 @@ export class BroadcastRun implements WorkloadRun {
     };
 
     do {
+      if (cursor.skipped > 0) {
+        cursor.skipped = 0;
+        cursor.next = 1;
+      }
       let result = await read(this.#readMore(node));
       if (result === 'at-end') {
         // The final read starts at the last message, so that its response alone shows where the log
@@ -182,8 +196,11 @@ export class BroadcastRun implements WorkloadRun {
       this.#end = Math.max(this.#end, next - 1);
     }
     if (boot > cursor.boot) {
+      const isFull = this.#end <= shortLogMessages || this.#end >= 2 * cursor.rereadEnd;
       cursor.boot = boot;
-      cursor.next = 1;
+      cursor.next = isFull ? 1 : Math.max(1, cursor.next - tailMessages);
+      cursor.skipped = cursor.next - 1;
+      cursor.rereadEnd = isFull ? this.#end : cursor.rereadEnd;
     }
     if (boot === cursor.boot && from <= cursor.next && cursor.next < next) {
       this.#progress += next - cursor.next;
@@ -192,6 +209,6 @@ export class BroadcastRun implements WorkloadRun {
   }
 
   #cursor(node: string): ReadCursor {
-    return getOrCreate(this.#cursors, node, () => ({ boot: 0, next: 1 }));
+    return getOrCreate(this.#cursors, node, () => ({ boot: 0, next: 1, skipped: 0, rereadEnd: 0 }));
   }
 }

@@ -69,6 +69,7 @@ class SessionsRun implements WorkloadRun {
   readonly #context: WorkloadContext;
   readonly #broadcast: BroadcastRun;
   readonly #sessions = new Map<Session['id'], Session>();
+  #newest: Session | undefined;
   /**
    * A queue of free send slots, each represented by the session that it belongs to. A session has
    * three slots, so it appears three times when it has nothing in flight. A send takes the first
@@ -130,8 +131,7 @@ class SessionsRun implements WorkloadRun {
    * those requests fail, there would be too few failures for the checker to notice.
    */
   #dropUnusedSessions(): void {
-    const newest = [...this.#sessions.values()].at(-1);
-    this.#freeSlots = this.#freeSlots.filter((session) => session.last > 0 || session === newest);
+    this.#freeSlots = this.#freeSlots.filter((session) => session.last > 0 || session === this.#newest);
   }
 
   /**
@@ -160,6 +160,7 @@ class SessionsRun implements WorkloadRun {
   #open(id: Session['id']): void {
     const session: Session = { id, last: 0, unacknowledged: new Map() };
     this.#sessions.set(id, session);
+    this.#newest = session;
     this.#needsSession = false;
     for (let count = 0; count < maxInFlight; count++) {
       this.#freeSlots.push(session);
