@@ -84,7 +84,8 @@ export class DenseScheduler {
   readonly #beginNs: number;
   readonly #unitMs: number;
   readonly #odds = new Map<DenseTriggerKind, { readonly chance: number; count: number }>();
-  readonly #attempts: Promise<void>[] = [];
+  /** The attempts that are under way, or have failed. */
+  readonly #attempts = new Set<Promise<void>>();
   #isSettling = false;
 
   constructor(nemeses: readonly DenseNemesis[], ports: FaultDeps, wait: Waits, settings: SchedulerSettings) {
@@ -176,9 +177,12 @@ export class DenseScheduler {
 
   #startAttempt(sources: readonly Source[], trigger: Trigger | null): void {
     const attempt = this.#attempt(sources, trigger);
-    this.#attempts.push(attempt);
-    // This ends the timers, so that `run` gets to report the error.
-    attempt.catch(() => this.#wait.stop());
+    this.#attempts.add(attempt);
+    // An error ends the timers, so that `run` gets to report it.
+    attempt.then(
+      () => this.#attempts.delete(attempt),
+      () => this.#wait.stop(),
+    );
   }
 
   /** Injects and heals a fault, if one may start now. `trigger` is null if a timer started it. */

@@ -19,7 +19,8 @@ export class Waits {
   readonly #clock: Clock;
   #endNs: number;
   readonly #sleeper: CancellableSleep;
-  #forks: Waits[] = [];
+  readonly #forks = new Set<Waits>();
+  #detach = (): void => {};
 
   /**
    * `endNs` is the deadline until which the nemesis may act. Like all times here, it is on the
@@ -38,6 +39,7 @@ export class Waits {
 
   stop(): void {
     this.#sleeper.cancel();
+    this.#detach();
     for (const fork of this.#forks) {
       fork.stop();
     }
@@ -46,7 +48,8 @@ export class Waits {
   /** Returns waits with their own deadline. They stop with these, and can also be stopped alone. */
   fork(endNs = this.#endNs): Waits {
     const fork = new Waits(this.#cluster, endNs);
-    this.#forks = [...this.#forks.filter(({ isStopped }) => !isStopped), fork];
+    this.#forks.add(fork);
+    fork.#detach = () => this.#forks.delete(fork);
     if (this.isStopped) {
       fork.stop();
     }

@@ -7,6 +7,7 @@ import { servingNodes } from '../../cluster/cluster.ts';
 import type { Episode, FaultStepKind } from '../../history/episode.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
 import { countPatterns } from '../actions/action-points.ts';
+import { recentFailovers } from '../paced/cluster-watch.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
@@ -88,7 +89,7 @@ export class EpisodeScheduler implements RunningNemesis {
 
   /** A split vote makes a failover take several timeouts, so this is the lower median. */
   #estimateElectionMs(): number {
-    const sorted = this.#failoversMs.toSorted((a, b) => a - b);
+    const sorted = this.#failoversMs.slice(-recentFailovers).sort((a, b) => a - b);
     return Math.max(minElectionMs, Math.round(sorted[Math.floor((sorted.length - 1) / 2)] ?? assumedElectionMs));
   }
 

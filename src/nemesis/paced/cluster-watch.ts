@@ -27,6 +27,8 @@ const minElectionMs = 300;
  * failover only takes as long as the shortest of the nodes' timeouts.
  */
 const timeoutSpread = 1.25;
+/** The election timeout is estimated from this many of the latest failovers. */
+export const recentFailovers = 100;
 const pollsPerElection = 12;
 /**
  * A *long fault* lasts at least this many milliseconds, and this many election timeouts. If the
@@ -97,7 +99,8 @@ export class ClusterWatch {
 
   /** The time within which a node that has lost its leader campaigns. */
   get electionMs(): number {
-    const medianMs = this.#failoversMs.toSorted((a, b) => a - b)[Math.floor(this.#failoversMs.length / 2)];
+    const sorted = this.#failoversMs.slice(-recentFailovers).sort((a, b) => a - b);
+    const medianMs = sorted[Math.floor(sorted.length / 2)];
     const measuredMs = medianMs === undefined ? assumedElectionMs : Math.max(minElectionMs, timeoutSpread * medianMs);
     return this.#statedMs ?? measuredMs;
   }
