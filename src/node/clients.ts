@@ -39,11 +39,12 @@ export const raftClients: SystemClients = {
   'rw-register': (node) => ({
     transact: async (operations) => (await transact<readonly MicroOperation[]>(node, operations)).map(toRegisterOp),
   }),
-  // Each request appends its key to one list, so the list shows how often each request took effect.
+  // Each request appends its key to a list, which thus shows how often each request took effect.
+  // Each prefix has its own list, so that reads do not grow with the run.
   requests: (node) => ({
-    request: (key) => transact(node, [['append', 'requests', key]]),
-    effects: async () => {
-      const read: ListRead = ['r', 'requests', null];
+    request: (key) => transact(node, [['append', key.slice(0, key.lastIndexOf('-') + 1), key]]),
+    effects: async (prefix) => {
+      const read: ListRead = ['r', prefix, null];
       const [result] = await transact<[ListRead]>(node, [read]);
       const [, , list] = result;
       return list ?? [];

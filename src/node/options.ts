@@ -37,7 +37,11 @@ export const raftOptions = {
     summary: 'enables lease reads, which assume that clocks drift by less than this fraction, such as 0.1',
     default: 'none',
   },
-  'snapshot-every': { summary: 'the number of log entries between snapshots, or never', default: '100' },
+  'snapshot-every': {
+    summary:
+      'the number of log entries between snapshots, or never; beyond 10,000 entries (the limit fixedIntervalEntries), it grows in proportion to the log',
+    default: '100',
+  },
   limits: {
     summary: 'lowers internal limits to emulate heavy load, such as segmentBytes=4096,maxEntriesPerMessage=2',
     default: 'none',
@@ -80,6 +84,12 @@ export type RaftSettings = Pick<
   | 'limits'
 >;
 
+/**
+ * A snapshot contains every message, so at a fixed interval the work would be quadratic in the
+ * length of a run. Beyond this many entries the interval grows, and the work per entry is constant.
+ */
+const fixedIntervalEntries = 10_000;
+
 // These parsers are built once, because a swarm parses the options many times for each run.
 const snapshotEveryType = integerType(1, 1e9);
 const intervalType = durationType(1);
@@ -112,7 +122,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     // Some entries are kept, so that a follower that is slightly behind can catch up without the
     // snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },
-    limits: rawValue('limits') === 'none' ? {} : parseLimits(rawValue('limits')),
+    limits: { fixedIntervalEntries, ...(rawValue('limits') === 'none' ? {} : parseLimits(rawValue('limits'))) },
   };
 }
 

@@ -44,6 +44,8 @@ export interface NodeLimits
   readonly catchUpBytes: number;
   /** The memory for unapplied messages, in bytes, above which the node takes no new entries. */
   readonly maxUnappliedBytes: number;
+  /** Beyond this log index, the interval between snapshots grows in proportion to the index. */
+  readonly fixedIntervalEntries: number;
 }
 
 export const defaultLimits: NodeLimits = {
@@ -57,6 +59,7 @@ export const defaultLimits: NodeLimits = {
   segmentBytes: defaultSizes.segmentBytes,
   catchUpBytes: defaultSizes.catchUpBytes,
   maxUnappliedBytes: 16 * 1024 * 1024,
+  fixedIntervalEntries: Number.POSITIVE_INFINITY,
 };
 
 /**
@@ -127,7 +130,8 @@ export async function assembleMember(
   const { clock, disk, network, step } = ports;
   const random = ports.random ?? seededRandom(config.seed ?? seedFromClock(clock));
 
-  const { segmentBytes, catchUpBytes, maxUnappliedBytes, ...limits } = { ...defaultLimits, ...ports.limits };
+  const allLimits = { ...defaultLimits, ...ports.limits };
+  const { segmentBytes, catchUpBytes, maxUnappliedBytes, fixedIntervalEntries, ...limits } = allLimits;
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
   const storage = new FileStorage(clock, disk, directory, { segmentBytes, catchUpBytes, snapshotChunkBytes });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every
@@ -156,6 +160,7 @@ export async function assembleMember(
     timing,
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes,
+    fixedIntervalEntries,
     // Without a state machine, the log has no size limit. Compaction then waits for `trim`, which
     // the user may never call.
     maxCommittedBytes: config.hasStateMachine ? 2 * snapshotBytes + 4 * maxUnappliedBytes : Number.POSITIVE_INFINITY,
@@ -245,7 +250,13 @@ export function configuredMembers({ join, addresses }: Pick<ResolvedRaftConfig, 
  * assume the timeouts of `defaultTiming`.
  */
 export function defaultProtocolConfig(self: NodeId, voters: readonly NodeId[]): ProtocolConfig {
-  const { segmentBytes: _segment, catchUpBytes: _catchUp, maxUnappliedBytes: _unapplied, ...limits } = defaultLimits;
+  const {
+    segmentBytes: _segment,
+    catchUpBytes: _catchUp,
+    maxUnappliedBytes: _unapplied,
+    fixedIntervalEntries: _fixed,
+    ...limits
+  } = defaultLimits;
   // The caller brings its own transport, so the members need no addresses.
   const addresses = Object.fromEntries(voters.map((id) => [id, '']));
   const defaults = { join: false, timing: defaultTiming, compaction: defaultCompaction, leaseClockDrift: null };
@@ -256,7 +267,7 @@ function protocolConfig(
   config: Pick<ResolvedRaftConfig, 'self' | 'join' | 'addresses' | 'timing' | 'compaction' | 'leaseClockDrift'>,
   initialMembers: Configuration,
   newLogId: number | null,
-  limits: Omit<NodeLimits, 'segmentBytes' | 'catchUpBytes' | 'maxUnappliedBytes'>,
+  limits: Omit<NodeLimits, 'segmentBytes' | 'catchUpBytes' | 'maxUnappliedBytes' | 'fixedIntervalEntries'>,
 ): ProtocolConfig {
   const { self: id, timing, compaction, leaseClockDrift } = config;
   const [minElectionTimeoutMs] = timing.electionTimeoutMs;

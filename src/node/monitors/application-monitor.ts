@@ -88,9 +88,10 @@ export class ApplicationMonitor {
         const positions = getOrCreate(sessions, session, () => []);
         const call = positions.push(0) - 1;
         return (position) => {
-          const swapped = positions.find((other, index) =>
-            index < call ? other > position : other > 0 && other < position,
-          );
+          // The known positions ascend, so of the earlier calls only the nearest one matters.
+          const previous = positions.findLast((other, index) => index < call && other > 0) ?? 0;
+          const swapped =
+            previous > position ? previous : positions.slice(call).find((other) => other > 0 && other < position);
           positions[call] = position;
           if (swapped !== undefined) {
             report(

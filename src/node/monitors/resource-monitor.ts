@@ -133,10 +133,11 @@ export class ResourceMonitor {
     const knowsMembers = configurations[0]!.configuration.length > 0;
     const canSnapshot = knowsMembers && this.#appliedPosition !== null && !this.#isSavingSnapshot;
     const entries = commitIndex - (snapshot?.index ?? 0);
+    const scale = Math.max(1, (snapshot?.index ?? 0) / this.#limits.fixedIntervalEntries);
     const isDue =
       canSnapshot &&
       durableIndex >= logStart.index &&
-      (entries >= this.#snapshotEvery || this.#uncoveredBytes >= this.#snapshotBytes);
+      (entries >= scale * this.#snapshotEvery || this.#uncoveredBytes >= scale * this.#snapshotBytes);
     this.#duePosition = isDue ? (this.#duePosition ?? applied.position) : null;
   }
 

@@ -12,7 +12,7 @@ export class ListStore {
   apply(operations: readonly MicroOperation[]): readonly MicroOperation[] {
     return operations.map((operation) => {
       const [f, key, value] = operation;
-      const current = this.#entries.get(key) ?? [];
+      const current = this.#read(key);
       if (f === 'r') {
         return ['r', key, current] as const;
       }
@@ -29,7 +29,7 @@ export class ListStore {
   /** Returns the results that a transaction would produce, without applying it. */
   preview(operations: readonly MicroOperation[]): readonly MicroOperation[] {
     const copy = new ListStore();
-    copy.restore(this.entries());
+    copy.restore(operations.map(([, key]) => [key, this.#read(key)]));
     return copy.apply(operations);
   }
 
@@ -40,5 +40,9 @@ export class ListStore {
 
   restore(entries: readonly (readonly [key: string, value: Scalar | readonly Scalar[]])[]): void {
     this.#entries = new Map(entries);
+  }
+
+  #read(key: string): Scalar | readonly Scalar[] {
+    return this.#entries.get(key) ?? [];
   }
 }

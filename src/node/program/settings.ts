@@ -132,6 +132,7 @@ const minLimits: Limits = {
   segmentBytes: 1024,
   catchUpBytes: 0,
   maxUnappliedBytes: 1000,
+  fixedIntervalEntries: 1,
 };
 
 /** Formats limits as a string, such as `segmentBytes=4096,chunkBytes=100`. */

@@ -12,7 +12,7 @@ import type { SnapshotStore } from './snapshot-store.ts';
  * same log, so without this jitter they would all be busy taking snapshots at the same time.
  */
 export class Compactor {
-  readonly #settings: Pick<DriverSettings, 'snapshotEvery' | 'snapshotBytes' | 'maxCommittedBytes'>;
+  readonly #settings: DriverSettings;
   readonly #application: ApplicationQueue;
   readonly #snapshots: SnapshotStore;
   readonly #random: Random;
@@ -54,14 +54,18 @@ export class Compactor {
 
   /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
   maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
-    const { snapshotEvery, snapshotBytes } = this.#settings;
+    const { snapshotEvery, snapshotBytes, fixedIntervalEntries, maxCommittedBytes } = this.#settings;
     if (snapshotEvery === null || this.#isBusy(state)) {
       return;
     }
 
+    const lastIndex = state.snapshot?.index ?? 0;
+    const scale = Math.max(1, lastIndex / fixedIntervalEntries);
+    // The log must have room for the entries that arrive while the snapshot is saved.
+    const dueBytes = Math.min(scale * snapshotBytes, maxCommittedBytes / 2);
     // A growth of 1 means that the log has reached the configured number of entries or bytes.
-    const entries = state.commitIndex - (state.snapshot?.index ?? 0);
-    const growth = Math.max(entries / snapshotEvery, bytesSinceSnapshot(state) / snapshotBytes);
+    const entries = state.commitIndex - lastIndex;
+    const growth = Math.max(entries / (scale * snapshotEvery), bytesSinceSnapshot(state) / dueBytes);
     // This node's snapshot threshold, as a fraction of the configured log length.
     const threshold = state.role.name === 'leader' ? 1 : this.#followerThreshold;
     if (growth < threshold) {

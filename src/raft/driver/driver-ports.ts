@@ -30,6 +30,8 @@ export interface DriverSettings {
    * entries.
    */
   readonly snapshotBytes: number;
+  /** Beyond this log index, both thresholds grow in proportion to the last snapshot's index. */
+  readonly fixedIntervalEntries: number;
   /**
    * Once this many bytes have been committed since the last snapshot, the node takes no new entries
    * until the snapshot in progress is stored.

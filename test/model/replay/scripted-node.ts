@@ -52,6 +52,7 @@ export class ScriptedNode {
     const bytes = {
       maxCommittedBytes: Number.POSITIVE_INFINITY,
       snapshotBytes: Number.POSITIVE_INFINITY,
+      fixedIntervalEntries: Number.POSITIVE_INFINITY,
       maxChunkBytes: config.chunkBytes,
       maxUnappliedBytes: Number.POSITIVE_INFINITY,
     };

@@ -76,3 +76,15 @@ it('snapshots of the disk application differ in their bytes between nodes', () =
     expect(snapshots.flat().length).toBeGreaterThan(1);
     expect(new Set(snapshots.flat()).size).toBe(snapshots.flat().length);
   }));
+
+it('takes snapshots at a fixed interval at first, and then as many each time that the log doubles', () =>
+  withNodes(1, { compaction, limits: { fixedIntervalEntries: 50 } }, async (nodes) => {
+    const indexes = new Set<number>();
+    for (let count = 0; count < 400; count++) {
+      await nodes.post('n1', '/broadcast', { message: `${count}` });
+      await sleep(nodes.world.clock, 50);
+      indexes.add(((await nodes.get('n1', '/status')).body as { snapshotIndex: number }).snapshotIndex);
+    }
+    const between = (low: number, high: number) => [...indexes].filter((index) => index > low && index <= high).length;
+    expect([between(0, 50), between(100, 200), between(200, 400)]).toEqual([10, 7, 7]);
+  }));
