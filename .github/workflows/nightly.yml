@@ -66,7 +66,7 @@ jobs:
   # Fails if a peer is missing, or a ratio is worse by half than in bench/results.json on two nights in a row.
   benchmarks:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     permissions: { contents: read }
     steps:
       # With the history, to build the simulator of the baseline's commit.

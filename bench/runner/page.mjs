@@ -16,7 +16,7 @@ ${sections.map((section, index) => sectionOf(section, measured[index])).join('\n
 
 ## Run it yourself
 
-In a clone on Linux, with Go, Rust, etcd and Chromium installed, \`npm run bench\` takes several minutes. The first run also builds the peers. If a tool is missing or a
+In a clone on Linux, with Go, Rust, etcd, Chromium and GNU time installed, \`npm run bench\` takes up to half an hour. The first run also builds the peers. If a tool is missing or a
 benchmark fails, this page says so and the command exits with 1. \`npm run bench -- --against REF\` compares the simulator with another commit than the previous one.
 \`--only TITLE\` measures one section, and keeps the others.
 

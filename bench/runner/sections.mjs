@@ -207,7 +207,39 @@ The peer is the same page with scripts disabled, which lists nothing. So the rat
   },
 };
 
-export const sections = [linearizability, raft, hashicorp, model, simulator, transactions, totalOrder, report];
+const longRuns = {
+  title: 'Long runs',
+  script: 'simulator/long-runs.mjs',
+  tools: { '/usr/bin/time': 'GNU time' },
+  about: `**No peer in this run.** \`run --backend sim --nemesis partition --seed 1\` runs once for each time limit, with its checks and its report. The CPU time is
+that of all its processes, and the peak memory is the resident size of the largest one. The disk space is that of the run's folder at the end.`,
+  measure() {
+    const runs = resultOf(this.script, ['150', '1200', '3600']);
+    const figures = runs.flatMap(({ seconds, cpuS, peakMb, diskMb, reportMb }) => {
+      const name = `${seconds.toLocaleString('en')} s`;
+      return [
+        alone(`${name}: CPU time`, 's', cpuS),
+        alone(`${name}: peak memory`, 'MB', peakMb),
+        alone(`${name}: disk space`, 'MB', diskMb),
+        alone(`${name}: size of the report`, 'MB', reportMb),
+      ];
+    });
+    const [cpu, memory] = ['cpuS', 'peakMb'].map((field) => (runs[1][field] / runs[0][field]).toFixed(1));
+    return { figures, note: `Eight times the length took ${cpu} times the CPU time and ${memory} times the memory.` };
+  },
+};
+
+export const sections = [
+  linearizability,
+  raft,
+  hashicorp,
+  model,
+  simulator,
+  transactions,
+  totalOrder,
+  report,
+  longRuns,
+];
 
 function versionIn(file, pattern) {
   return pattern.exec(readFileSync(join(root, 'bench', file), 'utf8'))[1];
