@@ -504,6 +504,12 @@ export interface Cluster {
    */
   unreachableNodes?(): Promise<readonly string[]>;
 
+  /**
+   * Reads a part of a running node's trace, from byte `start`. Resolves to null if that is not
+   * possible now. Absent in a simulation.
+   */
+  readTrace?(node: string, start: number, maxBytes: number): Promise<Buffer | null>;
+
   /** A number that rises whenever a node's process starts, for whatever reason. */
   startCount(node: string): number;
 

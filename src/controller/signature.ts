@@ -136,7 +136,7 @@ function provenNs({ kind, operations }: Anomaly, { history }: InvalidRun): numbe
   // only the write. An example is a queue's message that was never dequeued.
   const isProvenAtEnd = operations.length < (kind === 'lost' ? 2 : 1);
   const last = history.at(isProvenAtEnd ? -1 : operations.reduce((a, b) => Math.max(a, b)));
-  // In containers, violations are found in the traces and added to the history after the run. So
+  // In containers, violations are found in the traces and added to the history later. So
   // use the time of the violating step, which is in the event's value, and not the event's own
   // time.
   const [violation] = eventsOf(last === undefined ? [] : [last], 'broken-rule');

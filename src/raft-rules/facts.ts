@@ -1,3 +1,4 @@
+import { getOrCreate } from '../base/multimap.ts';
 import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../checker/protocol.ts';
 import {
   type CommittedEntry,
@@ -39,7 +40,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   /** The leaders by term. */
   readonly #leaders = new Map<number, string>();
   /** The candidate each node voted for, keyed by node and term. */
-  readonly #votes = new Map<string, string>();
+  readonly #votes = new Map<string, Map<number, string>>();
   /** Every entry that has ever been in a log, keyed by index and term (see `entryKey`). */
   readonly #entries = new Map<number, LoggedEntry<E>>();
   /** The committed entries by index, each with a node that has committed it. */
@@ -48,10 +49,13 @@ export class ProtocolHistory<E extends { readonly term: number }> {
   lastCommitted = 0;
   /** The highest index up to which every committed entry is known. */
   #contiguousIndex = 0;
+  #compactedIndex = 0;
   /** For each log index, the number of messages that a node had delivered up to that entry. */
   readonly #positions = new Map<number, { readonly position: number; readonly node: string }>();
   /** The committed configurations by index. Index 0 holds the initial configuration. */
   readonly #configurations = new Map<number, readonly TracedMember[]>();
+  /** Before this index, `compact` has dropped configurations. */
+  #configurationsFrom = 0;
 
   /**
    * Calls `onViolation` at most once per rule, because later violations may just be consequences of
@@ -78,10 +82,10 @@ export class ProtocolHistory<E extends { readonly term: number }> {
    * the candidate.
    */
   recordVote(node: string, candidate: string, term: number): void {
-    const key = `${node} ${term}`;
-    const earlier = this.#votes.get(key);
+    const votes = getOrCreate(this.#votes, node, () => new Map<number, string>());
+    const earlier = votes.get(term);
     if (earlier === undefined) {
-      this.#votes.set(key, candidate);
+      votes.set(term, candidate);
     } else {
       this.check(checkSingleVote(node, term, candidate, earlier));
     }
@@ -89,11 +93,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
 
   /** Forgets the votes of a node whose data a fault has destroyed. */
   forgetVotes(node: string): void {
-    for (const key of this.#votes.keys()) {
-      if (key.startsWith(`${node} `)) {
-        this.#votes.delete(key);
-      }
-    }
+    this.#votes.delete(node);
   }
 
   /**
@@ -174,7 +174,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
 
     // Check the members only if all committed entries up to the snapshot are known, because an
     // unknown entry could be a configuration.
-    if (this.#contiguousIndex < index || members.length === 0) {
+    if (this.#contiguousIndex < index || index < this.#configurationsFrom || members.length === 0) {
       return;
     }
     const latest = Math.max(...[...this.#configurations.keys()].filter((existing) => existing <= index));
@@ -189,6 +189,16 @@ export class ProtocolHistory<E extends { readonly term: number }> {
    * will never be compared again.
    */
   compact(minIndex: number): void {
+    // While one node lags, the facts pile up, and the others' snapshots must not scan them.
+    if (minIndex === this.#compactedIndex) {
+      return;
+    }
+    this.#compactedIndex = minIndex;
+    const replaced = [...this.#configurations.keys()].filter((index) => index > 0 && index < minIndex);
+    for (const index of replaced.sort((a, b) => b - a).slice(1)) {
+      this.#configurations.delete(index);
+      this.#configurationsFrom = Math.max(this.#configurationsFrom, minIndex);
+    }
     for (const facts of [this.#committed, this.#positions]) {
       for (const index of facts.keys()) {
         if (index < minIndex) {

@@ -7,14 +7,14 @@ import { formatTracedMembers, type TraceEvent } from './trace.ts';
  * several heartbeats in this interval.
  */
 const minGapNs = 1e9;
-/** The commit index is sampled at this interval, in nanoseconds. */
-const commitStepNs = 20e6;
+/** The commit index is sampled at this interval at first. It doubles at `maxCommits`. */
+const minCommitStepNs = 20e6;
 /** The maximum number of role changes kept per node. A chart could not show any more. */
-const maxRoleChanges = 50_000;
+const maxRoleChanges = 100_000;
 const maxCommits = 50_000;
-const maxGaps = 10_000;
+const maxGaps = 100_000;
 /** A milestone is a snapshot that the node took or installed, or a membership change. */
-const maxMilestones = 10_000;
+const maxMilestones = 100_000;
 
 /** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
@@ -28,6 +28,7 @@ export class TraceCollector {
   readonly #messages = { send: 0, receive: 0, drop: 0 };
   /** The latest commit, if it came too soon after the last sample to be kept. */
   #skippedCommit: CommitPoint | null = null;
+  #commitStepNs = minCommitStepNs;
   #lines = 0;
   #malformedLines = 0;
   #truncatedAt: number | null = null;
@@ -64,6 +65,7 @@ export class TraceCollector {
         this.#push(this.#roles, maxRoleChanges, { time, boot, role: event.role, term: event.term });
         return;
       case 'commit':
+        this.#makeRoomForCommit();
         this.#addCommit({ time, commitIndex: event.commitIndex });
         return;
       case 'snapshot': {
@@ -138,10 +140,26 @@ export class TraceCollector {
     }
   }
 
+  #makeRoomForCommit(): void {
+    // A commit adds up to two points. Decreases are all kept, so they can still fill the list.
+    while (this.#commits.length + 2 > maxCommits && Number.isSafeInteger(this.#commitStepNs)) {
+      const points = this.#commits.splice(0).concat(this.#skippedCommit ?? []);
+      this.#skippedCommit = null;
+      this.#commitStepNs *= 2;
+      for (const point of points) {
+        this.#addCommit(point);
+      }
+    }
+  }
+
   #addCommit(point: CommitPoint): void {
     const last = this.#commits.at(-1);
     const before = this.#skippedCommit;
-    if (last === undefined || point.time - last.time >= commitStepNs || point.commitIndex < last.commitIndex) {
+    if (
+      last === undefined ||
+      point.time - last.time >= this.#commitStepNs ||
+      point.commitIndex < (before ?? last).commitIndex
+    ) {
       // Commit index samples are thinned out for the chart. Before adding this one, also add the
       // last point that was skipped. The chart then shows an idle period as a flat line, followed
       // by a jump.

@@ -7,6 +7,7 @@ import { listFilesRecursive } from '../base/real/folder-files.ts';
 import { traceObserverOf } from '../controller/spec/definitions.ts';
 import { machinesOf } from '../controller/spec/run-spec.ts';
 import { runFiles, writeRunFile } from '../controller/store/run-folder.ts';
+import { isTraceFile } from '../controller/store/trace-files.ts';
 import type { NodeTrace } from '../system/node-trace.ts';
 import { readDiagram } from './explanation/read-explanation.ts';
 import { describeCause } from './finding-facts.ts';
@@ -47,7 +48,7 @@ export async function writeReport(folder: string, run: RunData, { discardTraces 
 
   // The page must not link to traces that are about to be deleted.
   const allFiles = listFilesRecursive(folder).filter(({ path }) => !reportFiles.includes(path));
-  const discarded = discardTraces ? allFiles.filter(({ path }) => path.endsWith('/trace.jsonl')) : [];
+  const discarded = discardTraces ? allFiles.filter(({ path }) => isTraceFile(path)) : [];
   const files = allFiles.filter((file) => !discarded.includes(file));
   const input = await readReportInput(folder, run, files);
   const findings = run.results.findings.map((finding, index) => {
@@ -92,7 +93,7 @@ async function readReportInput(folder: string, run: RunData, files: ReportInput[
 
   // Do not draw a diagram from traces that are about to be deleted, and so are not in `files`. That
   // is the case for a swarm's many valid runs, and reading them again would slow the swarm down.
-  const usesTraces = files?.some(({ path }) => path.endsWith('/trace.jsonl')) ?? true;
+  const usesTraces = files?.some(({ path }) => isTraceFile(path)) ?? true;
   const diagram = await readDiagram(folder, run, { usesTraces });
 
   // If a node's trace has no roles, use the roles from its responses to status requests.

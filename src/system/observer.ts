@@ -13,7 +13,7 @@ import type { SystemOptions } from './tuning.ts';
  * touches a run's files.
  */
 export interface SystemObserver {
-  /** Reads the nodes' `trace.jsonl` files after a run. */
+  /** Reads the nodes' `trace.jsonl` files. */
   readonly traces?: TraceObserver;
   /**
    * Declares that the nodes' own program writes `/data/trace.jsonl`, in simulations too. `clock`
@@ -228,7 +228,7 @@ export interface TraceContext {
   readonly mayChangeMembers: boolean;
   /** Whether a user-defined nemesis may erase a node's data without the harness knowing. */
   readonly mayWipeNodes: boolean;
-  /** The nodes whose files a fault may have damaged. */
+  /** The nodes whose files a fault may have damaged so far. */
   readonly damagedNodes: ReadonlySet<string>;
 }
 

@@ -24,6 +24,7 @@ import type { AgentHandlers } from './protocol.ts';
 import { serveRequests } from './serve.ts';
 import { createLinkShaper, removeLinkShaper } from './slow-links.ts';
 import { listeningAddresses, outboundAddresses } from './sockets.ts';
+import { traceHandlers } from './trace.ts';
 
 const lookupTimeoutMs = 2000;
 const pendingCommandsTimeoutMs = 5000;
@@ -47,6 +48,7 @@ const diskHelper = isAttached ? await connectToSidecar() : launcher;
 const handlers: Omit<AgentHandlers, 'detach'> = {
   ...processHandlers(processes),
   ...prober(),
+  ...traceHandlers(processes),
   ...outsideHostHandlers(),
   ...clocks.handlers,
   ...diskHandlers(diskHelper, filter),

@@ -79,6 +79,8 @@ export interface AgentCalls {
    * Returns the addresses that the node has connected to, excluding its own and loopback addresses.
    */
   outbound: { params: object; result: readonly Address[] };
+  /** Returns a part of the node's trace in Base64, or null if the file cannot be read now. */
+  readTrace: { params: { readonly start: number; readonly maxBytes: number }; result: string | null };
   /** Resolves a host name as the node would. Returns null if that fails or takes seconds. */
   lookup: { params: { readonly host: string }; result: string | null };
   /** Returns the addresses that the node is listening on. */

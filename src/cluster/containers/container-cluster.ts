@@ -285,6 +285,12 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     return this.podSet.lastOutput(node, pattern);
   }
 
+  async readTrace(node: string, start: number, maxBytes: number): Promise<Buffer | null> {
+    const pod = this.podSet.pod(node);
+    const reply = pod?.lifecycle.alive ? pod.link.request('readTrace', { start, maxBytes }) : null;
+    return reply?.then((text) => (text === null ? null : Buffer.from(text, 'base64'))).catch(() => null) ?? null;
+  }
+
   async connections(): Promise<readonly NodeConnection[]> {
     const { pods } = this.podSet;
     const nameOf = await this.addressNames();

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { CheckedTraces } from '../../history/event-values.ts';
-import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import { mayChangeMembers, mayWipeNodes } from '../../nemesis/spec.ts';
 import type { SystemObserver } from '../../system/observer.ts';
@@ -25,26 +25,49 @@ export async function recordRuleViolations(
   userObserver: SystemObserver | undefined,
   damagedNodes: ReadonlySet<string> = new Set(),
 ): Promise<void> {
+  const firstByRule = new Map<string, RuleViolation>();
+  const checked = await checkTraces(source, { test, damagedNodes }, userObserver, (violation) =>
+    getOrCreate(firstByRule, violation.rule, () => violation),
+  );
+  if (checked !== null) {
+    recordEvent(record, 'node-traces', checked);
+  }
+  for (const violation of firstByRule.values()) {
+    recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
+  }
+}
+
+/**
+ * Checks the events of all nodes in time order. Resolves to what could be checked, or to null if
+ * the system has no traces to check. `run.damagedNodes` may change meanwhile.
+ */
+export async function checkTraces(
+  source: TraceSource,
+  run: { readonly test: TracedRun; readonly damagedNodes: ReadonlySet<string> },
+  userObserver: SystemObserver | undefined,
+  onViolation: (violation: RuleViolation) => void,
+): Promise<CheckedTraces | null> {
+  const { test } = run;
   const observer = traceObserverOf(test.options, userObserver);
   if (observer?.check === undefined) {
-    return;
+    return null;
   }
   const traces = new MergedTraces(source, test, observer);
   const { nodes } = traces;
   if (nodes.length === 0 && userObserver?.traceFile === undefined) {
-    return;
+    return null;
   }
 
-  // Check the events of all nodes in time order, and keep the first violation of each rule.
-  beginEvent(record, 'node-traces');
-  const firstByRule = new Map<string, RuleViolation>();
   /** For each node, how close any of its events is to the start of the run. */
   const distancesNs = new Map<string, number>();
   let lines = 0;
   let timeNs = 0;
-  const onViolation = (violation: RuleViolation) =>
-    getOrCreate(firstByRule, violation.rule, () => ({ timeNs, ...violation }));
-  const monitor = observer.check(onViolation, { ...clusterFactsOf(test.options), damagedNodes });
+  const monitor = observer.check((violation) => onViolation({ timeNs, ...violation }), {
+    ...clusterFactsOf(test.options),
+    get damagedNodes() {
+      return run.damagedNodes;
+    },
+  });
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
     lines++;
     timeNs = next.timeNs;
@@ -58,7 +81,7 @@ export async function recordRuleViolations(
   }
   monitor.finish?.();
 
-  // Record how much could be checked, so that the verdict claims no more than that. `missing`
+  // Say how much could be checked, so that the verdict claims no more than that. `missing`
   // lists, for each rule, the kinds of events that it needs but that no trace contained.
   const missing = monitor.missingEvents?.();
   // If the system declares a trace file, every node must have a usable one.
@@ -68,12 +91,7 @@ export async function recordRuleViolations(
     return problem === null ? [] : [`/data/trace.jsonl of ${node} ${problem}`];
   });
   const coverage = missing && { missingEvents: Object.fromEntries(missing), problems };
-  const value: CheckedTraces = { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
-  endEvent(record, 'node-traces', value);
-
-  for (const violation of firstByRule.values()) {
-    recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
-  }
+  return { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
 }
 
 /** The nodes of a run, and what its nemeses may do to them. */

@@ -30,7 +30,7 @@ import type { SystemObserver } from '../../system/observer.ts';
 import { createCluster } from '../backend.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { checkRun } from '../check/check-run.ts';
-import { recordRuleViolations } from '../check/check-traces.ts';
+import { LiveTraceCheck } from '../check/live-traces.ts';
 import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { type EndedIncident, IncidentFeed } from '../incident-feed.ts';
@@ -53,7 +53,7 @@ import {
   writeRunJson,
 } from './run-folder.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
-import { traceFilesIn } from './trace-files.ts';
+import { compressTraces } from './trace-files.ts';
 
 export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
@@ -192,6 +192,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
  */
 async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, runFailure: unknown) {
   const { folder } = recorder;
+  recorder.traceCheck.stop();
   // If this machine lacks a feature that a fault needs, the caller retries the run instead of
   // reporting the error. A failure to remove the cluster therefore takes priority over that error,
   // or it would never be reported.
@@ -217,6 +218,7 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
     isRunning ? null : catchError(cluster.stop()),
   ]);
   const moveFailure = collected === folder ? null : await catchError(moveRedacted(collected, folder));
+  await catchError(compressTraces(folder));
   return {
     isRunning,
     failure: runFailure ?? collectFailure ?? dataFailure ?? searchFailure ?? moveFailure ?? stopFailure,
@@ -336,12 +338,12 @@ async function collectNodeFiles(cluster: Cluster, recorder: Recorder, folder: st
 /** Records what the logs and traces show, so that the run can be checked from its history alone. */
 async function searchNodeFiles(
   { system }: Cluster,
-  { record, test, damagedNodes, supervisedNodes }: Recorder,
+  { record, traceCheck, damagedNodes, supervisedNodes }: Recorder,
   folder: string,
 ) {
   beginEvent(record, 'node-logs');
   endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes, { supervisedNodes }));
-  await recordRuleViolations(record, traceFilesIn(folder), test, system.observer, damagedNodes);
+  await traceCheck.finish(folder);
 }
 
 /** Tells the user where the partial run is, or removes its folder if nothing was recorded. */
@@ -398,6 +400,7 @@ class Recorder {
   /** The time on the cluster's clock at which the history begins. */
   originNs: number;
   readonly folder: string;
+  readonly traceCheck: LiveTraceCheck;
   readonly #cluster: Cluster;
   readonly #request: StoredRunRequest;
   readonly #counters = new RunCounters();
@@ -414,6 +417,7 @@ class Recorder {
     this.#cluster = cluster;
     this.folder = folder;
     this.#request = request;
+    this.traceCheck = new LiveTraceCheck(cluster, this);
     this.originNs = cluster.clock.nowNs();
 
     const { options, shrunkFrom } = request;
@@ -488,6 +492,9 @@ class Recorder {
       close: () => file.close(),
     };
     this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs, operationRedactor(this.#request.options));
+    if (this.#cluster.backend !== 'sim') {
+      this.traceCheck.start();
+    }
   }
 
   /**

@@ -87,7 +87,7 @@ export class CommitRules {
   onCommit({ commitIndex, term: tracedTerm, position }: CommitTrace, durableIndex: number): void {
     const node = this.#node;
     const { name, log } = node;
-    const { findings, history, commitIndexes } = node.cluster;
+    const { findings, history } = node.cluster;
     const term = Math.max(tracedTerm, node.term);
     if (commitIndex > node.commitIndex) {
       findings.report(checkCommitInLog(name, commitIndex, log.last));
@@ -103,10 +103,18 @@ export class CommitRules {
       history.recordCommit(name, index, log.get(index)!, term);
     }
     node.commitIndex = Math.max(node.commitIndex, commitIndex);
-    commitIndexes.set(term, Math.max(commitIndexes.get(term) ?? 0, commitIndex));
+    this.#noteCommit(term, commitIndex);
     if (position !== undefined) {
       findings.note('position');
       history.recordDelivery(name, commitIndex, position);
+    }
+  }
+
+  #noteCommit(term: number, index: number): void {
+    const commits = this.#node.cluster.highestCommits;
+    if (index > (commits.findLast((commit) => commit.term <= term)?.index ?? 0)) {
+      const later = commits.splice(commits.findLastIndex((commit) => commit.term < term) + 1);
+      commits.push({ term, index }, ...later.filter((commit) => commit.index > index));
     }
   }
 

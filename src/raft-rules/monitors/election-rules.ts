@@ -20,8 +20,8 @@ interface Vote {
 
 /**
  * Collects all votes, and checks that each candidate's log was at least as up to date as its
- * voter's. The check runs after all traces have been read, because clock skew may put a vote before
- * the lines of the candidate's trace that show its log.
+ * voter's. A vote is checked only after its candidate's campaign, because clock skew may put a vote
+ * before the lines of the candidate's trace that show its log.
  */
 export class Ballots {
   readonly votes: Vote[] = [];
@@ -31,9 +31,14 @@ export class Ballots {
    */
   readonly candidateLogs = new Map<string, LogView[]>();
 
-  check(findings: TraceFindings): void {
-    for (const { request, voterLogs, timeNs } of this.votes) {
+  check(findings: TraceFindings, isCampaignOver: (candidate: string, term: number) => boolean): void {
+    for (const vote of this.votes.splice(0)) {
+      const { request, voterLogs, timeNs } = vote;
       const { from, to, term, index, lastTerm } = request;
+      if (!isCampaignOver(from, term)) {
+        this.votes.push(vote);
+        continue;
+      }
       // Prefer the log in the candidate's own trace, because its request may misstate the log.
       const claimed = index === null || lastTerm === undefined ? [] : [logEndingAt(index, lastTerm)];
       const verdicts = (this.candidateLogs.get(`${from} ${term}`) ?? claimed).flatMap((candidateLog) =>

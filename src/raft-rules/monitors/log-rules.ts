@@ -51,8 +51,6 @@ export class LogRules {
   #installed: SnapshotTrace | null = null;
   /** The last entry in a snapshot that the node has taken itself since its start. */
   #ownSnapshotIndex = 0;
-  /** The time of the last trace line that showed where the log ends. */
-  #confirmedNs = Number.NEGATIVE_INFINITY;
 
   constructor(node: TracedNode) {
     this.#node = node;
@@ -76,7 +74,7 @@ export class LogRules {
     this.#storedIndex = 0;
     this.#countedIndex = 0;
     this.#ownSnapshotIndex = 0;
-    this.#confirmedNs = node.cluster.findings.timeNs;
+    node.cluster.findings.noteLogEnd(node.name);
     this.#installed = null;
 
     for (const { index: entryIndex, members } of configurations) {
@@ -121,12 +119,7 @@ export class LogRules {
       this.onTruncate(installed.index);
       node.log = new TracedLog(installed.index, installed.term);
     }
-    const { findings } = node.cluster;
-    if (index > node.log.last + 1) {
-      // The log has jumped ahead, so the node may have installed a snapshot without tracing it.
-      findings.notePossibleSnapshot(node.name, this.#confirmedNs);
-    }
-    this.#confirmedNs = findings.timeNs;
+    node.cluster.findings.noteLogEnd(node.name, { hasJumped: index > node.log.last + 1 });
     return index === node.log.last + 1;
   }
 

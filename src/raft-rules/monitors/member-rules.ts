@@ -15,6 +15,16 @@ export class MemberRules {
   /** The members of nodes with empty logs. One that joins may be started with other members. */
   readonly #initial = new Set<string>();
 
+  /** Forgets the oldest witnesses, up to the first whose entry is still in some log. */
+  compact(minIndex: number): void {
+    for (const key of this.#witnesses.keys()) {
+      if (Number.parseInt(key, 10) >= minIndex) {
+        return;
+      }
+      this.#witnesses.delete(key);
+    }
+  }
+
   /** Must be called before the line changes the node's state. */
   beforeLine(node: TracedNode, line: TraceEvent): void {
     const { name, log } = node;

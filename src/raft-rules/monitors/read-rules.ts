@@ -73,11 +73,8 @@ export class ReadRules {
     }
     // `note` reports no violation. It only records that the trace contained such an event.
     cluster.findings.note('read');
-    for (const [earlierTerm, commitIndex] of cluster.commitIndexes) {
-      if (earlierTerm < term) {
-        cluster.findings.report(checkReadIndex(name, term, index, { term: earlierTerm, index: commitIndex }));
-      }
-    }
+    const committed = cluster.highestCommits.findLast((commit) => commit.term < term);
+    cluster.findings.report(committed === undefined ? null : checkReadIndex(name, term, index, committed));
 
     // If the members have changed meanwhile, it is unknown whose majority was needed.
     if (!hasLease && read.members === members) {

@@ -1,6 +1,6 @@
 // Decides which of the violations found in traces are proven. A system may trace only some kinds of
 // events, and a missing acknowledgement, for example, proves nothing if acknowledgements are never
-// traced. So each violation is held back until all traces have been read, and counts only if they
+// traced. So each violation is held back until the traces
 // contain every kind of event that it relies on.
 
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
@@ -74,6 +74,8 @@ export class TraceFindings {
    * log is known only if the system traces `snapshot` lines.
    */
   readonly #snapshotTimesNs = new Map<string, number>();
+  /** For each node, the time of the last line that showed where its log ends. */
+  readonly #confirmedNs = new Map<string, number>();
   readonly #seen = new Set<Evidence>();
   readonly #held = new Map<string, { readonly violation: RuleViolation; readonly needs: readonly Evidence[] }>();
 
@@ -90,12 +92,31 @@ export class TraceFindings {
       this.note(`${event} ${kind}`);
     }
     if (kind === 'install-snapshot') {
-      this.notePossibleSnapshot(to, this.timeNs);
+      this.#notePossibleSnapshot(to, this.timeNs);
     }
   }
 
+  /**
+   * Notes that a line shows where a node's log ends. If the log has jumped ahead, the node may have
+   * installed a snapshot since the last such line, without tracing it.
+   */
+  noteLogEnd(node: string, { hasJumped = false } = {}): void {
+    if (hasJumped) {
+      this.#notePossibleSnapshot(node, this.#confirmedNs.get(node) ?? Number.NEGATIVE_INFINITY);
+    }
+    this.#confirmedNs.set(node, this.timeNs);
+  }
+
+  /** Whether a later line may still reveal an untraced snapshot before this violation. */
+  mayBeExcused(violation: RuleViolation): boolean {
+    const { nodes, timeNs = 0 } = violation;
+    const { needs } = [...this.#held.values()].find((held) => held.violation === violation)!;
+    const isUnconfirmed = (node: string) => (this.#confirmedNs.get(node) ?? timeNs) <= timeNs;
+    return this.#missing(needs, nodes.some(isUnconfirmed)).length > 0;
+  }
+
   /** Notes that a node may have installed a snapshot at `sinceNs` or later. */
-  notePossibleSnapshot(node: string, sinceNs: number): void {
+  #notePossibleSnapshot(node: string, sinceNs: number): void {
     this.#snapshotTimesNs.set(node, Math.min(sinceNs, this.#snapshotTimesNs.get(node) ?? sinceNs));
   }
 

@@ -30,6 +30,12 @@ import { TermRules } from './term-rules.ts';
 import { TraceFindings } from './trace-findings.ts';
 import { type TracedCluster, TracedNode } from './traced-node.ts';
 
+/**
+ * Violations are reported at this interval of the traces' time, and one interval late, so that a
+ * cause with a later timestamp can still come first.
+ */
+const reportIntervalNs = 1e9;
+
 /** Detects violations of Raft's rules in the traces of all nodes. */
 export class TraceMonitor implements TraceChecker {
   /** The nodes whose traces have gaps. */
@@ -39,13 +45,14 @@ export class TraceMonitor implements TraceChecker {
   readonly #onViolation: (violation: RuleViolation) => void;
   readonly #context: TraceContext;
   readonly #findings = new TraceFindings();
-  /** The votes of all nodes, which are checked once all traces have been read. */
   readonly #ballots = new Ballots();
   readonly #members = new MemberRules();
   readonly #cluster: TracedCluster;
   readonly #monitors = new Map<string, NodeMonitor>();
+  readonly #reportedRules = new Set<ProtocolRule>();
+  #reportedNs = 0;
 
-  /** `finish` calls `onViolation`, at most once per rule. */
+  /** Calls `onViolation` at most once per rule, when no later line can excuse the violation. */
   constructor(onViolation: (violation: RuleViolation) => void, context: TraceContext) {
     this.#onViolation = onViolation;
     this.#context = context;
@@ -54,7 +61,7 @@ export class TraceMonitor implements TraceChecker {
       history: new ProtocolHistory<TracedEntry>(entryKind, (violation) => this.#findings.report(violation)),
       defaultMembers: context.nodes.map((id) => ({ id, role: 'voter' })),
       leaderLogs: new Map(),
-      commitIndexes: new Map(),
+      highestCommits: [],
     };
     // If the members never change, the rules know them without any `members` line.
     if (!context.mayChangeMembers) {
@@ -74,6 +81,10 @@ export class TraceMonitor implements TraceChecker {
       return;
     }
 
+    if (Math.abs(timeNs - this.#reportedNs) >= reportIntervalNs) {
+      this.#reportCertain();
+      this.#reportedNs = timeNs;
+    }
     this.#findings.timeNs = timeNs;
     if (event.event !== 'read') {
       // Note that the system traces this kind of event. Reads are noted by `ReadRules` instead,
@@ -93,7 +104,9 @@ export class TraceMonitor implements TraceChecker {
     if (event.event === 'snapshot') {
       // The record of all nodes' entries (`ProtocolHistory`) may forget the entries that no node
       // has in its log any more.
-      this.#cluster.history.compact(Math.min(...Array.from(this.#monitors.values(), ({ node }) => node.log.start)));
+      const minIndex = Math.min(...Array.from(this.#monitors.values(), ({ node }) => node.log.start));
+      this.#cluster.history.compact(minIndex);
+      this.#members.compact(minIndex);
     }
   }
 
@@ -110,8 +123,26 @@ export class TraceMonitor implements TraceChecker {
   }
 
   finish(): void {
-    this.#ballots.check(this.#findings);
-    for (const violation of withCauseFirst(this.#findings.violations())) {
+    this.#ballots.check(this.#findings, () => true);
+    this.#report(this.#findings.violations());
+  }
+
+  #reportCertain(): void {
+    this.#ballots.check(this.#findings, (candidate, term) => {
+      const node = this.#monitors.get(candidate)?.node;
+      return node !== undefined && (node.term > term || (node.term === term && node.role === 'leader'));
+    });
+    const violations = this.#findings.violations();
+    const firstUncertain = violations.findIndex((violation) => this.#findings.mayBeExcused(violation));
+    const certain = firstUncertain < 0 ? violations : violations.slice(0, firstUncertain);
+    if (certain.some(({ timeNs = 0 }) => timeNs < this.#reportedNs)) {
+      this.#report(certain);
+    }
+  }
+
+  #report(violations: readonly RuleViolation[]): void {
+    for (const violation of withCauseFirst(violations).filter(({ rule }) => !this.#reportedRules.has(rule))) {
+      this.#reportedRules.add(violation.rule);
       this.#onViolation(violation);
     }
   }

@@ -7,6 +7,23 @@ export function logEndingAt(last: number, term: number): LogView {
 }
 
 /**
+ * The entries of one term, from `index` on. It is immutable, so that views of a log can share it.
+ */
+interface TermRun {
+  readonly index: number;
+  readonly term: number;
+  readonly previous: TermRun | null;
+}
+
+function runAt(index: number, last: TermRun): TermRun {
+  let run = last;
+  while (run.index > index && run.previous !== null) {
+    run = run.previous;
+  }
+  return run;
+}
+
+/**
  * A node's log, reconstructed from its trace. The log begins after index `start`, which is covered
  * by a snapshot.
  */
@@ -14,12 +31,14 @@ export class TracedLog implements LogView {
   start: number;
   last: number;
   #startTerm: number;
+  #lastRun: TermRun;
   readonly #entries = new Map<number, TracedEntry>();
 
   constructor(start: number, startTerm: number) {
     this.start = start;
     this.last = start;
     this.#startTerm = startTerm;
+    this.#lastRun = { index: start, term: startTerm, previous: null };
   }
 
   /**
@@ -73,20 +92,18 @@ export class TracedLog implements LogView {
    * followed by an unlimited number of entries of `term`.
    */
   continuedIn(term: number): LogView {
-    const changes: { readonly index: number; readonly term: number | null }[] = [];
-    for (let index = this.start; index <= this.last; index++) {
-      if (this.termAt(index) !== changes.at(-1)?.term) {
-        changes.push({ index, term: this.termAt(index) });
-      }
-    }
-    changes.push({ index: this.last + 1, term });
-    const termAt = (index: number) => changes.findLast((change) => change.index <= index)?.term ?? null;
+    const { start } = this;
+    const run = { index: this.last + 1, term, previous: this.#lastRun };
+    const termAt = (index: number) => (index < Math.min(start, run.index) ? null : runAt(index, run).term);
     return { start: this.start, last: Number.POSITIVE_INFINITY, termAt };
   }
 
   append(entry: TracedEntry): void {
     this.last++;
     this.#entries.set(this.last, entry);
+    if (entry.term !== this.#lastRun.term) {
+      this.#lastRun = { index: this.last, term: entry.term, previous: this.#lastRun };
+    }
   }
 
   /** Fills in the content of an entry for which only the term may be known. */
@@ -99,6 +116,7 @@ export class TracedLog implements LogView {
       this.#entries.delete(index);
     }
     this.last = Math.min(this.last, last);
+    this.#lastRun = runAt(this.last, this.#lastRun);
   }
 
   /**
@@ -113,6 +131,7 @@ export class TracedLog implements LogView {
     this.#entries.clear();
     this.start = index;
     this.last = index;
+    this.#lastRun = { index, term, previous: null };
     this.#startTerm = term;
   }
 

@@ -17,8 +17,11 @@ export interface TracedCluster {
    * 3.
    */
   readonly leaderLogs: Map<string, LogView>;
-  /** For each term, the highest index that any node committed during that term. */
-  readonly commitIndexes: Map<number, number>;
+  /**
+   * The highest index that any node committed in each term, sorted by term. A term is left out if
+   * an earlier one got as far.
+   */
+  readonly highestCommits: { readonly term: number; readonly index: number }[];
 }
 
 /** A node's state, reconstructed from its own trace. */
