@@ -24,6 +24,12 @@ export const sectorBytes = 512;
 const survivalPercents = { random: [0, 50, 100], all: [0] };
 
 /**
+ * If a file has more unsynced changes than this, the older half becomes durable, as by a kernel's
+ * writeback. Otherwise a file that is never synced would keep every write of a run in memory.
+ */
+const maxUnsyncedChanges = 10_000;
+
+/**
  * A simulated file, with both its cached and its durable contents. On a power loss, one of three
  * outcomes is picked at random: all unsynced sectors survive, none do, or each survives with
  * probability 1/2. In the last case, a later write can survive while an earlier one is lost.
@@ -88,7 +94,9 @@ export class StoredFile {
     this.#isUnmodified = false;
     this.origin = undefined;
     this.#cached.apply(change);
-    this.#unsynced.push(change);
+    if (this.#unsynced.push(change) > maxUnsyncedChanges) {
+      this.markSynced(this.changeCount - maxUnsyncedChanges / 2);
+    }
     this.isClean = false;
   }
 
