@@ -2,8 +2,6 @@
 // from the style sheet's variables, and read again when the theme changes.
 
 import {
-  BarController,
-  BarElement,
   CategoryScale,
   Chart,
   type ChartDataset,
@@ -20,24 +18,24 @@ import {
   Tooltip,
   type TooltipCallbacks,
 } from 'chart.js';
-import { cssPixels, cssVariable, lighten, translucent } from './colours.ts';
+import { cssPixels, cssVariable, translucent } from './colours.ts';
 import { byId } from './dom.ts';
 import { enablePrintMode } from './print.ts';
 import { logarithmicRange, logarithmicTicks } from './ticks.ts';
 import { formatLatency } from './time-format.ts';
 
-Chart.register(BarController, BarElement, LineController, LineElement, PointElement, ScatterController);
+Chart.register(LineController, LineElement, PointElement, ScatterController);
 Chart.register(CategoryScale, LinearScale, LogarithmicScale, Tooltip);
 Chart.defaults.font.family = 'system-ui, sans-serif';
 Chart.defaults.font.size = 11;
 
-export type ChartKind = 'bar' | 'line' | 'scatter';
+export type ChartKind = 'line' | 'scatter';
 type Value = number | null | { readonly x: number; readonly y: number | null };
 export type PageChart = Chart<ChartKind, Value[]>;
 type Axis = ScaleOptions<'linear' | 'logarithmic' | 'category'>;
 
 /** A Chart.js dataset, plus the name of its colour in the style sheet. */
-export type Series = ChartDataset<ChartKind, Value[]> & { readonly colour: string; barThickness?: number };
+export type Series = ChartDataset<ChartKind, Value[]> & { readonly colour: string };
 
 export interface ChartSpec {
   readonly type: ChartKind;
@@ -107,12 +105,7 @@ function redraw(): void {
 function applyColours(series: Series): void {
   const { colour } = series;
   series.borderColor = cssVariable(colour);
-  const isBars = !('pointRadius' in series);
-  if (isBars) {
-    series.backgroundColor = lighten(colour);
-  } else {
-    series.backgroundColor = series.pointStyle === 'crossRot' ? 'transparent' : translucent(colour);
-  }
+  series.backgroundColor = translucent(colour);
 }
 
 /**

@@ -29,6 +29,10 @@ export function unpack<Data>(base64: string): Promise<Data> {
   return new Response(new Blob([bytes]).stream().pipeThrough(new DecompressionStream('gzip'))).json();
 }
 
+export function unpackFrom<Data>(element: Element): Promise<Data> {
+  return unpack(element.getAttribute('data-packed') ?? '');
+}
+
 /**
  * Calls `listener` when an element with this attribute is clicked, and passes the attribute's
  * value.

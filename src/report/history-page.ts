@@ -37,7 +37,7 @@ export function renderHistoryReport(history: ImportedHistory): string {
   const axis = drawn?.isUnitless ? buildTimeline(drawn) : timeline;
   const rows = operationsPanel(drawn ?? input, name);
   const details = html`<div id="panels">${rows}</div>`;
-  const charts = chartsSection(results, drawn?.isUnitless ? clientOperations(drawn.operations) : pairs, axis);
+  const charts = chartsSection(input, drawn?.isUnitless ? clientOperations(drawn.operations) : pairs, axis);
   const faultsAndCharts = [hasTimes && faultsSection(input, timeline), charts];
   const timed = html`${overview(axis, results.outages)}
 ${results.valid === true ? [faultsAndCharts, details] : [details, faultsAndCharts]}`;

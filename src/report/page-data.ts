@@ -1,11 +1,17 @@
 // The data that a page embeds for its script. src/browser imports this file too, so it must not
 // depend on Node.js.
 
+import type { NodeUsage } from '../history/event-values.ts';
 import { type Html, html, scriptJson } from './html.ts';
 
 /** The charts' series, in the order of their legends. */
 export const outcomes = ['ok', 'fail', 'info'] as const;
 export const quantileNames = ['p50', 'p95', 'p99', 'max'] as const;
+
+/** The name in the style sheet of an operation's or a node's colour. */
+export function seriesColour(rank: number): string {
+  return `series-${rank % 8}`;
+}
 
 const outcomeWords = new Map([
   ['fail', 'failed'],
@@ -20,37 +26,61 @@ export function outcomeWord(type: string): string {
   return outcomeWords.get(type) ?? type;
 }
 
-/**
- * Completed operations per second in each interval. Operations that never completed are not
- * counted.
- */
-export type Throughput = Readonly<Record<(typeof outcomes)[number], readonly number[]>>;
+export type Range = readonly [from: number, to: number];
 
-/**
- * Latencies in milliseconds for each interval. An entry is null if no operation succeeded in that
- * interval.
- */
-export type LatencySeries = Readonly<Record<(typeof quantileNames)[number], readonly (number | null)[]>>;
+/** Values in order of time. Times are in seconds since the start of the run. */
+export interface Points {
+  readonly times: Float64Array;
+  readonly values: Float64Array;
+}
 
-/**
- * An operation's start time in seconds since the start of the run, its latency in milliseconds, its
- * index in the history, and what it did on which node.
- */
-export type LatencyPoint = readonly [time: number, latencyMs: number, index: number, description: string];
+/** `Points` in a form that compresses well: a time is the number of steps since the one before. */
+export interface EncodedPoints {
+  readonly stepNs: number;
+  readonly steps: readonly number[];
+  readonly values: readonly number[];
+}
 
-export type LatencyPoints = Readonly<Record<keyof Throughput, readonly LatencyPoint[]>>;
+export function encodePoints(timesNs: readonly number[], values: readonly number[], stepNs: number): EncodedPoints {
+  const steps = timesNs.map((ns, at) => Math.floor(ns / stepNs) - Math.floor((timesNs[at - 1] ?? 0) / stepNs));
+  return { stepNs, steps, values };
+}
+
+export function decodePoints({ stepNs, steps, values }: EncodedPoints): Points {
+  let sum = 0;
+  const times = new Float64Array(steps).map((step) => {
+    sum += step;
+    return (sum * stepNs) / 1e9;
+  });
+  return { times, values: new Float64Array(values) };
+}
+
+/** The operations with one name and one outcome. */
+export interface OperationSeries {
+  readonly name: string;
+  /** 0 for the most frequent name. It determines the colour and the shape. */
+  readonly rank: number;
+  readonly outcome: (typeof outcomes)[number];
+  /** When each operation began, and its latency in milliseconds. */
+  readonly points: EncodedPoints;
+  /** For some of the points: the index in the history, and what the operation did on which node. */
+  readonly details: { readonly [position: number]: readonly [index: number, description: string] };
+  /** The positions of the points that anomalies cite. They are always drawn. */
+  readonly cited: readonly number[];
+}
+
+export interface ChartData {
+  readonly operations: readonly OperationSeries[];
+  readonly usage: readonly { readonly node: string; readonly samples: readonly (NodeUsage & { time: number })[] }[];
+  /** The faults, whose `style` is a colour. Those in one row never overlap. */
+  readonly bands: readonly (Bar & { readonly row?: number; readonly isIdle?: boolean })[];
+}
 
 /**
  * The data passed to the script in a run report. Times are in seconds since the start of the run.
  */
 export interface ReportData {
   readonly end: number;
-  /** The length of the intervals in which operations are counted, in seconds. */
-  readonly bucket: number;
-  readonly throughput: Throughput;
-  readonly latency: LatencyPoints;
-  readonly quantiles: LatencySeries;
-  readonly bands: readonly FaultBand[];
   /**
    * The marks for anomalies on the time axis, in order of time. `count` is more than 1 if several
    * are too close together to tell apart.
@@ -64,17 +94,33 @@ export interface ReportData {
   }[];
 }
 
-/** The period of one fault, which is drawn as a coloured band along the time axis. */
-export interface FaultBand {
-  readonly id: string;
-  readonly nemesis: string;
-  readonly effective: boolean;
+/** A period or an instant on a lane, in seconds since the start of the run. */
+export interface Bar {
   readonly from: number;
   readonly to: number;
-  /** Faults in one row never overlap. */
-  readonly row: number;
-  /** The index of the fault's colour in the stylesheet. */
-  readonly colour: number;
+  /** The CSS classes. */
+  readonly style: string;
+  readonly title: string;
+  /** The first of these that fits is shown. It must end before `labelTo`, if that is set. */
+  readonly labels?: readonly string[];
+  readonly labelTo?: number | undefined;
+  /** The URL fragment that a click selects. */
+  readonly link?: string;
+}
+
+/** Bars of one kind, in order of their starts. `y` and `height` are in pixels. */
+export interface Track {
+  readonly y: number;
+  readonly height: number;
+  readonly bars: readonly Bar[];
+  /** What merged bars are called, such as `faults`, and their style if their own styles differ. */
+  readonly noun: string;
+  readonly mixedStyle?: string;
+}
+
+export interface LaneData {
+  readonly tracks: readonly Track[];
+  readonly commits?: EncodedPoints;
 }
 
 /** A list of facts, each with the period in which it holds. */

@@ -47,7 +47,7 @@ export function renderReport(input: ReportInput): string {
   const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);
   const details = html`<div id="panels">${diagramSection(input)}${operations}${logsPanel(input)}</div>`;
   const faults = faultsSection(input, timeline, systemMap(input, timeline), incidents);
-  const charts = chartsSection(results, pairs, timeline);
+  const charts = chartsSection(input, pairs, timeline);
 
   // The first screen has the verdict, its cause, and the nodes' timelines. The details (the
   // sequence diagram, operations and logs) come next, unless the run passed. Then the faults and

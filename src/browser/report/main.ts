@@ -4,6 +4,7 @@
 import { charts, enableRedraw } from '../charts.ts';
 import { enableCopying } from '../clipboard.ts';
 import { enableDiagram } from './diagram.ts';
+import { drawLanes } from './lanes.ts';
 import { enableNavigation } from './navigation.ts';
 import { enableNetwork } from './network.ts';
 import { enableRefresh } from './refresh.ts';
@@ -16,10 +17,12 @@ enableCopying();
 if (document.getElementById('diagram') !== null) {
   void enableDiagram();
 }
-if (document.getElementById('network') !== null) {
-  enableNetwork();
-}
-drawRunCharts();
+// The page is busy until the data of its drawings has been unpacked.
+document.body.ariaBusy = 'true';
+const hasNetwork = document.getElementById('network') !== null;
+void Promise.all([drawLanes(), drawRunCharts(), hasNetwork && enableNetwork()]).finally(() => {
+  document.body.ariaBusy = null;
+});
 enableRedraw();
 enableRefresh();
 enableRows();

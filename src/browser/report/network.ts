@@ -4,7 +4,7 @@
 import { formatSeconds } from '../../base/format.ts';
 import { type Content, html } from '../../report/html.ts';
 import type { NetworkData } from '../../report/page-data.ts';
-import { byId } from '../dom.ts';
+import { byId, unpackFrom } from '../dom.ts';
 import { onSelect } from './selection.ts';
 
 type Faults = NetworkData['faults'];
@@ -15,8 +15,8 @@ const nodeRadius = 14;
 const maxInsideChars = 3;
 const maxCaptions = 2;
 
-export function enableNetwork(): void {
-  const data: NetworkData = JSON.parse(byId('network-data').textContent);
+export async function enableNetwork(): Promise<void> {
+  const data = await unpackFrom<NetworkData>(byId('network'));
   onSelect(({ at }) => draw(data, at ?? 0));
 }
 
@@ -43,7 +43,9 @@ function draw(data: NetworkData, at: number): void {
 
   // An incident describes a fault and how the cluster reacted to it.
   const incidents = data.incidents.filter(isCurrent).slice(-maxCaptions);
-  const captions = incidents.map(({ title, outcome }) => html`<p><b>${title}</b><br>${outcome}</p>`);
+  const captions = incidents.map(
+    ({ title, outcome }) => html`<p title="${title}: ${outcome}"><b>${title}</b> <span>${outcome}</span></p>`,
+  );
   const state = faults.length === 0 && ' (no fault is active)';
   byId('network').innerHTML = html`<svg viewBox="-90 -76 180 152" role="img" aria-label="${sentences.join('; ')}">
 <marker id="reaches" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="5" markerHeight="5" orient="auto"><path d="M0 0L8 4L0 8z"/></marker>

@@ -1,4 +1,6 @@
 import type { Plugin } from 'chart.js';
+import type { ChartData } from '../../report/page-data.ts';
+import { visibleBars } from '../../report/timeline/zoom.ts';
 import type { ChartKind } from '../charts.ts';
 import { cssVariable } from '../colours.ts';
 import { data } from './data.ts';
@@ -11,7 +13,7 @@ const maxRows = 4;
  * Draws faults as labelled, coloured bands behind the data, along with the anomalies and the time
  * cursor.
  */
-export const overlay: Plugin<ChartKind> = {
+export const overlay = (bars: ChartData['bands']): Plugin<ChartKind> => ({
   id: 'overlay',
   beforeDatasetsDraw({ ctx: context, scales: { x: time }, chartArea: { left, right, top, height } }) {
     if (time === undefined) {
@@ -20,21 +22,20 @@ export const overlay: Plugin<ChartKind> = {
     context.save();
     context.font = '11px system-ui, sans-serif';
     context.textBaseline = 'top';
-    for (const { id, nemesis, from, to, row, colour, effective } of data.bands) {
+    const shade = Number(cssVariable('shade'));
+    const bands: typeof bars = visibleBars({ bars, noun: 'faults', mixedStyle: 'silent' }, [time.min, time.max]);
+    for (const { from, to, style, labels, row = 0, isIdle } of bands) {
       const begin = Math.max(left, time.getPixelForValue(from));
       const width = Math.min(right, time.getPixelForValue(to)) - begin;
-      if (width < 0) {
-        continue;
-      }
-      context.fillStyle = cssVariable(`fault-${colour}`);
-      context.globalAlpha = Number(cssVariable('shade')) * (effective ? 1 : 0.4);
+      context.fillStyle = cssVariable(style);
+      context.globalAlpha = shade * (isIdle ? 0.4 : 1);
       context.fillRect(begin, top, Math.max(1, width), height);
 
       // Label the band with the longest text that fits.
-      const name = [`${id} ${nemesis}`, id].find((text) => context.measureText(text).width <= width - 6);
-      context.fillStyle = cssVariable('text');
-      context.globalAlpha = 1;
+      const name = labels?.find((text) => context.measureText(text).width <= width - 6);
       if (name !== undefined && row < maxRows) {
+        context.fillStyle = cssVariable('text');
+        context.globalAlpha = 1;
         context.fillText(name, begin + 3, top + 3 + row * rowHeight);
       }
     }
@@ -64,4 +65,4 @@ export const overlay: Plugin<ChartKind> = {
     }
     context.restore();
   },
-};
+});

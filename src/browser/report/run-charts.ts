@@ -1,5 +1,20 @@
-import type { Plugin, TooltipItem } from 'chart.js';
-import { type LatencyPoint, outcomes, outcomeWord, quantileNames } from '../../report/page-data.ts';
+// Draws a run's charts. The page has the time and latency of every operation, and each zoom
+// computes the buckets and points of the visible range from them.
+
+import type { TooltipItem } from 'chart.js';
+import { formatBytes } from '../../base/format.ts';
+import { quantile } from '../../base/quantile.ts';
+import {
+  type ChartData,
+  decodePoints,
+  type OperationSeries,
+  outcomeWord,
+  type Points,
+  quantileNames,
+  type Range,
+  seriesColour,
+} from '../../report/page-data.ts';
+import { bucketFor, bucketsOf, positionsIn, visiblePoints } from '../../report/timeline/zoom.ts';
 import {
   type ChartKind,
   type ChartSpec,
@@ -9,158 +24,192 @@ import {
   type PageChart,
   type Series,
 } from '../charts.ts';
-import { onClick } from '../dom.ts';
+import { byId, unpackFrom } from '../dom.ts';
 import { formatLatency, formatMoment, formatRate } from '../time-format.ts';
 import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { overlay } from './overlay.ts';
-import { roundTime, select } from './selection.ts';
+import { onSelect, roundTime, select } from './selection.ts';
+import { onZoom } from './view.ts';
 
-/** Draws a run's charts, which share the same time axis. */
-export function drawRunCharts(): void {
-  drawThroughput();
-  drawLatency();
-  drawQuantiles();
-  for (const chart of Object.values(charts)) {
-    enableSelecting(chart);
+interface Dot {
+  readonly x: number;
+  readonly y: number | null;
+  readonly bucket?: Range;
+  readonly detail?: OperationSeries['details'][number] | undefined;
+}
+
+interface TimeChart extends Pick<ChartSpec, 'type' | 'y' | 'tooltip'> {
+  readonly series: readonly {
+    /** The legend's buttons that must all be pressed for the series to be shown. */
+    readonly buttons: readonly string[];
+    readonly style: Series;
+  }[];
+  /** Returns the dots of each series. */
+  readonly dots: (range: Range, buckets: readonly Range[]) => Dot[][];
+}
+
+type Operations = readonly (OperationSeries & Points)[];
+
+/** Shorter buckets would only show whether an operation happened to fall into them. */
+const minBucket = { seconds: 0.01, operations: 3 };
+
+export async function drawRunCharts(): Promise<void> {
+  const { operations: encoded, usage, bands } = await unpackFrom<ChartData>(byId('charts'));
+  const operations = encoded.map((series) => ({ ...series, ...decodePoints(series.points) }));
+  const specs = Object.entries({
+    throughput: throughputChart(operations),
+    latency: latencyChart(operations),
+    quantiles: quantilesChart(operations.filter(({ outcome }) => outcome === 'ok')),
+    memory: usageChart(usage, 'memoryBytes'),
+    'data-size': usageChart(usage, 'dataBytes'),
+  }).filter(([id]) => document.getElementById(id) !== null);
+  const plugins = [overlay(bands)];
+  for (const [id, spec] of specs) {
+    drawOverTime(id, spec, plugins);
   }
 
-  // The buttons of a legend show and hide their series.
-  onClick('data-series', (series, button) => {
-    const isVisible = button.getAttribute('aria-pressed') !== 'true';
-    button.setAttribute('aria-pressed', String(isVisible));
-    const chart = charts[button.dataset['chart'] ?? ''];
-    chart?.setDatasetVisibility(Number(series), isVisible);
-    chart?.update('none');
-  });
-}
-
-/** A click on an operation's dot selects the operation. Other clicks only move the time cursor. */
-function enableSelecting(chart: PageChart): void {
-  const timeAt = (clientX: number): number => {
-    const { left, right } = chart.chartArea;
-    const x = Math.min(right, Math.max(left, clientX - chart.canvas.getBoundingClientRect().left));
-    return chart.scales['x']?.getValueForPixel(x) ?? 0;
-  };
-  const click = (event: MouseEvent): void => {
-    const [dot] = chart.getElementsAtEventForMode(event, 'nearest', { intersect: true, axis: 'xy' }, false);
-    const point =
-      chart === charts['latency'] && dot !== undefined ? latencyPoint(dot.datasetIndex, dot.index) : undefined;
-    if (point === undefined) {
-      select({ at: roundTime(timeAt(event.clientX)), item: null });
-    } else {
-      const [time, , index] = point;
-      select({ at: time, item: `op${index}` });
+  const count = operations.reduce((sum, { times }) => sum + times.length, 1);
+  const minLength = Math.max(minBucket.seconds, (minBucket.operations * data.end) / count);
+  onZoom(([from, to]) => {
+    const length = bucketFor(to - from, minLength);
+    for (const caption of document.querySelectorAll('#charts .bucket')) {
+      caption.textContent = `, in intervals of ${formatLatency(length * 1000)}`;
     }
-  };
-  enablePointer({ element: chart.canvas, timeAt, click });
-}
-
-function latencyPoint(series: number, index: number): LatencyPoint | undefined {
-  return data.latency[outcomes[series] ?? 'ok'][index];
-}
-
-function drawThroughput(): void {
-  const series = outcomes.map((name): Series => {
-    return { label: outcomeWord(name), colour: name, data: bucketCenters(data.throughput[name]) };
-  });
-  /**
-   * A chart plugin that makes each bar as wide as its time bucket. The Chart.js default width
-   * depends on the axis ticks and is too narrow when zoomed in.
-   */
-  const wideBars: Plugin<ChartKind> = {
-    id: 'wideBars',
-    beforeDatasetsUpdate({ chartArea, scales: { x } }) {
-      if (x === undefined) {
-        return;
+    // The buckets just outside the range let the lines reach its edges.
+    const buckets = bucketsOf([Math.max(0, from - length), Math.min(data.end, to + length)], length);
+    for (const [id, spec] of specs) {
+      const chart = charts[id]!;
+      Object.assign(chart.options.scales?.['x'] ?? {}, { min: from, max: to });
+      for (const [index, dots] of spec.dots([from, to], buckets).entries()) {
+        chart.data.datasets[index]!.data = dots;
       }
-      const width = (chartArea.width * data.bucket) / (x.max - x.min) + 0.3;
-      for (const dataset of series) {
-        dataset.barThickness = width;
-      }
-    },
-  };
-
-  drawOverTime('throughput', {
-    type: 'bar',
-    series,
-    plugins: [wideBars],
-    y: { stacked: true, beginAtZero: true, ticks: { maxTicksLimit: 6 } },
-    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${formatRate(parsed.y)}` },
+      chart.update('none');
+    }
   });
 }
 
-/** The marker shape for each outcome, so that outcomes are distinguishable without colour. */
-const shapes = { ok: 'circle', fail: 'crossRot', info: 'triangle' } as const;
+/** The shape tells the operation, as in the legend. The outcome shows in the size and the dashes. */
+const shapes = ['circle', 'triangle', 'rect', 'rectRot', 'crossRot'] as const;
+const dashes = { ok: [], fail: [6, 3], info: [2, 3], p50: [], p95: [10, 3], p99: [5, 3], max: [1.5, 3] };
 
-function drawLatency(): void {
-  const series = outcomes.map((name): Series => {
-    return {
-      label: outcomeWord(name),
-      colour: name,
-      data: data.latency[name].map(([x, y]) => ({ x, y })),
-      pointStyle: shapes[name],
-      pointRadius: name === 'ok' && data.latency.ok.length > 300 ? 1.5 : 3.5,
-      pointHitRadius: 3,
-      borderWidth: name === 'fail' ? 1.5 : 0,
-      order: name === 'ok' ? 1 : 0,
-    };
-  });
+function seriesOf({ name, rank, outcome }: OperationSeries, part: keyof typeof dashes, pointRadius: number) {
+  const style: Series = {
+    label: `${name} ${outcomeWord(part)}`,
+    colour: outcome === 'ok' ? seriesColour(rank) : outcome,
+    data: [],
+    pointStyle: shapes[rank]!,
+    pointRadius,
+    pointHitRadius: 3,
+    borderWidth: 1.3,
+    borderDash: dashes[part],
+    // Rare series are drawn on top.
+    order: outcome === 'ok' ? shapes.length - rank : 0,
+  };
+  return { buttons: [String(rank), part], style };
+}
 
-  drawOverTime('latency', {
+function throughputChart(operations: Operations): TimeChart {
+  const completions = operations.map(({ times, values }) => times.map((time, at) => time + values[at]! / 1000).sort());
+  return {
+    type: 'line',
+    series: operations.map((series) => seriesOf(series, series.outcome, 2)),
+    dots: (_, buckets) =>
+      completions.map((times) => {
+        const counts = buckets.map((bucket) => times.subarray(...positionsIn(times, bucket)).length);
+        // A line falls to zero and then pauses, or idle series would cover each other.
+        const isIdle = (at: number): boolean => !(counts[at - 1] || counts[at] || counts[at + 1]);
+        return buckets.map((bucket, at) =>
+          bucketDot(bucket, isIdle(at) ? null : counts[at]! / (bucket[1] - bucket[0])),
+        );
+      }),
+    y: { beginAtZero: true, ticks: { maxTicksLimit: 6 } },
+    tooltip: lineTooltip((rate) => formatRate(Number(rate.toPrecision(4)))),
+  };
+}
+
+function latencyChart(operations: Operations): TimeChart {
+  const radius = ({ outcome, times }: Operations[number]): number =>
+    ({ ok: times.length > 300 ? 1.2 : 2, fail: 2.6, info: 3.6 })[outcome];
+  return {
     type: 'scatter',
-    series,
-    y: logarithmicAxis(outcomes.flatMap((name) => data.latency[name].map(([, ms]) => ms))),
+    series: operations.map((series) => seriesOf(series, series.outcome, radius(series))),
+    dots: (range) =>
+      operations.map((series) =>
+        [...new Set([...visiblePoints(series, range), ...series.cited])]
+          .sort((a, b) => a - b)
+          .map((at) => ({ x: series.times[at]!, y: series.values[at]!, detail: series.details[at] })),
+      ),
+    y: latencyAxis(operations),
     tooltip: {
-      label: ({ dataset, datasetIndex, dataIndex }) => {
-        const [time = 0, ms = 0, index, description] = latencyPoint(datasetIndex, dataIndex) ?? [];
-        return [
-          `#${index} ${description}`,
-          `${dataset.label} after ${formatLatency(ms)}, invoked at ${formatMoment(time)}`,
-        ];
+      label: ({ dataset, raw }) => {
+        const { x, y, detail } = raw as Dot;
+        const timing = `${dataset.label} after ${formatLatency(y)}, invoked at ${formatMoment(x)}`;
+        return detail === undefined ? timing : [`#${detail.join(' ')}`, timing];
       },
     },
-  });
+  };
 }
 
-const dashes = { p50: [], p95: [6, 3], p99: [], max: [2, 3] };
-
-function drawQuantiles(): void {
-  const series = quantileNames.map((name): Series => {
-    return {
-      label: name,
-      colour: name,
-      data: bucketCenters(data.quantiles[name]),
-      pointRadius: 1.5,
-      borderWidth: name === 'p99' ? 2 : 1.5,
-      borderDash: dashes[name],
-      spanGaps: false,
-    };
-  });
-
-  drawOverTime('quantiles', {
+function quantilesChart(operations: Operations): TimeChart {
+  const levels = { p50: 0.5, p95: 0.95, p99: 0.99, max: 1 };
+  return {
     type: 'line',
-    series,
-    y: logarithmicAxis(quantileNames.flatMap((name) => data.quantiles[name])),
-    tooltip: { title: formatBucket, label: ({ dataset, parsed }) => `${dataset.label}: ${formatLatency(parsed.y)}` },
-  });
+    series: operations.flatMap((series) => quantileNames.map((name) => seriesOf(series, name, 1))),
+    dots: (_, buckets) =>
+      operations.flatMap(({ times, values }) => {
+        const sorted = buckets.map((bucket) => values.slice(...positionsIn(times, bucket)).sort());
+        return quantileNames.map((name) =>
+          buckets.map((bucket, at) => bucketDot(bucket, quantile(sorted[at]!, levels[name]))),
+        );
+      }),
+    y: latencyAxis(operations),
+    tooltip: lineTooltip(formatLatency),
+  };
 }
 
-function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>): void {
-  // A run with few operations has fewer charts.
-  if (document.getElementById(id) === null) {
-    return;
-  }
+function usageChart(usage: ChartData['usage'], field: 'memoryBytes' | 'dataBytes'): TimeChart {
+  return {
+    type: 'line',
+    series: usage.map(({ node }, rank) => ({
+      buttons: [String(rank)],
+      style: { label: node, colour: seriesColour(rank), data: [], pointRadius: 0.5, borderWidth: 1.5 },
+    })),
+    dots: () => usage.map(({ samples }) => samples.map((sample) => ({ x: sample.time, y: sample[field] }))),
+    y: { beginAtZero: true, ticks: { maxTicksLimit: 6, callback: (bytes) => formatBytes(Number(bytes)) } },
+    tooltip: lineTooltip(formatBytes),
+  };
+}
 
+function latencyAxis(operations: Operations): ChartSpec['y'] {
+  return logarithmicAxis(
+    operations.flatMap(({ values }) => [
+      values.reduce((a, b) => Math.min(a, b)),
+      values.reduce((a, b) => Math.max(a, b)),
+    ]),
+  );
+}
+
+function bucketDot(bucket: Range, y: number | null): Dot {
+  return { x: (bucket[0] + bucket[1]) / 2, y, bucket };
+}
+
+function lineTooltip(format: (value: number) => string): ChartSpec['tooltip'] {
+  const timesOf = ({ raw }: TooltipItem<ChartKind>) => (raw as Dot).bucket ?? [(raw as Dot).x];
+  return {
+    title: (items) => items.slice(0, 1).flatMap(timesOf).map(formatMoment).join(' to '),
+    label: ({ dataset, parsed }) => `${dataset.label}: ${format(parsed.y ?? 0)}`,
+  };
+}
+
+function drawOverTime(id: string, spec: TimeChart, plugins: NonNullable<ChartSpec['plugins']>): void {
   const isScatter = spec.type === 'scatter';
   drawChart(id, {
     ...spec,
+    series: spec.series.map(({ style }) => style),
     x: {
       type: 'linear',
-      min: 0,
-      max: data.end,
       offset: false,
-      stacked: spec.type === 'bar',
       ticks: { maxRotation: 0, includeBounds: false, autoSkipPadding: 24 },
       // Removes the padding that Chart.js adds for the last label on the time axis, so that all
       // charts on the page line up.
@@ -172,21 +221,45 @@ function drawOverTime(id: string, spec: Omit<ChartSpec, 'x' | 'options' | 'top'>
     options: {
       parsing: false,
       normalized: true,
-      interaction: { mode: isScatter ? 'nearest' : 'x', intersect: isScatter, axis: isScatter ? 'xy' : 'x' },
+      interaction: { mode: 'nearest', intersect: isScatter, axis: isScatter ? 'xy' : 'x' },
     },
     top: 8,
-    plugins: [overlay, ...(spec.plugins ?? [])],
+    plugins,
   });
+  const chart = charts[id]!;
+  enableSelecting(chart);
+  enableLegend(chart, spec);
+  onSelect(() => chart.draw());
 }
 
-/** Converts per-bucket values to points, each centred in its time bucket. */
-function bucketCenters(values: readonly (number | null)[]): { x: number; y: number | null }[] {
-  return values.map((y, index) => ({ x: (index + 0.5) * data.bucket, y }));
+function enableLegend(chart: PageChart, { series }: TimeChart): void {
+  const hidden = new Set<string | undefined>();
+  for (const button of document.querySelectorAll<HTMLElement>(`[data-chart="${chart.canvas.id}"]`)) {
+    button.addEventListener('click', () => {
+      const isPressed = hidden.delete(button.dataset['series']);
+      if (!isPressed) {
+        hidden.add(button.dataset['series']);
+      }
+      button.setAttribute('aria-pressed', String(isPressed));
+      for (const [index, { buttons }] of series.entries()) {
+        chart.setDatasetVisibility(index, !buttons.some((name) => hidden.has(name)));
+      }
+      chart.update('none');
+    });
+  }
 }
 
-function formatBucket([item]: readonly TooltipItem<ChartKind>[]): string {
-  const middle = item?.parsed.x ?? null;
-  return middle === null
-    ? ''
-    : `${formatMoment(middle - data.bucket / 2)} to ${formatMoment(middle + data.bucket / 2)}`;
+/** A click on an operation's dot selects the operation. Other clicks only move the time cursor. */
+function enableSelecting(chart: PageChart): void {
+  const timeAt = (clientX: number): number => {
+    const { left, right } = chart.chartArea;
+    const x = Math.min(right, Math.max(left, clientX - chart.canvas.getBoundingClientRect().left));
+    return chart.scales['x']?.getValueForPixel(x) ?? 0;
+  };
+  const click = (event: MouseEvent): void => {
+    const [hit] = chart.getElementsAtEventForMode(event, 'nearest', { intersect: true, axis: 'xy' }, false);
+    const dot = hit && (chart.data.datasets[hit.datasetIndex]?.data[hit.index] as Dot);
+    select({ at: roundTime(dot?.x ?? timeAt(event.clientX)), item: dot?.detail ? `op${dot.detail[0]}` : null });
+  };
+  enablePointer({ element: chart.canvas, timeAt, click });
 }

@@ -6,7 +6,7 @@
 // that show anomalies on the timeline, and have nothing to do with the ticks of the time axis.
 
 import { html } from '../../report/html.ts';
-import { charts } from '../charts.ts';
+import type { Range } from '../../report/page-data.ts';
 import { byId, onClick } from '../dom.ts';
 import { linearTicks } from '../ticks.ts';
 import { formatMoment } from '../time-format.ts';
@@ -15,18 +15,13 @@ import { enablePointer } from './drag.ts';
 import { selectLink } from './navigation.ts';
 import { currentSelection, onSelect, roundTime, type Selection, select } from './selection.ts';
 
-type Range = readonly [from: number, to: number];
-
 const wholeRun: Range = [0, data.end];
 /** The narrowest range, in seconds. */
-const minWidth = Math.max(0.001, data.end / 10_000);
+const minWidth = 0.001;
 const menu = byId('view', HTMLSelectElement);
 const axis = byId('axis', SVGSVGElement);
 
-/**
- * Enables the controls of the time cursor, and makes the timeline, the charts and the lanes follow
- * it.
- */
+/** Enables the controls of the time cursor, and makes the cursor's lines and the axis follow. */
 export function enableTimeline(): void {
   menu.addEventListener('change', () => selectLink(menu.value));
   onClick('data-step', (direction) => stepToAnomaly(Number(direction)));
@@ -35,8 +30,22 @@ export function enableTimeline(): void {
   for (const element of document.querySelectorAll<HTMLElement>('.lanes')) {
     enableLanes(element);
   }
-  addEventListener('resize', () => show(currentSelection()));
   onSelect(show);
+  onZoom(drawAxis);
+}
+
+/** Calls `listener` now, and whenever the visible range or the window's width changes. */
+export function onZoom(listener: (range: Range) => void): void {
+  let drawn = '';
+  const update = (): void => {
+    const view = `${visibleRange()} ${innerWidth}`;
+    if (view !== drawn) {
+      drawn = view;
+      listener(visibleRange());
+    }
+  };
+  addEventListener('resize', update);
+  onSelect(update);
 }
 
 /** The selected range, kept within the run, because a URL may contain anything. */
@@ -125,34 +134,15 @@ function enableLanes(element: HTMLElement): void {
 
 function show({ at, item }: Selection): void {
   const [from, to] = visibleRange();
-  zoomCharts([from, to]);
-
-  // The lanes are zoomed by scaling and shifting their inner SVG elements.
-  setAll('svg.zoom', { width: `${(100 * data.end) / (to - from)}%`, x: `${(-100 * from) / (to - from)}%` });
   // Without a selected time, the cursor is moved out of sight.
-  const cursorX = `${(100 * (at ?? -data.end)) / data.end}%`;
+  const cursorX = `${at === null ? -100 : (100 * (at - from)) / (to - from)}%`;
   setAll('line.cursor', { x1: cursorX, x2: cursorX });
-  drawLabels([from, to]);
-  drawAxis([from, to]);
 
   const description = describeCursor(at, item);
   setAll('#overview', { 'aria-valuenow': String(at ?? 0), 'aria-valuetext': description });
   byId('shown').textContent = description;
   const itemOption = [...menu.options].find(({ value }) => value.endsWith(`&item=${item}`));
   menu.value = itemOption?.value ?? '';
-}
-
-function zoomCharts([from, to]: Range): void {
-  for (const chart of Object.values(charts)) {
-    const axis = chart.options.scales?.['x'] ?? {};
-    const isSameRange = axis.min === from && axis.max === to;
-    Object.assign(axis, { min: from, max: to });
-    if (isSameRange) {
-      chart.draw();
-    } else {
-      chart.update('none');
-    }
-  }
 }
 
 function describeCursor(at: number | null, item: string | null): string {
@@ -178,31 +168,7 @@ function setAll(selector: string, attributes: Readonly<Record<string, string>>):
   }
 }
 
-/** The estimated width of a character in a bar's label. */
-const charWidthPx = 6.4;
-const labelPaddingPx = 8;
-const tickSpacingPx = 50;
-
-/**
- * Keeps the label of each timeline bar within the part of the bar that is visible at the current
- * zoom. Labels that do not fit are shortened or hidden.
- */
-function drawLabels([from, to]: Range): void {
-  // `at` and `share` are the start and the width of a label's bar, as percentages of the run.
-  const runWidthPx = (axis.clientWidth * data.end) / (to - from);
-  for (const label of document.querySelectorAll<SVGTextElement>('svg text[data-share]')) {
-    const { at, share, long = '', short = '' } = label.dataset;
-    const begin = Math.max(Number(at) / 100, from / data.end);
-    const end = Math.min((Number(at) + Number(share)) / 100, to / data.end);
-    const availableWidth = (end - begin) * runWidthPx - labelPaddingPx;
-    const text = [long, short].find(({ length }) => length * charWidthPx <= availableWidth);
-    label.setAttribute('x', `${begin * 100}%`);
-    label.classList.toggle('hidden', text === undefined);
-    if (text !== undefined) {
-      label.textContent = text;
-    }
-  }
-}
+const tickSpacingPx = 56;
 
 function drawAxis([from, to]: Range): void {
   const ticks = linearTicks(from, to, axis.clientWidth / tickSpacingPx);

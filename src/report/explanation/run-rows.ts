@@ -2,11 +2,11 @@
 // limited separately: *routine* rows are ordinary traffic, such as heartbeats, and all others are
 // *important*.
 
-import { gzipSync } from 'node:zlib';
 import { eventsOf } from '../../history/events.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
 import type { RunData } from '../input.ts';
+import { pack } from '../pack.ts';
 import { distanceFrom } from '../rows/embed.ts';
 import { isRoutine, type RunRows } from './diagram-data.ts';
 import { requestRow, responseRow } from './operations.ts';
@@ -130,5 +130,5 @@ class NearestRows {
  */
 export function packRows(rows: readonly DiagramRow[]): string {
   const shown = rows.map(({ isCited, write, ...row }) => row);
-  return gzipSync(JSON.stringify(shown), { level: 4 }).toString('base64');
+  return pack(shown);
 }

@@ -1,9 +1,10 @@
 import { plural } from '../../base/format.ts';
 import type { Incident } from '../../checker/incidents.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
-import { type Content, type Html, html, scriptJson } from '../html.ts';
+import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
-import { hasRoles, nodeLanes, traceNotes } from '../timeline/lanes.ts';
+import { pack } from '../pack.ts';
+import { hasRoles, type Lanes, nodeLanes, traceNotes } from '../timeline/lanes.ts';
 import { networkData } from '../timeline/network-data.ts';
 import { momentLink, type Timeline } from '../timeline/timeline.ts';
 import { findTwoLeaders } from '../timeline/two-leaders.ts';
@@ -32,9 +33,9 @@ export function nodesSection(input: ReportInput, timeline: Timeline, incidents: 
     input.results.valid === true && first !== undefined && html` data-moment="${momentLink(first.fromNs)}"`;
 
   const lanes = nodeLanes(input, timeline);
-  return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes}
-<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div><div id="network"></div>${hatchPattern}
-<script type="application/json" id="network-data">${scriptJson(networkData(input, timeline, incidents))}</script></section>`;
+  return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes.markup}
+<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div>
+<div id="network" data-packed="${pack(networkData(input, timeline, incidents))}"></div>${hatchPattern}</section>`;
 }
 
 /** The hatch pattern for periods in which a node was unresponsive. */
@@ -47,7 +48,7 @@ const symbolLabels = {
   'role candidate': 'candidate',
   'role pre-candidate': 'pre-candidate',
   'role follower': 'follower',
-  'role mixed': 'role changes too fast to draw',
+  'role mixed': 'several roles: zoom in',
   silent: 'unresponsive',
   'mark snapshot': 'snapshot taken',
   'mark installed': 'snapshot installed',
@@ -56,11 +57,11 @@ const symbolLabels = {
 };
 
 /** Explains only the symbols that the lanes have. */
-function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Html): Html {
+function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Lanes): Html {
   // Without traces, roles come from status requests, which cannot tell a follower from a candidate.
   const isTraced = [...traces.values()].some(({ lines }) => lines > 0);
   const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role follower': 'not leader' };
-  const symbols = Object.entries(labels).filter(([classes]) => lanes.text.includes(`class="${classes}"`));
+  const symbols = Object.entries(labels).filter(([classes]) => lanes.styles.includes(classes));
   const kinds = new Map(bands.map(({ fault, colour }) => [fault.nemesis, [`hit c${colour}`, fault.nemesis] as const]));
   const heading = isTraced ? 'Roles, numbered by term:' : 'Reported roles:';
   return html`${legendList(heading, symbols)}${legendList('Shading on the affected nodes:', [...kinds.values()])}`;

@@ -1,9 +1,10 @@
-// Reduces a node's trace to a bounded number of periods and marks for its lane.
+// Reduces a node's trace to the periods and marks of its lane.
 //
 // A trace's times come from the node's own clock. In all functions here, adding `offsetNs` converts
 // a time in the trace to a time since the start of the run, and `endNs` is the end of the time
 // axis.
 
+import { binarySearch } from '../../base/binary-search.ts';
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
 /**
@@ -11,13 +12,8 @@ import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.t
  * start of the run.
  */
 export interface RoleSegment extends TimeRange {
-  readonly role: RoleChange['role'] | 'mixed';
+  readonly role: RoleChange['role'];
   readonly term: number | null;
-  /**
-   * The number of role or term changes that this period represents. It is 1, except in a `mixed`
-   * period, which merges several periods that are too short to draw separately.
-   */
-  readonly changes: number;
 }
 
 export interface TimeRange {
@@ -30,31 +26,10 @@ export interface CommitStep {
   readonly commitIndex: number;
 }
 
-/**
- * An event on a node's lane, or several events of the same kind that are too close together to tell
- * apart.
- */
-export interface LaneMark {
-  readonly kind: Milestone['kind'];
-  readonly atNs: number;
-  /** A description of the last event that this mark represents. */
-  readonly description: string;
-  readonly count: number;
-}
-
-/**
- * The shortest period that is drawn separately, as a fraction of the time axis. Shorter periods are
- * merged into one `mixed` period.
- */
-const minSegmentFraction = 1 / 800;
-/**
- * The length at which a `mixed` period (a series of merged short periods) stops growing and a new
- * one begins, as a fraction of the time axis. One long bar would hide when the role changes
- * happened.
- */
-const maxMixedFraction = 1 / 60;
-/** The number of intervals into which the run is divided for commit indexes and marks. */
-const sliceCount = 400;
+/** The number of intervals into which the run is divided for commit indexes. */
+const sliceCount = 30_000;
+/** A membership change this close to an installed snapshot is part of it. */
+const sameStepNs = 50e6;
 
 /**
  * Splits a node's trace into periods with a constant role. The last period ends when the run or the
@@ -71,7 +46,7 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
       continue;
     }
 
-    const segment = { role: change.role, term: change.term, fromNs, toNs, changes: 1 };
+    const segment = { role: change.role, term: change.term, fromNs, toNs };
     const last = segments.at(-1);
     const isContinuation =
       last !== undefined && last.role === segment.role && last.term === segment.term && last.toNs === fromNs;
@@ -81,28 +56,16 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
       segments.push(segment);
     }
   }
-  return mergeShort(segments, endNs);
+  return segments;
 }
 
-/** Merges short periods. This bounds the page size even if a node changed roles very often. */
-function mergeShort(segments: readonly RoleSegment[], endNs: number): RoleSegment[] {
-  const canGrow = (segment: RoleSegment): boolean =>
-    durationNs(segment) < endNs * (segment.role === 'mixed' ? maxMixedFraction : minSegmentFraction);
-  const merged: RoleSegment[] = [];
-  for (const segment of segments) {
-    const last = merged.at(-1);
-    if (last !== undefined && durationNs(segment) < endNs * minSegmentFraction && canGrow(last)) {
-      const changes = last.changes + segment.changes;
-      merged[merged.length - 1] = { ...segment, role: 'mixed', fromNs: last.fromNs, changes };
-    } else {
-      merged.push(segment);
-    }
-  }
-  return merged;
-}
-
-function durationNs(segment: RoleSegment): number {
-  return segment.toNs - segment.fromNs;
+/** Returns those of the sorted, disjoint `ranges` that overlap a period. */
+export function overlapping(ranges: readonly TimeRange[], { fromNs, toNs }: TimeRange): TimeRange[] {
+  const first = binarySearch(0, ranges.length, (at) => ranges[at]!.toNs > fromNs);
+  return ranges.slice(
+    first,
+    binarySearch(first, ranges.length, (at) => ranges[at]!.fromNs >= toNs),
+  );
 }
 
 /**
@@ -123,13 +86,10 @@ export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number)
   }
   return ranges
     .map(({ fromNs, toNs }) => ({ fromNs: Math.max(0, fromNs), toNs: Math.min(endNs, toNs) }))
-    .filter(({ fromNs, toNs }) => toNs - fromNs >= endNs * minSegmentFraction);
+    .filter(({ fromNs, toNs }) => toNs > fromNs);
 }
 
-/**
- * Returns the commit index over time. The run is divided into 400 intervals, and only the last
- * value in each interval is kept.
- */
+/** Returns the commit index over time: the last value in each of `sliceCount` intervals. */
 export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): CommitStep[] {
   const steps: CommitStep[] = [];
   let slice = -1;
@@ -145,24 +105,16 @@ export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): 
   return steps;
 }
 
-/**
- * Returns the snapshot and membership change marks for a node's lane. The run is divided into 400
- * intervals, each with at most one mark of each kind.
- */
-export function laneMarks(trace: NodeTrace, offsetNs: number, endNs: number): LaneMark[] {
-  const marks = new Map<string, LaneMark>();
-  for (const { time, kind, detail: description } of trace.milestones) {
-    const atNs = time + offsetNs;
-    if (atNs < 0 || atNs > endNs) {
-      continue;
-    }
-    const slice = `${kind} ${Math.floor((atNs / endNs) * sliceCount)}`;
-    marks.set(slice, { kind, atNs, description, count: (marks.get(slice)?.count ?? 0) + 1 });
-  }
-
-  // Drop a membership mark that coincides with an installed snapshot. A snapshot always sets the
-  // members, even if they have not changed.
-  const isImplied = (key: string): boolean =>
-    key.startsWith('members') && marks.has(key.replace('members', 'installed'));
-  return [...marks].filter(([key]) => !isImplied(key)).map(([, mark]) => mark);
+/** Returns a node's snapshots and membership changes, with times since the start of the run. */
+export function laneMarks({ milestones }: NodeTrace, offsetNs: number, endNs: number): Milestone[] {
+  // An installed snapshot always sets the members, even if they have not changed.
+  const isImplied = ({ kind, time }: Milestone, at: number): boolean =>
+    kind === 'members' &&
+    [milestones[at - 1], milestones[at + 1]].some(
+      (other) => other?.kind === 'installed' && Math.abs(other.time - time) < sameStepNs,
+    );
+  return milestones
+    .filter((milestone, at) => !isImplied(milestone, at))
+    .map((milestone) => ({ ...milestone, time: milestone.time + offsetNs }))
+    .filter(({ time }) => time >= 0 && time <= endNs);
 }

@@ -8,23 +8,23 @@ import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
-import type { NodeTrace } from '../../system/node-trace.ts';
-import { formatTime } from '../format.ts';
-import { type Content, type Html, html } from '../html.ts';
+import type { Milestone, NodeTrace } from '../../system/node-trace.ts';
+import { type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
-import { cursorLayer, label, percent, span, zoomable } from './axis.ts';
+import { type Bar, encodePoints, type LaneData, type Track } from '../page-data.ts';
+import { bar, cursorLayer, faultBar, lanePlot } from './axis.ts';
 import { affectedNodes } from './fault-reach.ts';
 import {
-  type CommitStep,
   commitSteps,
-  type LaneMark,
   laneMarks,
+  overlapping,
   type RoleSegment,
   roleSegments,
   silentPeriods,
   type TimeRange,
 } from './lane-segments.ts';
 import type { FaultSpan, Timeline } from './timeline.ts';
+import { visibleBars } from './zoom.ts';
 
 const roleHeight = 18;
 const commitHeight = 18;
@@ -34,6 +34,12 @@ const laneHeight = roleHeight + commitHeight + 4;
  */
 const flushDelayNs = 0.5e9;
 
+/** The markup of lanes, and the CSS classes of the symbols that the page will draw in them. */
+export interface Lanes {
+  readonly markup: Html;
+  readonly styles: readonly string[];
+}
+
 export function hasRoles({ traces }: ReportInput): boolean {
   return [...traces.values()].some(({ roles }) => roles.length > 0);
 }
@@ -42,7 +48,7 @@ export function hasRoles({ traces }: ReportInput): boolean {
  * Draws one lane per node, with the node's role and term on top. Below are its commit index, and
  * the faults that affected it.
  */
-export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
+export function nodeLanes(input: ReportInput, timeline: Timeline): Lanes {
   const { options } = input.test;
   const maxCommit = [...input.traces.values()]
     .flatMap(({ commits }) => commits)
@@ -52,27 +58,27 @@ export function nodeLanes(input: ReportInput, timeline: Timeline): Html {
     const own = { ...timeline, bands: timeline.bands.filter((_, index) => affected[index]!.has(node)) };
     return hasRoles(input) && options.nodes.includes(node) ? lane(node, input, own, maxCommit) : faultLane(node, own);
   });
-  return html`<div class="lanes" id="lanes">
-${lanes}
-${cursorLayer}
-</div>`;
+  return {
+    markup: html`<div class="lanes" id="lanes">${lanes.map(({ markup }) => markup)}${cursorLayer}</div>`,
+    styles: lanes.flatMap(({ styles }) => styles),
+  };
 }
 
 /** Draws a lane with only faults, for a dependency or for a node of a system without roles. */
-function faultLane(node: string, { bands, endNs }: Timeline): Html {
+function faultLane(node: string, { bands }: Timeline): Lanes {
   const description = `${node}: ${countFaultsAndActions(bands.map(({ fault }) => fault))}`;
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b></div>
-<svg class="plot" height="${laneHeight - roleHeight}" role="img" aria-label="${description}">
-${zoomable(bands.map((band) => faultBar(band, 0, endNs)))}</svg></div>`;
+  const plot = lanePlot(laneHeight - roleHeight, html`role="img" aria-label="${description}"`, {
+    tracks: [faultTrack(bands, 0)],
+  });
+  return { markup: html`<div class="lane"><div class="lane-name"><b>${node}</b></div>${plot}</div>`, styles: [] };
 }
 
-function faultBar({ id, fault, colour, fromNs, toNs }: FaultSpan, y: number, endNs: number): Html {
-  const shape = html`${span(fromNs, toNs, endNs)} y="${y + 1}" height="${commitHeight + 2}"`;
-  const title = `${id} ${fault.nemesis} ${fault.description}`;
-  return html`<rect class="hit c${colour}${!fault.effective && ' idle'}" ${shape}><title>${title}</title></rect>`;
+function faultTrack(bands: readonly FaultSpan[], y: number): Track {
+  const bars = bands.map((band) => faultBar(band, 'hit'));
+  return { y: y + 1, height: commitHeight + 2, noun: 'faults', mixedStyle: 'hit mixed', bars };
 }
 
-function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxCommit: number): Html {
+function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxCommit: number): Lanes {
   const trace = input.traces.get(node);
   const offsetNs = ownValue(input.test.traceOffsetsNs, node);
   if (trace === undefined) {
@@ -92,17 +98,36 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const silentRanges = silentPeriods(trace, offsetNs, endNs).filter(
     ({ fromNs }) => fromNs < lastClientNs - flushDelayNs,
   );
-  const faultBars = bands.map((band) => faultBar(band, roleHeight, endNs));
-  const roleBars = segments.map((segment) => roleBar(node, segment, endNs));
-  const silentBars = silentRanges.map((range) => silentBar(node, range, endNs));
-  const termLabels = segments.map((segment) => termLabel(segment, silentRanges, endNs));
-  const marks = laneMarks(trace, offsetNs, endNs).map((mark) => drawMark(node, mark, endNs));
-  const commits = commitLine(commitSteps(trace, offsetNs, endNs), endNs, maxCommit);
-  const description = describeLane(node, trace, segments);
+  const roleBars = segments.map((segment) => roleBar(node, segment, silentRanges));
+  const silentBars = silentRanges.map((range) =>
+    bar(range, 'silent', `${node} unresponsive for ${formatDuration(range.toNs - range.fromNs)}`),
+  );
+  const marks = laneMarks(trace, offsetNs, endNs).map(({ kind, time, detail }) =>
+    bar({ fromNs: time, toNs: time }, `mark ${kind}`, `${node}: ${markPrefixes[kind]} ${detail}`),
+  );
+  const steps = commitSteps(trace, offsetNs, endNs);
+  const roles = { y: 0, height: roleHeight, noun: 'changes of role or term', mixedStyle: 'role mixed', bars: roleBars };
+  const data: LaneData = {
+    tracks: [
+      faultTrack(bands, roleHeight),
+      roles,
+      { y: 0, height: roleHeight, noun: 'unresponsive periods', bars: silentBars },
+      { y: roleHeight - 2, height: 3, noun: 'snapshots or membership changes', bars: marks },
+    ],
+    commits: encodePoints(
+      steps.map(({ atNs }) => atNs),
+      steps.map(({ commitIndex }) => commitIndex),
+      1e6,
+    ),
+  };
 
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b>${commitLabel(trace, input.results.valid === true ? 0 : maxCommit)}</div>
-<svg class="plot" height="${laneHeight}" role="img" aria-label="${description}">
-${zoomable([faultBars, roleBars, silentBars, termLabels, marks, commits])}</svg></div>`;
+  const plot = lanePlot(laneHeight, html`role="img" aria-label="${describeLane(node, trace, segments)}"`, data);
+  const name = html`<b>${node}</b>${commitLabel(trace, input.results.valid === true ? 0 : maxCommit)}`;
+  const styles = [roleBars, visibleBars(roles, [0, endNs / 1e9]), silentBars, marks].flat().map(({ style }) => style);
+  return {
+    markup: html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`,
+    styles: [...new Set(styles), ...(steps.length > 0 ? ['commit'] : [])],
+  };
 }
 
 /** A node that reaches less than this share of the highest commit index counts as lagging. */
@@ -122,8 +147,9 @@ function commitLabel({ commits }: NodeTrace, expected: number): Html | null {
   return html`<span${lagging} title="highest commit index seen">${formatCount(index)}</span>`;
 }
 
-function emptyLane(node: string, reason: string): Html {
-  return html`<div class="lane"><div class="lane-name"><b>${node}</b></div><p class="lane-empty">${reason}</p></div>`;
+function emptyLane(node: string, reason: string): Lanes {
+  const markup = html`<div class="lane"><div class="lane-name"><b>${node}</b></div><p class="lane-empty">${reason}</p></div>`;
+  return { markup, styles: [] };
 }
 
 function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSegment[]): string {
@@ -133,83 +159,22 @@ function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSeg
   return `${node}: ${leadership}${boots}`;
 }
 
-function roleBar(node: string, segment: RoleSegment, endNs: number): Html {
-  const { role, fromNs, toNs } = segment;
-  const title = `${node} ${describeRole(segment)}: ${formatTime(fromNs)} to ${formatTime(toNs)}`;
-  return html`<rect class="role ${role}" ${span(fromNs, toNs, endNs)} y="0" height="${roleHeight}"><title>${title}</title></rect>
-`;
-}
-
-function silentBar(node: string, { fromNs, toNs }: TimeRange, endNs: number): Html {
-  const title = `${node}: unresponsive for ${formatDuration(toNs - fromNs)}`;
-  return html`<rect class="silent" ${span(fromNs, toNs, endNs)} y="0" height="${roleHeight}"><title>${title}</title></rect>`;
-}
-
-/**
- * Labels a role bar with the node's term. If the node was silent for part of that time, that part
- * of the bar is hatched. The label must fit before the hatched part, because text is illegible on
- * the hatching.
- */
-function termLabel(segment: RoleSegment, silentRanges: readonly TimeRange[], endNs: number): Content {
-  const { role, term, fromNs, toNs } = segment;
-  if (role === 'mixed' || term === null) {
-    return null;
+function roleBar(node: string, segment: RoleSegment, silentRanges: readonly TimeRange[]): Bar {
+  const { role, term } = segment;
+  if (term === null) {
+    return bar(segment, `role ${role}`, `${node} ${role}`);
   }
-  const silentRange = silentRanges.find((range) => range.toNs > fromNs && range.fromNs < toNs);
-  const until = silentRange === undefined ? toNs : silentRange.fromNs;
-  if (until <= fromNs) {
-    return null;
-  }
-  return label({ long: `term ${term}`, short: String(term), y: 13, style: role }, { fromNs, toNs: until }, endNs);
+  // The label must end before the node falls silent, because text is illegible on the hatching.
+  const [silence] = overlapping(silentRanges, segment);
+  const label = { labels: [`term ${term}`, String(term)], labelTo: silence && silence.fromNs / 1e9 };
+  return { ...bar(segment, `role ${role}`, `${node} ${role}, term ${term}`), ...label };
 }
 
-function drawMark(node: string, { kind, atNs, description, count }: LaneMark, endNs: number): Html {
-  const x = percent(atNs, endNs);
-  const last = count > 1 ? `, the last of ${count} in quick succession` : '';
-  const title = `${node}, ${formatTime(atNs)}: ${markPrefixes[kind]} ${description}${last}`;
-  const ends = html`x1="${x}%" x2="${x}%" y1="${roleHeight - 3}" y2="${roleHeight + 2}"`;
-  return html`<line class="mark ${kind}" ${ends}><title>${title}</title></line>
-`;
-}
-
-const markPrefixes: Readonly<Record<LaneMark['kind'], string>> = {
+const markPrefixes: Readonly<Record<Milestone['kind'], string>> = {
   snapshot: 'a snapshot was taken up to index',
   installed: 'a snapshot from the leader was installed up to index',
   members: 'the members are',
 };
-
-function describeRole({ role, term, changes }: RoleSegment): string {
-  if (role === 'mixed') {
-    const lastTerm = term === null ? '' : `, up to term ${term}`;
-    return `${plural(changes, 'change')} of role or term${lastTerm}`;
-  }
-  return term === null ? role : `${role}, term ${term}`;
-}
-
-/**
- * Draws a node's commit index as a line, using the same scale for all nodes. This makes a
- * partitioned node easy to spot: its line stays flat, then jumps when the node catches up.
- */
-function commitLine(steps: readonly CommitStep[], endNs: number, maxCommit: number): Content {
-  if (steps.length === 0 || maxCommit === 0) {
-    return null;
-  }
-
-  // The line is a staircase in a box of 1000 by 100 units, with the highest index at the top.
-  const height = (index: number): string => String(Math.round((1 - index / maxCommit) * 1000) / 10);
-  let points = '';
-  let previousY = height(0);
-  for (const { atNs, commitIndex } of steps) {
-    const x = Math.round((atNs / endNs) * 10_000) / 10;
-    points += `${x},${previousY} `;
-    previousY = height(commitIndex);
-    points += `${x},${previousY} `;
-  }
-
-  const y = roleHeight + 3;
-  const line = html`<polyline class="commit" points="${points}1000,${previousY}"/>`;
-  return html`<svg y="${y}" width="100%" height="${commitHeight}" viewBox="0 -3 1000 106" preserveAspectRatio="none">${line}</svg>`;
-}
 
 /** Returns warnings about damaged or oversized traces, which leave gaps in their nodes' lanes. */
 export function traceNotes(input: ReportInput): string[] {

@@ -6,9 +6,9 @@ import { formatDuration, truncateText } from '../../base/format.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeOutage } from '../../checker/health/outages.ts';
 import type { Outage } from '../../checker/verdict.ts';
-import { faultPeriod } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';
-import { cursorLayer, label, percent, span, zoomable } from './axis.ts';
+import type { Bar, Track } from '../page-data.ts';
+import { bar, cursorLayer, faultBar, lanePlot } from './axis.ts';
 import { anomalyLink, type FaultSpan, faultLink, type Timeline } from './timeline.ts';
 
 const rowHeight = 17;
@@ -17,6 +17,8 @@ const rowHeight = 17;
  * window.
  */
 const maxFullRows = 3;
+/** Nobody would search a longer menu. The other faults can be clicked on the timeline. */
+const maxMenuFaults = 200;
 
 /**
  * Renders the timeline of anomalies, faults and outages, which sticks to the top of the window. The
@@ -28,16 +30,25 @@ export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   const rows = bands.reduce((count, { row }) => Math.max(count, row + 1), 0);
   const faultHeight = rowHeight * Math.min(1, maxFullRows / rows);
 
-  // Each anomaly is a tick mark. There may be a thousand, so they share one SVG path.
-  const lines = ticks.map(({ atNs }) => `M${percent(atNs, endNs)} 0v1`).join('');
-  const anomalies = html`<svg viewBox="0 0 100 1" preserveAspectRatio="none"><path class="ticks" d="${lines}"/></svg>`;
-  const faultBars = bands.map((band) => faultBar(band, faultHeight, timeline));
-  const outageBars = outages.map((outage) => outageBar(outage, endNs));
+  const tickBars = ticks.map(({ atNs, kind }) => bar({ fromNs: atNs, toNs: atNs }, 'tick', kind));
+  const faultTracks = Array.from({ length: rows }, (_, row) => {
+    return {
+      y: row * faultHeight + 1,
+      height: faultHeight * 0.88,
+      noun: 'faults',
+      mixedStyle: 'fault mixed',
+      bars: [] as Bar[],
+    };
+  });
+  for (const band of bands) {
+    faultTracks[band.row]!.bars.push(linkedFaultBar(band, faultHeight, endNs));
+  }
+  const track = (noun: string, bars: readonly Bar[]): Track[] => [{ y: 1, height: rowHeight - 2, noun, bars }];
 
-  const anomalyLane = ticks.length > 0 ? lane('anomalies', rowHeight, anomalies) : null;
-  const faultLane = rows > 0 ? lane('faults', rows * faultHeight, faultBars) : null;
-  const outageLane = outages.length > 0 ? lane('outages', rowHeight, outageBars) : null;
-  const emptyLane = ticks.length + rows + outages.length === 0 ? lane('no faults', rowHeight, null) : null;
+  const anomalyLane = ticks.length > 0 ? lane('anomalies', rowHeight, track('marks', tickBars)) : null;
+  const faultLane = rows > 0 ? lane('faults', rows * faultHeight, faultTracks) : null;
+  const outageLane = outages.length > 0 ? lane('outages', rowHeight, track('outages', outages.map(outageBar))) : null;
+  const emptyLane = ticks.length + rows + outages.length === 0 ? lane('no faults', rowHeight, []) : null;
   const sliderValues = html`aria-valuemin="0" aria-valuemax="${endNs / 1e9}" aria-valuenow="0"`;
 
   return html`<section id="timeline" aria-label="Timeline"${isUnitless === true && html` data-unitless`}>${toolbar(timeline)}
@@ -51,35 +62,23 @@ ${cursorLayer}
 </div></section>`;
 }
 
-function lane(name: string, height: number, content: Content): Html {
-  const plot = html`<svg class="plot" data-lane="${name}" height="${height}">${zoomable(content)}</svg>`;
+function lane(name: string, height: number, tracks: readonly Track[]): Html {
+  const plot = lanePlot(height, html`data-lane="${name}"`, { tracks });
   return html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`;
 }
 
-function faultBar(band: FaultSpan, height: number, { endNs, isUnitless }: Timeline): Html {
-  const { fault, id, fromNs, toNs, row, colour } = band;
-  const period = isUnitless ? `from time ${fromNs / 1e9}` : faultPeriod(fault);
-  const title = `${id} ${fault.nemesis} ${fault.description}: ${period}, ${describeEffect(fault)}`;
+function linkedFaultBar(band: FaultSpan, height: number, endNs: number): Bar {
+  const { fault, id } = band;
+  const plain = faultBar(band, 'fault');
+  const title = `${plain.title}, ${describeEffect(fault)}${fault.endTime === undefined ? ', never healed' : ''}`;
   // A row that has been made thinner has no room for a label.
-  const caption =
-    height === rowHeight
-      ? label({ long: `${id} ${fault.nemesis}`, short: id, y: row * height + 13 }, band, endNs)
-      : null;
-  const classes = fault.effective ? `fault c${colour}` : `fault idle c${colour}`;
-  const link = faultLink(band, endNs);
-  const shape = html`${span(fromNs, toNs, endNs)} y="${row * height + 1}" height="${height * 0.88}" rx="2"`;
-  return html`<rect class="${classes}" data-link="${link}" ${shape}><title>${title}</title></rect>
-${caption}`;
+  const labels = height === rowHeight ? [`${id} ${fault.nemesis}`, id] : [];
+  return { ...plain, title, labels, link: faultLink(band, endNs) };
 }
 
-function outageBar(outage: Outage, endNs: number): Html {
-  const { fromNs, toNs } = outage;
-  const duration = formatDuration(toNs - fromNs);
+function outageBar(outage: Outage): Bar {
   const title = describeOutage(outage);
-  const shape = html`${span(fromNs, toNs, endNs)} y="1" height="${rowHeight - 2}" rx="2"`;
-  const caption = label({ long: title, short: duration, y: 13 }, outage, endNs);
-  return html`<rect class="outage" ${shape}><title>${title}</title></rect>
-${caption}`;
+  return { ...bar(outage, 'outage', title), labels: [title, formatDuration(outage.toNs - outage.fromNs)] };
 }
 
 const stepButtons = [
@@ -96,11 +95,12 @@ const zoomButtons = [
 /** The controls of the time cursor. browser/report/view.ts acts on their `data-` attributes. */
 function toolbar({ endNs, marks, bands, ticks }: Timeline): Html {
   const anomalies = marks.map((mark) => option(`${mark.id} ${mark.anomaly.kind}`, anomalyLink(mark, endNs)));
-  const faults = bands.map((band) =>
-    option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultLink(band, endNs)),
-  );
+  const faults = bands
+    .slice(0, maxMenuFaults)
+    .map((band) => option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultLink(band, endNs)));
 
-  const choices = html`<option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group('Faults', faults)}`;
+  const heading = bands.length > maxMenuFaults ? `The first ${maxMenuFaults} faults` : 'Faults';
+  const choices = html`<option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group(heading, faults)}`;
   const steps = ticks.length > 1 ? stepButtons : null;
   return html`<div class="toolbar"><select id="view" aria-label="Go to an anomaly or a fault">${choices}</select>
 ${steps}

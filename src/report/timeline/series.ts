@@ -1,33 +1,20 @@
-// Computes the data of the throughput and latency charts. A slice is one of the equal intervals
-// into which the run is divided. It lasts `timeline.bucketNs`, except when points are sampled. A
-// `pair` is an invocation with its completion, and its outcome is `open` if it never completed.
+// Collects the data of the charts. Every completed operation is embedded, in about three bytes, so
+// that the page can zoom in anywhere (zoom.ts). A `pair` is an invocation with its completion.
 
 import { truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { quantile } from '../../base/quantile.ts';
-import { indicesOf, nodeOf } from '../../history/operation.ts';
+import { eventsOf } from '../../history/events.ts';
+import { indicesOf, nodeOf, type Operation } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
-import type { LatencyPoint, LatencyPoints, LatencySeries, Throughput } from '../page-data.ts';
+import { type ChartData, encodePoints, type OperationSeries, outcomes } from '../page-data.ts';
 import { describeOperation } from '../sections/cited-operations.ts';
-import type { Timeline } from './timeline.ts';
 
-/**
- * Operations to plot as points. `plotted` is the number of points, and `total` is the number of
- * operations before sampling.
- */
-export interface Scatter {
-  readonly points: LatencyPoints;
-  readonly plotted: number;
-  readonly total: number;
-}
-
-/**
- * The maximum number of points in a chart. Additional points would be indistinguishable and would
- * bloat the page.
- */
-const maxPoints = 3500;
-/** The number of slices from which the points of the latency chart are sampled. */
-const scatterSlices = 300;
+/** The charts have this many shapes. If there are more names, the rarest share the last shape. */
+const maxNames = 5;
+/** Only this many of the slowest operations are described, besides those that anomalies cite. */
+const maxDetails = 10_000;
+/** With more operations, times are rounded to 1 ms instead of 0.01 ms. */
+const maxPrecise = 50_000;
 
 export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: OperationOutcome): Float64Array {
   const latencies: number[] = [];
@@ -39,114 +26,74 @@ export function sortedLatencies(pairs: Iterable<ClientOperation>, outcome: Opera
   return Float64Array.from(latencies).sort();
 }
 
-/**
- * Completed operations per second. Operations are counted when they complete, not when they start.
- */
-export function throughput(pairs: readonly ClientOperation[], timeline: Timeline): Throughput {
-  const slices = Math.round(timeline.endNs / timeline.bucketNs);
-  const perSecond = 1e9 / timeline.bucketNs;
-  const zeros = () => new Array<number>(slices).fill(0);
-  const counts = { ok: zeros(), fail: zeros(), info: zeros() };
-  for (const { outcome, completion } of pairs) {
-    if (outcome === 'open' || completion?.time === undefined) {
-      continue;
+/** Splits the operations by name and outcome. `cited` has indices of the history. */
+export function operationSeries(pairs: readonly ClientOperation[], cited: ReadonlySet<number>): OperationSeries[] {
+  const timed = pairs.filter(({ latencyNs }) => latencyNs !== null);
+  const stepNs = timed.length > maxPrecise ? 1e6 : 1e4;
+  const slowNs = new Float64Array(timed.map(({ latencyNs }) => latencyNs!)).sort().at(-maxDetails - 1) ?? -1;
+
+  const seriesOf = (members: ClientOperation[]): Pick<OperationSeries, 'points' | 'details' | 'cited'> => {
+    members.sort((a, b) => a.invocation.time! - b.invocation.time!);
+    const details: Record<number, OperationSeries['details'][number]> = {};
+    const citedPositions: number[] = [];
+    for (const [at, pair] of members.entries()) {
+      const isCited = cited.size > 0 && indicesOf(pair).some((index) => cited.has(index));
+      if (isCited) {
+        citedPositions.push(at);
+      }
+      if (isCited || pair.latencyNs! > slowNs) {
+        const node = nodeOf(pair);
+        const description = `${truncateText(describeOperation(pair), 44)}${node === undefined ? '' : ` on ${node}`}`;
+        details[at] = [pair.invocation.index, description];
+      }
     }
-    const slice = sliceIndex(completion.time, slices, timeline.endNs);
-    counts[outcome][slice] = (counts[outcome][slice] ?? 0) + 1;
-  }
-
-  const rates = (bucketCounts: readonly number[]): number[] => bucketCounts.map((count) => rounded(count * perSecond));
-  return { ok: rates(counts.ok), fail: rates(counts.fail), info: rates(counts.info) };
-}
-
-/** Computes latency quantiles for successful operations, grouped by start time. */
-export function latencyQuantiles(pairs: readonly ClientOperation[], timeline: Timeline): LatencySeries {
-  const slices = Math.round(timeline.endNs / timeline.bucketNs);
-  const bySlice: ClientOperation[][] = Array.from({ length: slices }, () => []);
-  for (const pair of pairs) {
-    const { time } = pair.invocation;
-    if (time !== undefined) {
-      bySlice[sliceIndex(time, slices, timeline.endNs)]?.push(pair);
-    }
-  }
-
-  const sorted = bySlice.map((inSlice) => sortedLatencies(inSlice, 'ok'));
-  const seriesFor = (q: number): (number | null)[] => {
-    return sorted.map((latencies) => {
-      const ns = quantile(latencies, q);
-      return ns === null ? null : milliseconds(ns);
-    });
+    const timesNs = members.map(({ invocation }) => invocation.time!);
+    const latenciesMs = members.map(({ latencyNs }) => milliseconds(latencyNs!, stepNs));
+    return { points: encodePoints(timesNs, latenciesMs, stepNs), details, cited: citedPositions };
   };
-  return { p50: seriesFor(0.5), p95: seriesFor(0.95), p99: seriesFor(0.99), max: seriesFor(1) };
+
+  return groupByName(timed).flatMap(([name, group], rank) =>
+    outcomes.flatMap((outcome) => {
+      const members = group.filter((pair) => pair.outcome === outcome);
+      return members.length === 0 ? [] : { name: truncateText(name, 30), rank, outcome, ...seriesOf(members) };
+    }),
+  );
+}
+
+function groupByName(pairs: readonly ClientOperation[]): [string, ClientOperation[]][] {
+  const byName = new Map<string, ClientOperation[]>();
+  for (const pair of pairs) {
+    addToList(byName, pair.invocation.f, pair);
+  }
+  const groups = [...byName].sort(([, a], [, b]) => b.length - a.length);
+  if (groups.length > maxNames) {
+    const rare = groups.splice(maxNames - 1);
+    groups.push([`${rare.length} others`, rare.flatMap(([, group]) => group)]);
+  }
+  return groups;
 }
 
 /**
- * Returns one point per operation for the latency chart, or a sample if there are too many.
- *
- * To sample, operations are grouped by time interval and outcome. Each group is sorted by latency,
- * and every nth operation is kept, starting with the slowest. Operations whose history index is in
- * `cited` are always kept, because the report refers to them.
+ * Rounds a latency to `stepNs`, but keeps two digits. The result is at least one microsecond,
+ * because a simulation can produce zero, which a logarithmic axis cannot show.
  */
-export function latencyScatter(
-  pairs: readonly ClientOperation[],
-  timeline: Timeline,
-  cited: ReadonlySet<number>,
-): Scatter {
-  const timed = pairs.filter((pair) => pair.latencyNs !== null);
-  const sampled = timed.length <= maxPoints ? timed : sample(timed, timeline, cited);
-  const points: Record<keyof LatencyPoints, LatencyPoint[]> = { ok: [], fail: [], info: [] };
-  for (const pair of sampled) {
-    const { invocation, outcome, latencyNs } = pair;
-    if (outcome === 'open' || latencyNs === null) {
-      continue;
-    }
-    const node = nodeOf(pair);
-    const description = `${truncateText(describeOperation(pair), 44)}${node === undefined ? '' : ` on ${node}`}`;
-    // Seconds with four decimals, which keeps the page small.
-    const time = Math.round((invocation.time ?? 0) / 1e5) / 1e4;
-    points[outcome].push([time, milliseconds(latencyNs), invocation.index, description]);
+function milliseconds(ns: number, stepNs: number): number {
+  let unitNs = stepNs;
+  while (unitNs > 1e3 && ns < 10 * unitNs) {
+    unitNs /= 10;
   }
-  return { points, plotted: sampled.length, total: timed.length };
+  return (Math.max(1, Math.round(ns / unitNs)) * unitNs) / 1e6;
 }
 
-function sample(pairs: readonly ClientOperation[], timeline: Timeline, cited: ReadonlySet<number>): ClientOperation[] {
-  const groups = new Map<string, ClientOperation[]>();
-  for (const pair of pairs) {
-    const slice = sliceIndex(pair.invocation.time ?? 0, scatterSlices, timeline.endNs);
-    addToList(groups, `${slice} ${pair.outcome}`, pair);
-  }
-
-  const sampled = new Set<ClientOperation>();
-  for (const pair of pairs) {
-    if (indicesOf(pair).some((index) => cited.has(index))) {
-      sampled.add(pair);
+export function usageSeries(history: readonly Operation[]): ChartData['usage'] {
+  const byNode = new Map<string, ChartData['usage'][number]['samples'][number][]>();
+  const events = eventsOf(history, 'machine-load');
+  for (const [at, { value }] of events.entries()) {
+    // An agent takes a sample on one request, and returns it on the next.
+    const time = Math.round((events[at - 1]?.time ?? 0) / 1e7) / 100;
+    for (const [node, usage] of Object.entries(value.usage ?? {})) {
+      addToList(byNode, node, { ...usage, time });
     }
   }
-
-  // Each group gets its share of the points, and at least one.
-  for (const group of groups.values()) {
-    const ranked = group.sort((a, b) => (b.latencyNs ?? 0) - (a.latencyNs ?? 0));
-    const count = Math.ceil((ranked.length * maxPoints) / pairs.length);
-    for (let i = 0; i < count; i++) {
-      const rank = Math.floor((i * ranked.length) / count);
-      sampled.add(ranked[rank]!);
-    }
-  }
-  return [...sampled];
-}
-
-function sliceIndex(time: number, slices: number, endNs: number): number {
-  return Math.min(slices - 1, Math.max(0, Math.floor((time / endNs) * slices)));
-}
-
-/**
- * Converts nanoseconds to milliseconds. The result is clamped to at least one microsecond, because
- * a simulation can produce zero, which a logarithmic axis cannot show.
- */
-function milliseconds(ns: number): number {
-  return Math.max(0.001, Math.round(ns / 1e3) / 1e3);
-}
-
-function rounded(value: number): number {
-  return value < 1 ? Number(value.toPrecision(2)) : Math.round(value * 100) / 100;
+  return [...byNode.keys()].sort().map((node) => ({ node, samples: byNode.get(node)! }));
 }

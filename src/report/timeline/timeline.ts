@@ -8,6 +8,7 @@
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
 import type { AnalyzedHistory } from '../input.ts';
+import { bucketFor } from './zoom.ts';
 
 /**
  * The time axis shared by the charts and lanes, along with its marks. Times are in nanoseconds
@@ -17,8 +18,6 @@ export interface Timeline {
   /** Set if the unit of an imported history's times is unknown. The axis then shows no unit. */
   readonly isUnitless?: boolean | undefined;
   readonly endNs: number;
-  /** The length of the intervals in which operations are counted. */
-  readonly bucketNs: number;
   readonly bands: readonly FaultSpan[];
   /** The listed anomalies. */
   readonly marks: readonly AnomalyMark[];
@@ -82,9 +81,8 @@ const maxTicks = 1000;
 const maxListedAnomalies = 50;
 
 const nsPerSecond = 1e9;
-/** The round lengths that a bucket may have, in seconds. */
-const bucketsS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400];
-const maxBuckets = 80;
+/** A link shows a share of the run around its target, but no more than in a run of this length. */
+const maxContextNs = 120e9;
 
 export function faultId(index: number): string {
   return `F${index + 1}`;
@@ -96,13 +94,12 @@ export function anomalyId(index: number): string {
 
 export function buildTimeline(run: AnalyzedHistory): Timeline {
   const lastNs = lastTime(run);
-  const bucketNs = bucketFor(lastNs);
+  const bucketNs = Math.round(bucketFor(lastNs, 1e7));
   const endNs = Math.max(1, Math.ceil(lastNs / bucketNs)) * bucketNs;
   const marks = placeAnomalies(run);
   return {
     isUnitless: run.isUnitless,
     endNs,
-    bucketNs,
     bands: placeFaults(run.results.faults, endNs),
     marks,
     ticks: placeTicks(run, marks, endNs),
@@ -122,16 +119,6 @@ function lastTime({ operations, results }: AnalyzedHistory): number {
     last = Math.max(last, fault.startTime, fault.endTime ?? 0);
   }
   return last > 0 ? last : nsPerSecond;
-}
-
-/** The shortest round interval that divides the run into at most `maxBuckets`. */
-function bucketFor(endNs: number): number {
-  const seconds = bucketsS.find((width) => endNs / (width * nsPerSecond) <= maxBuckets);
-  if (seconds !== undefined) {
-    return seconds * nsPerSecond;
-  }
-  const day = 86_400 * nsPerSecond;
-  return Math.ceil(endNs / maxBuckets / day) * day;
 }
 
 /** Assigns each fault to the first row in which it overlaps no other. */
@@ -236,7 +223,7 @@ export function anomalyLink(mark: AnomalyMark, endNs: number): string {
 
 export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): string {
   // The margin has a minimum, so that even a brief fault is shown with its surroundings.
-  const marginNs = Math.max((toNs - fromNs) / 4, endNs / 60);
+  const marginNs = Math.max((toNs - fromNs) / 4, Math.min(endNs, maxContextNs) / 60);
   return momentLink(fromNs, id, padRange({ fromNs, toNs, marginNs }, endNs));
 }
 
@@ -246,10 +233,11 @@ export function faultLink({ id, fromNs, toNs }: FaultSpan, endNs: number): strin
  */
 function anomalyZoomRange(mark: AnomalyMark, endNs: number): TimeRange {
   const span = mark.lastNs - mark.firstNs;
+  const contextNs = Math.min(endNs, maxContextNs);
   if (span > endNs / 2) {
-    return padRange({ fromNs: mark.atNs, toNs: mark.atNs, marginNs: endNs / 12 }, endNs);
+    return padRange({ fromNs: mark.atNs, toNs: mark.atNs, marginNs: contextNs / 12 }, endNs);
   }
-  return padRange({ fromNs: mark.firstNs, toNs: mark.lastNs, marginNs: Math.max(span / 4, endNs / 30) }, endNs);
+  return padRange({ fromNs: mark.firstNs, toNs: mark.lastNs, marginNs: Math.max(span / 4, contextNs / 30) }, endNs);
 }
 
 /** Widens a range by a margin on each side, but not beyond the axis. */

@@ -1,7 +1,7 @@
 import { ownValue } from '../../base/value-checks.ts';
 import { formatTime } from '../format.ts';
 import type { ReportInput } from '../input.ts';
-import { roleSegments, silentPeriods, type TimeRange } from './lane-segments.ts';
+import { overlapping, roleSegments, silentPeriods, type TimeRange } from './lane-segments.ts';
 import type { Timeline } from './timeline.ts';
 
 /**
@@ -28,8 +28,9 @@ interface Leadership extends TimeRange {
 export function findTwoLeaders(input: ReportInput, { endNs }: Timeline): TwoLeaders[] {
   const leaderships = findLeaderships(input, endNs).sort((a, b) => a.fromNs - b.fromNs);
   const overlaps: TwoLeaders[] = [];
-  for (const [index, later] of leaderships.entries()) {
-    for (const earlier of leaderships.slice(0, index)) {
+  let current: Leadership[] = [];
+  for (const later of leaderships) {
+    for (const earlier of current) {
       const { fromNs } = later;
       const toNs = Math.min(earlier.toNs, later.toNs);
       if (toNs - fromNs >= minOverlapNs) {
@@ -38,6 +39,7 @@ export function findTwoLeaders(input: ReportInput, { endNs }: Timeline): TwoLead
         overlaps.push({ fromNs, toNs, sentence });
       }
     }
+    current = [...current.filter(({ toNs }) => toNs > later.fromNs), later];
   }
   return overlaps;
 }
@@ -53,7 +55,7 @@ export function findLeaderships({ traces, test }: ReportInput, endNs: number): L
     const segments = roleSegments(trace, offsetNs, endNs).filter(({ role }) => role === 'leader');
     return segments.flatMap(({ term, fromNs, toNs }) => {
       // Split the period wherever the node was unresponsive, because it did not act as leader then.
-      const breaks = silences.filter((silence) => silence.toNs > fromNs && silence.fromNs < toNs);
+      const breaks = overlapping(silences, { fromNs, toNs });
       const name = term === null ? node : `${node} (term ${term})`;
       return [fromNs, ...breaks.map((silence) => silence.toNs)]
         .map((startNs, index) => ({ node, name, fromNs: startNs, toNs: breaks[index]?.fromNs ?? toNs }))
