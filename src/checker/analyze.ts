@@ -19,6 +19,7 @@ import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {
   type Anomaly,
   AnomalyCollector,
+  abbreviate,
   asSentence,
   type CheckerResult,
   type FaultRecord,
@@ -227,6 +228,7 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   const ineffective = faults
     .filter((fault) => !fault.effective && recordsEffect(fault, overview))
     .map((fault) => `${fault.nemesis} (${fault.description})`);
+  const named = formatList(abbreviate(ineffective, 20, String));
   const { succeeded, attempted } = overview;
   const stats = {
     succeeded,
@@ -252,10 +254,10 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   if (ineffective.length > 0 && effective.length === 0 && needsEffect) {
     const isTruncated = faults.some(({ endTime }) => endTime === undefined);
     const problem = isTruncated ? 'the run ended before any fault was seen to take effect' : 'no fault took effect';
-    return result('unknown', `${problem}: ${formatList(ineffective)}`);
+    return result('unknown', `${problem}: ${named}`);
   }
 
-  const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${formatList(ineffective)}`;
+  const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${named}`;
   const count = `${succeeded} of ${attempted}${overview.describeAttempted()}${ineffectiveNote}`;
   if (progress !== undefined && progress.valid !== true) {
     return result(true, `some operations succeeded: ${count}`);

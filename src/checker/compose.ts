@@ -4,6 +4,8 @@
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { getOrCreate } from '../base/multimap.ts';
+import { isRoutineEvent } from '../history/events.ts';
+import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 import { isSizeLimitError } from './budget.ts';
@@ -97,7 +99,7 @@ const maxListedKeys = 10;
 
 /**
  * Creates a checker that runs `checker` on each key's operations separately. Operations without a
- * key, such as nemesis operations, are included in every key's history. A history without keys is
+ * key are included in every key's history if they pass `isShared`. A history without keys is
  * checked as a whole. Anomalies name their key, and operations keep their original indices.
  *
  * The verdict is false if it is false for any key, and otherwise unknown if it is unknown for any
@@ -105,9 +107,9 @@ const maxListedKeys = 10;
  * writes, because such a key cannot have lost anything. If all keys are like that, the verdict
  * stays unknown.
  */
-export function independently(checker: Checker): Checker {
+export function independently(checker: Checker, isShared = concernsAllKeys): Checker {
   return (history) => {
-    const parts = splitByKey(history);
+    const parts = splitByKey(history, isShared);
     if (parts.size === 0) {
       return checkSafely(() => checker(history));
     }
@@ -132,8 +134,13 @@ interface KeyResult {
   readonly isIdle: boolean;
 }
 
+/** Both keys and faults grow with a run's length, so a copy of each for each would be quadratic. */
+function concernsAllKeys(operation: Operation): boolean {
+  return !isRoutineEvent(operation) && faultEventOf(operation) === null;
+}
+
 /** Splits a history by key. Keys are ordered by their first operation. */
-export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]> {
+export function splitByKey(history: readonly Operation[], isShared = concernsAllKeys): Map<Key, Operation[]> {
   const parts = new Map<Key, Operation[]>();
   /** The number of keyless operations already added to each key's history. */
   const keylessCounts = new Map<Key, number>();
@@ -141,7 +148,9 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
   for (const operation of history) {
     const { key } = operation;
     if (key === undefined) {
-      keyless.push(operation);
+      if (isShared(operation)) {
+        keyless.push(operation);
+      }
       continue;
     }
     const part = getOrCreate(parts, key, () => []);
@@ -154,7 +163,7 @@ export function splitByKey(history: readonly Operation[]): Map<Key, Operation[]>
 
   // Add the keyless operations that follow each key's last operation.
   for (const [key, part] of parts) {
-    part.push(...keyless.slice(keylessCounts.get(key)));
+    parts.set(key, part.concat(keyless.slice(keylessCounts.get(key))));
   }
   return parts;
 }

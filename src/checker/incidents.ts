@@ -16,6 +16,7 @@ import { isPlainAction } from './health/actions.ts';
 import { describeStep, type EpisodeRecord, extractEpisodes } from './health/episodes.ts';
 import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
+import { between } from './health/timeline.ts';
 import { type FaultRecord, formatList, type HardCaseRecord, type Results } from './verdict.ts';
 
 /** Times are in nanoseconds since the start of the run. */
@@ -136,7 +137,9 @@ function episodeIncident(
   history: readonly Operation[],
   traits: TraitTable,
 ): Incident {
-  const faults = allFaults.flatMap(({ operations: [first = 0] }, i) => (first > index && first < endIndex ? i : []));
+  const countBefore = (limit: number) => binarySearch(0, allFaults.length, (i) => allFaults[i]!.operations[0]! > limit);
+  const first = countBefore(index);
+  const faults = Array.from({ length: countBefore(endIndex) - first }, (_, i) => first + i);
   const kinds = formatList([...new Set(faults.map((i) => allFaults[i]!.nemesis))]) || 'no fault';
   const during = between(history, startNs, endNs).filter((operation) => operation.index > index);
   const elections = eventsOf(during, 'reaction').filter(({ value }) => value.kind === 'elected').length;
@@ -157,9 +160,12 @@ function episodeIncident(
   };
 }
 
+function byFault(hardCases: readonly HardCaseRecord[]): Map<number, HardCaseRecord> {
+  return new Map(hardCases.flatMap((hardCase) => hardCase.faults.map((index) => [index, hardCase])));
+}
+
 function groupFaults(events: readonly Operation[], faults: readonly FaultRecord[]): Group[] {
-  const hardCases = extractHardCases(events, faults);
-  const hardCaseOf = new Map(hardCases.flatMap((hardCase) => hardCase.faults.map((index) => [index, hardCase])));
+  const hardCaseOf = byFault(extractHardCases(events, faults));
 
   return faults.flatMap((first, index) => {
     const hardCase = hardCaseOf.get(index);
@@ -176,12 +182,6 @@ function groupFaults(events: readonly Operation[], faults: readonly FaultRecord[
     const changeNs = Math.min(first.stopTime ?? never, members[1]?.startTime ?? never);
     return [{ indices, first, hardCase, hit, changeNs, stopNs, healedNs }];
   });
-}
-
-function between<Item extends Operation>(items: readonly Item[], fromNs: number, toNs: number): Item[] {
-  const from = binarySearch(0, items.length, (i) => (items[i]!.time ?? 0) >= fromNs);
-  const to = binarySearch(from, items.length, (i) => (items[i]!.time ?? 0) > toNs);
-  return items.slice(from, to);
 }
 
 function hitsLeader({ leader, hit = [] }: FaultRecord): boolean {
@@ -215,8 +215,9 @@ export function nameIncidents(
   { faults, hardCases = [] }: Pick<Results, 'faults' | 'hardCases'>,
   indices: readonly number[],
 ): string[] {
+  const hardCaseOf = byFault(hardCases);
   const names = indices.flatMap((index) => {
-    const hardCase = hardCases.find((candidate) => candidate.faults.includes(index));
+    const hardCase = hardCaseOf.get(index);
     const first = faults[Math.min(index, ...(hardCase?.faults ?? []))];
     return first === undefined ? [] : `at ${formatElapsed(first.startTime)}, ${titleOf(first, hardCase)}`;
   });

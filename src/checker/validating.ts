@@ -27,7 +27,10 @@ export const pairOperations = validating(pairing.pairOperations);
 /** Combines checkers by name. The worst verdict wins, and a checker that throws is `unknown`. */
 export const compose = validatingFactory(composition.compose);
 /** Creates a checker that checks each key separately. Keyless operations belong to every key. */
-export const independently = validatingFactory(composition.independently);
+export const independently = validatingFactory((checker: composition.Checker) =>
+  // Unlike the built-in checkers, a user's may look at faults.
+  composition.independently(checker, () => true),
+);
 /** Creates a checker from a function that finds violations among all calls, sorted by start. */
 export const defineInvariant = validatingFactory(invariant.defineInvariant);
 /** Checks the isolation of transactions that read and append to lists. */

@@ -127,6 +127,24 @@ export function precedesFinalReads(operation: NewOperation): boolean {
   return isEvent(operation, 'recovery') || isEvent(operation, 'closing') || isEvent(operation, 'closing-actions');
 }
 
+/** The events that recur throughout a run, and say nothing about its data. */
+const routineEvents: readonly EventName[] = [
+  'node-role',
+  'reaction',
+  'commit-indexes',
+  'hard-case',
+  'episode',
+  'load-pause',
+  'machine-load',
+  'node-crash',
+  'shutdown',
+  'settle',
+];
+
+export function isRoutineEvent(operation: NewOperation): boolean {
+  return operation.process === 'nemesis' && routineEvents.some((name) => operation.f === name);
+}
+
 /** Whether an operation is the beginning of the event `name`. */
 export function isEventStart(operation: NewOperation, name: EventName): boolean {
   return isEvent(operation, name) && operation.type === 'invoke';

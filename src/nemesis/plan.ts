@@ -80,6 +80,13 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
     const event = faultEventOf(operation);
     return event === null ? [] : { ...operation, ...event };
   });
+  // The list is reversed so that the first attempt to heal a fault wins.
+  const stops = new Map(
+    events
+      .toReversed()
+      .filter(({ phase }) => phase === 'healing')
+      .map((event) => [event.fault, event]),
+  );
   const endNs = history.at(-1)?.time ?? 0;
   return events
     .filter(({ phase }) => phase === 'injecting')
@@ -91,7 +98,7 @@ export function extractFaultPlan(history: readonly Operation[]): readonly Planne
         });
       }
 
-      const stop = events.find((event) => event.phase === 'healing' && event.fault === fault);
+      const stop = stops.get(fault);
       return {
         name: fault,
         nemesis: start.nemesis,

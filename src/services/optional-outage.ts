@@ -13,14 +13,14 @@ import {
   type Request,
   requestsOf,
 } from '../checker/health/failed-requests.ts';
-import { overlap, timeUnderLoad } from '../checker/health/timeline.ts';
+import { indexPeriods, overlap, timeUnderLoad } from '../checker/health/timeline.ts';
 import { type Anomaly, formatList } from '../checker/verdict.ts';
 import { isEvent } from '../history/events.ts';
 import { nodesWith } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import type { DiagramRow } from '../system/explanation.ts';
 import type { TraceExplainer } from '../system/observer.ts';
-import { type Disruption, disruptionsOf, withBackoff } from './checks/disruptions.ts';
+import { type Disruption, disruptionsOf, excuseFinder, withBackoff } from './checks/disruptions.ts';
 import type { ServiceRun } from './checks/errors.ts';
 import type { ServiceSpec } from './inputs.ts';
 
@@ -118,9 +118,11 @@ function describeCorrelation(
   // Requests may rightly fail while the nodes start, and once the harness stops them at the end.
   const { beginNs } = timeUnderLoad(history);
   const stop = history.find((operation) => isEvent(operation, 'final-shutdown') || isEvent(operation, 'final-restart'));
+  const findExcuse = excuseFinder(disruptions);
+  const faulty = indexPeriods(disruptions.map((fault) => withBackoff(fault)));
   const failsOnlyAroundFaults = failures
     .filter((failure) => failure.beginNs >= beginNs && failure.endNs < (stop?.time ?? Infinity))
-    .every((failure) => disruptions.some((fault) => fault.excuses(failure) || overlap(withBackoff(fault), failure)));
+    .every((failure) => faulty.has(failure.beginNs, failure.endNs) || findExcuse(failure) !== undefined);
 
   // Fisher's exact test: if the failures were spread at random over the requests during the outage
   // and the successful ones outside it, how likely would all of them fall into the outage?

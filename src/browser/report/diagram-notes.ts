@@ -29,7 +29,7 @@ export function describeSample({ radiusNs: { important, routine }, momentsNs }: 
   const moments =
     momentsNs.at(-1) === 0
       ? 'the start of the run'
-      : 'a crash, the start or end of a fault, or a sample of the anomalies';
+      : 'a crash, the start or end of a listed fault, or a sample of the anomalies';
   const limits = [
     routine !== null && `routine steps only within ${formatDuration(routine)}`,
     important !== null && `important steps only within ${formatDuration(important)}`,

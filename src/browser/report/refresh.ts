@@ -1,4 +1,7 @@
-const intervalMs = 2000;
+import { data } from './data.ts';
+
+/** The server reads the whole run for each reload, so a longer run is reloaded less often. */
+const intervalMs = Math.max(2000, (data.end * 1000) / 20);
 
 /**
  * Periodically reloads the report of a run that is in progress, until the final report replaces it.

@@ -1,10 +1,18 @@
 import { plural } from '../../base/format.ts';
+import type { IntervalIndex } from '../../base/interval-index.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Anomaly, type CheckerResult, formatList, lastOutputLine, type Results } from '../verdict.ts';
-import { noticedFaults } from './timeline.ts';
+import {
+  type Anomaly,
+  type CheckerResult,
+  type FaultRecord,
+  formatList,
+  lastOutputLine,
+  type Results,
+} from '../verdict.ts';
+import { indexFaults, noticedFaults } from './timeline.ts';
 
 /**
  * The place in the source code where a program crashed. It is kept out of the history, because
@@ -64,7 +72,8 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
     return { valid: false, reason: plural(anomalies.length, 'node crash', 'node crashes'), anomalies };
   }
 
-  const doubts = crashes.flatMap((crash) => describeDoubt(crash, history) ?? []);
+  const faults = indexFaults(crashes.length === 0 ? [] : noticedFaults(history));
+  const doubts = crashes.flatMap((crash) => describeDoubt(crash, faults) ?? []);
   if (doubts.length > 0) {
     return { valid: 'unknown', reason: doubts.join('; '), anomalies };
   }
@@ -115,9 +124,9 @@ function describeRestarts(crashes: readonly NodeCrashValue[]): string {
 }
 
 /** Returns the reason why an exit makes the verdict unknown, or null if it does not. */
-function describeDoubt({ time = 0, value }: Crash, history: readonly Operation[]): string | null {
+function describeDoubt({ time = 0, value }: Crash, faults: IntervalIndex<FaultRecord>): string | null {
   const { node, cause, exitCode, restart } = value;
-  if (cause === 'liveness-probe' && !followsFault(history, time)) {
+  if (cause === 'liveness-probe' && !faults.has(time - probeDelayNs, time)) {
     return `${node} ${describeExit(exitCode)} or failed a probe, although there was no fault`;
   }
   const externalCause = externalCauseOf(value);
@@ -149,12 +158,6 @@ export function unlessKilledExternally(result: CheckerResult, history: readonly 
  * to exit.
  */
 const probeDelayNs = 60e9;
-
-function followsFault(history: readonly Operation[], timeNs: number): boolean {
-  return noticedFaults(history).some(
-    ({ startTime, endTime = timeNs }) => startTime <= timeNs && timeNs <= endTime + probeDelayNs,
-  );
-}
 
 /**
  * Returns a warning if a supervisor restarted crashed nodes, or else an empty list. Such crashes do

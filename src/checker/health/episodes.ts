@@ -1,6 +1,7 @@
 // Tells the episodes (history/episode.ts) that a history records. A history shows when an anomaly
 // appeared, but not which episode caused it, so nothing here claims a cause.
 
+import { binarySearch } from '../../base/binary-search.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { Finding } from '../verdict.ts';
@@ -21,7 +22,8 @@ export function extractEpisodes(events: readonly Operation[]): EpisodeRecord[] {
   const starts = events.filter((event) => isEventStart(event, 'episode'));
   return eventsOf(events, 'episode').flatMap(
     ({ index: endIndex, time: endNs = 0, value: { number, focus, taken } }) => {
-      const { index, time: startNs = 0 } = starts.findLast((start) => start.index < endIndex) ?? {};
+      const begun = binarySearch(0, starts.length, (i) => starts[i]!.index > endIndex);
+      const { index, time: startNs = 0 } = starts[begun - 1] ?? {};
       const steps = taken.map(({ elapsedNs, sentence }) => ({ timeNs: startNs + elapsedNs, sentence }));
       return index === undefined ? [] : { number, focus, steps, index, endIndex, startNs, endNs };
     },

@@ -2,6 +2,7 @@
 // groups equal errors for summaries.
 
 import { formatCount, plural } from '../../base/format.ts';
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { addToList } from '../../base/multimap.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type CallOutcome, isServed, traitsOf } from '../../history/operation-traits.ts';
@@ -91,7 +92,7 @@ export function failedRequests(
   serverErrors: ServerErrors | undefined,
   redact: (text: string) => string,
 ): FailedRequest[] {
-  const unmatched = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, [...errors]]));
+  const matchers = new Map([...(serverErrors ?? [])].map(([node, errors]) => [node, responseMatcher(errors)]));
   return requests.flatMap((request) => {
     const { error } = request.completion;
     if (isServed(request.outcome) || error === undefined) {
@@ -99,7 +100,7 @@ export function failedRequests(
     }
 
     const { status } = error;
-    const { logged, database, source } = takeResponse(unmatched.get(request.node) ?? [], request, status) ?? {};
+    const { logged, database, source } = matchers.get(request.node)?.(request) ?? {};
     // Drop the body of an HTML error page, which is long and says little.
     const text = error.message.replace(/, "<(!doctype|html).*/is, '');
     const omitsStatus =
@@ -124,16 +125,21 @@ function withDetail(message: string, label: string, error = ''): string {
 }
 
 /**
- * Finds the server's record of the 5xx response that a request got, by its status, time and request
- * line. Removes the record from `errors`, so that it matches no second request.
+ * Returns a function that finds the server's record of the 5xx response that a request got, by its
+ * status, time and request line. No record matches a second request.
  */
-function takeResponse(errors: ServerError[], { beginNs, endNs, completion }: Request, status: number | undefined) {
-  const requestLine = completion.error?.request;
-  const index = errors.findIndex(
-    ({ time, request, status: sent }) =>
-      sent === status && beginNs <= time && time <= endNs && (requestLine ?? request) === request,
-  );
-  return index < 0 ? undefined : errors.splice(index, 1)[0];
+function responseMatcher(errors: readonly ServerError[]): (request: Request) => ServerError | undefined {
+  const byTime = new IntervalIndex(errors, ({ time }) => [time, time]);
+  const taken = new Set<ServerError | undefined>();
+  return ({ beginNs, endNs, completion: { error } }) => {
+    const match = byTime
+      .overlapping(beginNs, endNs)
+      .find(
+        (sent) => !taken.has(sent) && sent.status === error?.status && (error.request ?? sent.request) === sent.request,
+      );
+    taken.add(match);
+    return match;
+  };
 }
 
 function kindOf({ type, error }: Operation, status = 0): FailedRequest['kind'] {

@@ -1,6 +1,7 @@
 // Says what a run did not test: nodes and leaders that no fault hit, and states that it never
 // reached. None of this changes the verdict. It tells the user how much a valid verdict means.
 
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
@@ -81,7 +82,7 @@ function missedTargets(
   const faults = ofKind.map((fault) => (fault.hub === undefined ? fault : { ...fault, hit: nodesWith(fault, 'cut') }));
   const hit = affectedNodes(faults);
   const missed = nodes.filter((node) => !hit.has(node));
-  if (leaderships !== null && !faults.some((fault) => hitsLeader(fault, leaderships))) {
+  if (leaderships !== null && !hitsLeader(faults, leaderships)) {
     missed.unshift('the leader');
   }
   // Some faults, such as a leadership transfer, do not target particular nodes, and so miss none.
@@ -94,16 +95,18 @@ function missedTargets(
 }
 
 /**
- * Whether a fault hit a node while that node was leader, according to the roles that the nodes
+ * Whether any fault hit a node while that node was leader, according to the roles that the nodes
  * reported. If no node ever reported being leader, falls back to the leader that the nemesis noted
  * for the fault, which may be missing or stale.
  */
-function hitsLeader(fault: FaultRecord, leaderships: readonly Leadership[]): boolean {
-  const { leader, hit = [], startTime, endTime = Number.POSITIVE_INFINITY } = fault;
+function hitsLeader(faults: readonly FaultRecord[], leaderships: readonly Leadership[]): boolean {
   if (leaderships.length === 0) {
-    return leader != null && hit.includes(leader);
+    return faults.some(({ leader, hit }) => leader != null && hit?.includes(leader));
   }
-  return leaderships.some(({ node, fromNs, toNs }) => hit.includes(node) && fromNs <= endTime && toNs >= startTime);
+  const byTime = new IntervalIndex(leaderships, ({ fromNs, toNs }) => [fromNs, toNs]);
+  return faults.some(({ hit, startTime, endTime = Infinity }) =>
+    byTime.overlapping(startTime, endTime).some(({ node }) => hit?.includes(node)),
+  );
 }
 
 function uncuttableLinks(history: readonly Operation[]): string[] {

@@ -1,7 +1,9 @@
+import type { IntervalIndex } from '../../base/interval-index.ts';
 import type { MachineLoadValue } from '../../history/event-values.ts';
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, pairOperations } from '../../history/operation.ts';
 import { formatList } from '../verdict.ts';
+import { indexPeriods } from './timeline.ts';
 
 /**
  * The longest delays, in milliseconds, that the nodes and the controller can tolerate when the
@@ -43,6 +45,7 @@ export class MachineLoad {
   readonly #tolerance: DelayTolerance;
   /** The intervals during which the machine was overloaded. */
   readonly #busy: readonly OverloadInterval[];
+  readonly #byTime: IntervalIndex<OverloadInterval>;
 
   /** Reads the `machine-load` operations from a history and ignores all others. */
   constructor(operations: Iterable<Operation>, tolerance: DelayTolerance) {
@@ -56,6 +59,7 @@ export class MachineLoad {
       const lost = stalledFraction(load, tolerance);
       return lost === 0 ? [] : [{ beginNs: invocation.time ?? 0, endNs: completion.time ?? 0, load, lost }];
     });
+    this.#byTime = indexPeriods(this.#busy);
   }
 
   /**
@@ -64,11 +68,8 @@ export class MachineLoad {
    */
   stalledNs(fromNs = 0, untilNs = Number.POSITIVE_INFINITY): number {
     let totalNs = 0;
-    for (const { beginNs, endNs, lost } of this.#busy) {
-      if (beginNs < untilNs && fromNs < endNs) {
-        const overlapNs = Math.min(endNs, untilNs) - Math.max(beginNs, fromNs);
-        totalNs += lost * overlapNs;
-      }
+    for (const { beginNs, endNs, lost } of this.#byTime.overlapping(fromNs, untilNs)) {
+      totalNs += lost * (Math.min(endNs, untilNs) - Math.max(beginNs, fromNs));
     }
     return totalNs;
   }

@@ -2,7 +2,7 @@ import { formatCount } from '../../base/format.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { MachineLoad } from './machine.ts';
-import { healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
+import { between, healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
 
 /**
  * The rate is measured only over periods in which at least this many operations are expected.
@@ -26,10 +26,8 @@ export function missedRateWarnings(
   const rateIn = (whole: readonly Period[]): number | null => {
     const periods = withoutPeriods(whole, restricted);
     const seconds = periods.reduce((sum, { beginNs, endNs }) => sum + endNs - beginNs, 0) / 1e9;
-    const within = starts.filter(({ time = 0 }) =>
-      periods.some(({ beginNs, endNs }) => beginNs <= time && time < endNs),
-    );
-    return seconds * rate < minExpectedOperations ? null : within.length / seconds;
+    const count = periods.reduce((sum, { beginNs, endNs }) => sum + between(starts, beginNs, endNs - 1).length, 0);
+    return seconds * rate < minExpectedOperations ? null : count / seconds;
   };
 
   const load = timeUnderLoad(history);

@@ -14,7 +14,7 @@ import { nameIncidents } from '../incidents.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, preserveQuorum } from './timeline.ts';
+import { affectedNodes, indexFaults, preserveQuorum } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {
@@ -44,20 +44,17 @@ const aftermathNs = 2e9;
  * have had no effect. For a time at which no fault was active, the faults that had just ended count
  * instead.
  */
-export function faultsAt(faults: readonly FaultRecord[], timesNs: readonly number[]): number[] {
-  const faultFreeTimesNs = timesNs.filter((timeNs) => !faults.some((fault) => isActiveAt(fault, timeNs)));
-  const isBlamed = (fault: FaultRecord): boolean =>
-    timesNs.some((timeNs) => isActiveAt(fault, timeNs)) ||
-    faultFreeTimesNs.some((timeNs) => isActiveAt(fault, timeNs, aftermathNs));
-  return indicesWhere(faults, isBlamed);
-}
-
-/**
- * Whether a fault may have had an effect, and was active at a time, or ended at most `graceNs`
- * before it.
- */
-function isActiveAt(fault: FaultRecord, timeNs: number, graceNs = 0): boolean {
-  return mayHaveEffect(fault) && fault.startTime <= timeNs && timeNs <= endOf(fault) + graceNs;
+export function faultsAt(
+  faults: readonly FaultRecord[],
+  timesNs: readonly number[],
+  byTime = indexFaults(faults),
+): number[] {
+  const blamed = timesNs.flatMap((timeNs) => {
+    const since = (fromNs: number) => byTime.indices(fromNs, timeNs).filter((index) => mayHaveEffect(faults[index]!));
+    const active = since(timeNs);
+    return active.length > 0 ? active : since(timeNs - aftermathNs);
+  });
+  return [...new Set(blamed)].sort((a, b) => a - b);
 }
 
 /**
@@ -65,13 +62,15 @@ function isActiveAt(fault: FaultRecord, timeNs: number, graceNs = 0): boolean {
  * times are `timesNs`. Failing that, returns the last fault that ended before them, if any.
  */
 export function faultsNear(faults: readonly FaultRecord[], timesNs: readonly number[]): Finding['nearby'] {
-  const begun = faults.filter((fault) => mayHaveEffect(fault) && timesNs.some((timeNs) => fault.startTime <= timeNs));
-  const between = begun.filter((fault) => timesNs.some((timeNs) => timeNs <= endOf(fault)));
+  const firstNs = timesNs.reduce((a, b) => Math.min(a, b), Infinity);
+  const lastNs = timesNs.reduce((a, b) => Math.max(a, b), -Infinity);
+  const begun = indicesWhere(faults, (fault) => mayHaveEffect(fault) && fault.startTime <= lastNs);
+  const between = begun.filter((index) => firstNs <= endOf(faults[index]!));
   if (between.length > 0) {
-    return { when: 'between', faults: between.map((fault) => faults.indexOf(fault)) };
+    return { when: 'between', faults: between };
   }
-  const last = begun.sort((a, b) => endOf(a) - endOf(b)).at(-1);
-  return last && { when: 'before', faults: [faults.indexOf(last)] };
+  const last = begun.sort((a, b) => endOf(faults[a]!) - endOf(faults[b]!)).at(-1);
+  return last === undefined ? undefined : { when: 'before', faults: [last] };
 }
 
 /**
@@ -101,18 +100,22 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
   const servedNs = requests.served.sort();
   const unservedNs = requests.unserved.sort();
   const periods = slowPeriods(requests, servedNs).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
+  const byTime = indexFaults(faults);
 
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
-    const overlapping = indicesWhere(faults, (fault) => fault.startTime < toNs && endOf(fault) > fromNs);
-    const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs]);
+    const overlapping = byTime
+      .indices(fromNs, toNs)
+      .filter((i) => faults[i]!.startTime < toNs && endOf(faults[i]!) > fromNs);
+    const related = overlapping.length > 0 ? overlapping : faultsAt(faults, [fromNs], byTime);
 
     // A wait for the very first result is the system starting, unless a fault explains it.
     const firstServedNs = servedNs[0] ?? 0;
     const isStartup = fromNs < firstServedNs && related.length === 0;
     // Without a request sent in vain, the clients were only polling slowly or waiting for an old
     // request.
-    const isIdle = !unservedNs.some((beganNs) => fromNs <= beganNs && beganNs < toNs);
+    const next = binarySearch(0, unservedNs.length, (index) => unservedNs[index]! >= fromNs);
+    const isIdle = (unservedNs[next] ?? toNs) >= toNs;
     return isIdle || isStartup ? [] : [{ ...period, faults: related }];
   });
 }
@@ -300,8 +303,10 @@ export function describeQuorum(faults: readonly FaultRecord[], index: number): s
   }
 
   // The set of active faults grows only when a fault starts, so only those times need checking.
-  const threats = faults
-    .map(({ startTime }) => faults.filter((other) => other.startTime <= startTime && endOf(other) > startTime))
+  const concurrent = faults.filter((other) => other.startTime < endOf(fault) && endOf(other) > fault.startTime);
+  const byTime = indexFaults(concurrent);
+  const threats = concurrent
+    .map(({ startTime }) => byTime.overlapping(startTime, startTime).filter((other) => endOf(other) > startTime))
     .filter((active) => active.length > 1 && active.includes(fault) && !preserveQuorum(active));
   const hitsHalf = (active: readonly FaultRecord[]) => 2 * affectedNodes(active).size >= (fault.nodeCount ?? Infinity);
   const certain = threats.find((active) => hitsHalf(active) || active.some(({ leavesQuorum }) => !leavesQuorum));

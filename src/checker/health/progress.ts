@@ -11,7 +11,14 @@ import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts'
 import { describeRole } from './fault-coverage.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
-import { type HealthyWindow, healthyWindows, loadPauses, type Period, withoutPeriods } from './timeline.ts';
+import {
+  type HealthyWindow,
+  healthyWindows,
+  indexPeriods,
+  loadPauses,
+  type Period,
+  withoutPeriods,
+} from './timeline.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -51,6 +58,9 @@ interface Attempt {
   readonly hungAt: string | undefined;
 }
 
+/** Returns the attempts that overlap a period. */
+type AttemptsIn = (period: Period) => Attempt[];
+
 /**
  * Checks that the cluster makes progress whenever a majority of nodes are healthy. Reports
  * `no-progress` if one kind of operation goes unanswered for longer than `maxOutageMs`. Throughout
@@ -73,13 +83,16 @@ export function checkProgress(
   const windows = withoutPeriods(healthyWindows(history, maxOutageNs, startMs * 1e6), loadPauses(history)).filter(
     ({ beginNs, endNs }) => endNs - beginNs >= maxOutageNs,
   );
-  const stats = progressStats(attempts, windows);
+  const byTime = indexPeriods(withUnsent);
+  const allIn: AttemptsIn = ({ beginNs, endNs }) => byTime.overlapping(beginNs, endNs);
+  const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
+  const stats = progressStats(attempts, windows, sentIn);
 
-  const findOutages = (counted: readonly Attempt[], load?: MachineLoad): Outage[] =>
-    windows.flatMap((window) => longestOutage(window, counted, maxOutageNs, load) ?? []);
+  const findOutages = (countedIn: AttemptsIn, load?: MachineLoad): Outage[] =>
+    windows.flatMap((window) => longestOutage(window, countedIn(window), maxOutageNs, load) ?? []);
 
   const findings = new AnomalyCollector();
-  for (const outage of findOutages(attempts, machine)) {
+  for (const outage of findOutages(sentIn, machine)) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
@@ -92,24 +105,25 @@ export function checkProgress(
   // harness or its machine, so the verdict is unknown rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
   const doubt =
-    excused(findOutages(attempts), 'an overloaded host may be the cause') ??
-    excused(findOutages(withUnsent), 'some operations were never sent, since no client was connected') ??
+    excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
+    excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
     describeAlwaysFailing(attempts);
   if (doubt !== null) {
     return { valid: 'unknown', reason: doubt, ...findings.result(), stats };
   }
 
-  return { ...verdictWithoutOutage(history, attempts, stats), ...findings.result(), stats };
+  return { ...verdictWithoutOutage(history, attempts, sentIn, stats), ...findings.result(), stats };
 }
 
-function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWindow[]) {
+function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWindow[], sentIn: AttemptsIn) {
   const underFault = windows.filter((window) => window.faults.length > 0);
   return {
     attempted: attempts.length,
     answered: attempts.filter(({ outcome }) => outcome !== 'failed').length,
     healthyWindows: windows.length,
     healthyWindowsUnderFault: underFault.length,
-    answeredInThese: attempts.filter((attempt) => underFault.some((window) => isServedIn(window, attempt))).length,
+    answeredInThese: underFault.flatMap((window) => sentIn(window).filter((attempt) => isServedIn(window, attempt)))
+      .length,
   };
 }
 
@@ -117,6 +131,7 @@ function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWi
 function verdictWithoutOutage(
   history: readonly Operation[],
   attempts: readonly Attempt[],
+  sentIn: AttemptsIn,
   { healthyWindowsUnderFault, answeredInThese }: ReturnType<typeof progressStats>,
 ): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   // A declined operation, such as a failed compare-and-set, shows progress too. Avoid the word
@@ -135,7 +150,7 @@ function verdictWithoutOutage(
   // No fault left a majority healthy for long enough to detect an outage. Fall back to shorter
   // periods, which can still show that clients were served during a fault.
   const served = healthyWindows(history, 0)
-    .map((window) => countServed(window, attempts))
+    .map((window) => countServed(window, sentIn(window)))
     .filter((count) => count > 0);
   if (served.length === 0) {
     const reason = 'availability was not tested, since no fault was both mild and long enough to require progress';
@@ -266,10 +281,11 @@ function longestOutage(
 
   const outages: Outage[] = [];
   for (const [f, ofKind] of groupBy(within, ({ invocation }) => invocation.f)) {
+    const byTime = indexPeriods(ofKind);
     for (const gap of gapsBetweenResponses(window, ofKind).filter(isTooLong)) {
-      const denied = ofKind.filter(
-        (attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs),
-      );
+      const denied = byTime
+        .overlapping(gap.beginNs, gap.endNs)
+        .filter((attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs));
       if (denied.length >= minFailuresPerOutage) {
         outages.push({ window, f, ...gap, denied });
       }

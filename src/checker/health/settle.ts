@@ -7,6 +7,7 @@
 //
 // A system that does not recover is invalid, no matter how consistent it is.
 
+import { distinctBy } from '../../base/multimap.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -134,8 +135,7 @@ function describeSuccess(waits: readonly Wait[]): CheckerResult {
  * repetition may follow a restart, and so test processes that no fault has hit.
  */
 function withoutRepetitions(waits: readonly Wait[]): Wait[] {
-  const keys = waits.map(({ value }) => `${value.condition} ${value.subject}`);
-  return waits.filter((_, index) => keys.indexOf(keys[index]!) === index);
+  return distinctBy(waits, ({ value }) => `${value.condition} ${value.subject}`);
 }
 
 /**

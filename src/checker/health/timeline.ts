@@ -9,7 +9,10 @@
 //   pause n2               [---------------]
 //   healthy    yes |  yes  |  no   |  yes  | yes
 
-import { eventsOf, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
+import { binarySearch } from '../../base/binary-search.ts';
+import { IntervalIndex } from '../../base/interval-index.ts';
+import { groupBy } from '../../base/multimap.ts';
+import { eventsOf, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
@@ -24,19 +27,40 @@ export function overlap(a: Period, b: Period): boolean {
   return a.beginNs <= b.endNs && b.beginNs <= a.endNs;
 }
 
+export function indexPeriods<Item extends Period>(periods: readonly Item[]): IntervalIndex<Item> {
+  return new IntervalIndex(periods, ({ beginNs, endNs }) => [beginNs, endNs]);
+}
+
+/** A fault without a recorded end lasts forever. */
+export function indexFaults(faults: readonly FaultRecord[]): IntervalIndex<FaultRecord> {
+  return new IntervalIndex(faults, ({ startTime, endTime = Infinity }) => [startTime, endTime]);
+}
+
+/** Returns the operations in a period, both ends included. They must be in order of time. */
+export function between<Item extends Operation>(items: readonly Item[], fromNs: number, toNs: number): Item[] {
+  const from = binarySearch(0, items.length, (i) => (items[i]!.time ?? 0) >= fromNs);
+  return items.slice(from, countUntil(items, toNs));
+}
+
+function countUntil(operations: readonly Operation[], timeNs: number): number {
+  return binarySearch(0, operations.length, (i) => (operations[i]!.time ?? 0) > timeNs);
+}
+
 /** Returns the parts of `periods` that lie outside all `holes`. */
 export function withoutPeriods<Part extends Period>(
   periods: readonly Part[],
   holes: readonly Period[],
 ): readonly Part[] {
-  const cut = (part: Part, hole: Period): Part[] =>
-    overlap(part, hole)
-      ? [
-          { ...part, endNs: hole.beginNs },
-          { ...part, beginNs: hole.endNs },
-        ].filter(({ beginNs, endNs }) => beginNs < endNs)
-      : [part];
-  return holes.reduce((parts, hole) => parts.flatMap((part) => cut(part, hole)), periods);
+  const index = indexPeriods(holes.toSorted((a, b) => a.beginNs - b.beginNs));
+  return periods.flatMap((period) => {
+    const parts: Part[] = [];
+    let { beginNs } = period;
+    for (const hole of index.overlapping(beginNs, period.endNs)) {
+      parts.push({ ...period, beginNs, endNs: hole.beginNs });
+      beginNs = Math.max(beginNs, hole.endNs);
+    }
+    return [...parts, { ...period, beginNs }].filter((part) => part.beginNs < part.endNs);
+  });
 }
 
 /** Returns the periods in which the harness held back all clients. */
@@ -72,7 +96,9 @@ export interface HealthyWindow extends Period {
  * responds, but for at most `maxStartNs`.
  */
 export function healthyWindows(history: readonly Operation[], minDurationNs: number, maxStartNs = 0): HealthyWindow[] {
-  const faults = excusingFaults(history).flatMap((fault) => withStartup(fault, history, maxStartNs));
+  const signs = maxStartNs > 0 && signsOfLife(history);
+  const faults = excusingFaults(history).flatMap((fault) => (signs ? withStartup(fault, signs, maxStartNs) : fault));
+  const byTime = indexFaults(faults);
   const { beginNs, endNs } = timeUnderLoad(history);
   // Injection lasts from `startTime` to `injectedTime`, and healing from `stopTime` to `endTime`.
   const changes = faults.flatMap(({ startTime, injectedTime, stopTime, endTime }) =>
@@ -88,7 +114,9 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     }
 
     // If a fault's injection or healing has no recorded time, use the end of the load instead.
-    const active = faults.filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
+    const active = byTime
+      .overlapping(fromNs, toNs)
+      .filter(({ startTime, endTime = endNs }) => startTime < toNs && endTime > fromNs);
     const isSettled = active.every(
       ({ injectedTime = endNs, stopTime = endNs }) => injectedTime <= fromNs && stopTime >= toNs,
     );
@@ -101,7 +129,9 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
 
 /** Returns the faults that can excuse unavailability. */
 export function excusingFaults(history: readonly Operation[]) {
-  return noticedFaults(history).filter((fault, _, all) => mayExcuse(fault, all));
+  const faults = noticedFaults(history);
+  const all = indexFaults(faults);
+  return faults.filter((fault) => mayExcuse(fault, all));
 }
 
 const slowActionNs = 1e9;
@@ -112,13 +142,16 @@ const slowActionNs = 1e9;
  * those counted, frequent actions would cut every healthy window short. So an action counts only if
  * it took long, which suggests that it blocked its node, and no fault on that node explains why.
  */
-function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord, all: readonly FaultRecord[]): boolean {
+function mayExcuse(
+  { action, startTime, injectedTime = startTime }: FaultRecord,
+  all: IntervalIndex<FaultRecord>,
+): boolean {
   if (action === undefined || action.fault !== undefined) {
     return true;
   }
   const delayedIt = (other: FaultRecord) =>
     other.hit?.includes(action.node) && other.startTime < injectedTime && (other.endTime ?? Infinity) > startTime;
-  return injectedTime - startTime >= slowActionNs && !all.some(delayedIt);
+  return injectedTime - startTime >= slowActionNs && !all.overlapping(startTime, injectedTime).some(delayedIt);
 }
 
 /**
@@ -126,25 +159,22 @@ function mayExcuse({ action, startTime, injectedTime = startTime }: FaultRecord,
  * to start. Returns the fault, followed by a synthetic fault for each node that is still starting.
  * Each synthetic fault lasts until the node responds, but at most `maxStartNs`.
  */
-function withStartup(fault: FaultRecord, history: readonly Operation[], maxStartNs: number): FaultRecord[] {
+function withStartup(fault: FaultRecord, signs: ReturnType<typeof signsOfLife>, maxStartNs: number): FaultRecord[] {
   const { leavesQuorum, hit = [], stopTime = 0, endTime } = fault;
-  if (maxStartNs === 0 || endTime === undefined) {
+  if (endTime === undefined) {
     return [fault];
   }
-  const firstTime = (afterNs: number, matches: (operation: Operation) => boolean): number => {
-    const first = history.find((operation) => (operation.time ?? 0) > afterNs && matches(operation));
-    return Math.min(endTime + maxStartNs, first?.time ?? Number.POSITIVE_INFINITY);
-  };
-  const servedNs = firstTime(endTime, isSuccess);
+  const firstTime = (afterNs: number, operations: readonly Operation[] = []): number =>
+    Math.min(endTime + maxStartNs, operations[countUntil(operations, afterNs)]?.time ?? Number.POSITIVE_INFINITY);
+  const servedNs = firstTime(endTime, signs.successes);
 
   // Disk faults and user-defined faults may restart nodes too, so a node also counts as starting if
   // it does not answer status requests.
   const killsNodes = nodesWith(fault, 'down').length > 0;
-  const starting = hit.filter((node) => killsNodes || isSilentAt(history, node, endTime));
+  const starting = hit.filter((node) => killsNodes || isSilentAt(signs.roles.get(node) ?? [], endTime));
   const startups = starting.flatMap((node): FaultRecord[] => {
     // Clients never contact a dependency, so it counts as started once any request succeeds.
-    const isContacted = history.some((operation) => operation.node === node);
-    const upNs = isContacted ? firstTime(stopTime, (operation) => isResponseOf(node, operation)) : servedNs;
+    const upNs = signs.contacted.has(node) ? firstTime(stopTime, signs.responses.get(node)) : servedNs;
     const times = { startTime: endTime, injectedTime: endTime, stopTime: upNs, endTime: upNs };
     const startup = { ...fault, ...times, description: `${node} is starting`, hit: [node], leavesQuorum: true };
     return upNs > endTime ? [startup] : [];
@@ -158,17 +188,25 @@ function isSuccess({ type, process }: Operation): boolean {
   return type === 'ok' && process !== 'nemesis';
 }
 
-function isResponseOf(node: string, operation: Operation): boolean {
-  if (isEventEnd(operation, 'node-role')) {
-    return operation.value.node === node && operation.value.role !== 'silent';
-  }
-  return isSuccess(operation) && operation.node === node;
+function signsOfLife(history: readonly Operation[]) {
+  return {
+    successes: history.filter(isSuccess),
+    contacted: new Set(history.map(({ node }) => node)),
+    responses: groupBy(history, responderOf),
+    roles: groupBy(eventsOf(history, 'node-role'), ({ value }) => value.node),
+  };
 }
 
-/** Whether the node was not answering status requests at this time. */
-function isSilentAt(history: readonly Operation[], node: string, timeNs: number): boolean {
-  const last = eventsOf(history, 'node-role').findLast(({ time = 0, value }) => value.node === node && time <= timeNs);
-  return last?.value.role === 'silent';
+function responderOf(operation: Operation): string | undefined {
+  if (isEventEnd(operation, 'node-role')) {
+    return operation.value.role === 'silent' ? undefined : operation.value.node;
+  }
+  return isSuccess(operation) ? operation.node : undefined;
+}
+
+/** Whether the node with these roles was not answering status requests at this time. */
+function isSilentAt(roles: readonly HarnessEvent<'node-role'>[], timeNs: number): boolean {
+  return roles[countUntil(roles, timeNs) - 1]?.value.role === 'silent';
 }
 
 /**

@@ -1,4 +1,5 @@
 import { formatElapsed, plural } from '../../base/format.ts';
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { rolePollMs, roleTimeoutMs } from './fault-coverage.ts';
@@ -27,11 +28,13 @@ const pollingDelayNs = (rolePollMs + roleTimeoutMs) * 1e6;
  */
 export function twoLeaderWarnings(history: readonly Operation[]): string[] {
   const claims = findClaims(history);
+  const byStart = new IntervalIndex(claims, ({ fromNs }) => [fromNs, fromNs]);
   const overlaps = claims.flatMap((first, index) =>
-    claims.slice(index + 1).flatMap((second) => {
+    byStart.indices(first.fromNs, first.toNs).flatMap((other) => {
+      const second = claims[other]!;
       const toNs = Math.min(first.toNs, second.toNs);
       const isConflict = first.node !== second.node && first.term === second.term && toNs > second.fromNs;
-      return isConflict ? [{ first, second, toNs }] : [];
+      return other > index && isConflict ? [{ first, second, toNs }] : [];
     }),
   );
   const [overlap] = overlaps;
@@ -52,11 +55,14 @@ function findClaims(history: readonly Operation[]): Claim[] {
   // least until then.
   const endNs = history.findLast(({ process }) => process !== 'nemesis')?.time ?? 0;
 
-  const reports = eventsOf(history, 'node-role');
-  return reports
-    .filter(({ value }) => value.role === 'leader')
-    .map(({ index, time = 0, value: { node, term } }) => {
-      const next = reports.find((report) => report.index > index && report.value.node === node);
-      return { node, term, fromNs: time, toNs: (next?.time ?? endNs) - pollingDelayNs };
-    });
+  const nextReportNs = new Map<string, number>();
+  const claims: Claim[] = [];
+  for (const { time = 0, value } of eventsOf(history, 'node-role').reverse()) {
+    const { node, role, term } = value;
+    if (role === 'leader') {
+      claims.push({ node, term, fromNs: time, toNs: (nextReportNs.get(node) ?? endNs) - pollingDelayNs });
+    }
+    nextReportNs.set(node, time);
+  }
+  return claims.reverse();
 }

@@ -233,6 +233,9 @@ interface Transfers {
    * changes.
    */
   readonly possible: readonly Changes[];
+  /** The sums of their negative and of their positive changes, by account. */
+  readonly debits: ReadonlyMap<string, Numeric>;
+  readonly credits: ReadonlyMap<string, Numeric>;
 }
 
 type Changes = readonly (readonly [account: string, change: Numeric])[];
@@ -280,13 +283,28 @@ function compareReadsWithTransfers(
     .filter((call) => operationOutcome(call) !== 'fail')
     .map((call) => (call.invocation.index > first.read.completion.index ? call : { ...call, completion: null }));
 
+  const lasting = { count: 0, debits: new Map<string, Numeric>(), credits: new Map<string, Numeric>() };
+  const possible: Changes[] = [];
+  const addPossible = (transfers: readonly Pair[], { debits, credits }: Omit<typeof lasting, 'count'>): void => {
+    for (const changes of transfers.map(changesOf)) {
+      possible.push(changes);
+      for (const change of changes) {
+        apply([change], change[1] < 0 ? debits : credits);
+      }
+    }
+  };
+
   // `acknowledged` has only the transfers acknowledged since the previous read began, so `balances`
-  // accumulates them. `possible` has those that this read may or may not reflect.
-  for (const { read, acknowledged, possible } of updatesByRead(reads, updates)) {
+  // accumulates them. Likewise, `lasting` accumulates the indeterminate ones.
+  for (const { read, acknowledged, indeterminate, concurrent } of updatesByRead(reads, updates)) {
     for (const transfer of acknowledged) {
       apply(changesOf(transfer), balances);
     }
-    const transfers = { balances, possible: possible.map(changesOf) };
+    possible.length = lasting.count;
+    addPossible(indeterminate, lasting);
+    lasting.count = possible.length;
+    const transfers = { balances, possible, debits: new Map(lasting.debits), credits: new Map(lasting.credits) };
+    addPossible(concurrent, transfers);
     const anomaly = findWrongBalance(read, transfers, { isFinal: finals.has(read) });
     if (anomaly !== null) {
       anomalies.set(read, anomaly);
@@ -385,15 +403,10 @@ function subsetSums(accounts: readonly string[], start: Balances['balances'], tr
 }
 
 /** Returns an account's lowest and highest possible final balance, given the transfers. */
-function boundsOf(account: string, { balances, possible }: Transfers): { lower: Numeric; upper: Numeric } {
-  let lower = balanceOf(balances, account);
-  let upper = lower;
-  for (const [, change] of possible.flat().filter(([changed]) => changed === account)) {
-    if (change < 0) {
-      lower = addExact(lower, change);
-    } else {
-      upper = addExact(upper, change);
-    }
-  }
-  return { lower, upper };
+function boundsOf(account: string, { balances, debits, credits }: Transfers): { lower: Numeric; upper: Numeric } {
+  const balance = balanceOf(balances, account);
+  return {
+    lower: addExact(balance, balanceOf(debits, account)),
+    upper: addExact(balance, balanceOf(credits, account)),
+  };
 }

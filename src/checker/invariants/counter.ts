@@ -149,7 +149,14 @@ const maxSums = { finalRead: 65_536, otherRead: 32 };
 function impossibleSums(reads: readonly Success[], { calls, initial }: Additions, lastReads: readonly Success[]) {
   const anomalies = new Map<Success, Anomaly>();
   let certain = initial;
-  for (const { read, acknowledged, possible } of updatesByRead(reads, calls)) {
+  const possible: Pair[] = [];
+  let lastingCount = 0;
+  for (const { read, acknowledged, indeterminate, concurrent } of updatesByRead(reads, calls)) {
+    possible.length = lastingCount;
+    lastingCount += indeterminate.length;
+    for (const addition of [...indeterminate, ...concurrent]) {
+      possible.push(addition);
+    }
     // `acknowledged` has only the additions that became certain since the previous read.
     certain = acknowledged.map(amountOf).reduce(addExact, certain);
     const max = lastReads.includes(read) ? maxSums.finalRead : maxSums.otherRead;
@@ -228,6 +235,7 @@ class Additions {
   /** All additions that did not fail, counted from their invocations. */
   readonly #invoked: RunningSums;
   readonly #failed: Addition[] = [];
+  readonly #failedSums: RunningSums;
 
   constructor(calls: readonly Pair[], initial: Numeric) {
     const acknowledged: Addition[] = [];
@@ -257,6 +265,7 @@ class Additions {
     this.acknowledgedCount = acknowledged.length;
     this.#acknowledged = runningSums(acknowledged);
     this.#invoked = runningSums(invoked);
+    this.#failedSums = runningSums(this.#failed.sort((a, b) => a.index - b.index));
   }
 
   get hasDecrements(): boolean {
@@ -288,10 +297,11 @@ class Additions {
    */
   explainByFailure(read: Success, { lower, upper }: Bounds): number | undefined {
     const found = countOf(read);
-    const failed = this.#failed.filter(({ index }) => index < read.completion.index);
-    const highest = failed.reduce((sum, { amount }) => (amount > 0 ? addExact(sum, amount) : sum), upper);
-    const lowest = failed.reduce((sum, { amount }) => (amount < 0 ? addExact(sum, amount) : sum), lower);
-    return found >= lowest && found <= highest ? failed.at(-1)?.index : undefined;
+    const { index } = read.completion;
+    const highest = addExact(upper, this.#failedSums.incrementsBefore(index));
+    const lowest = addExact(lower, this.#failedSums.decrementsBefore(index));
+    const count = binarySearch(0, this.#failed.length, (i) => this.#failed[i]!.index >= index);
+    return found >= lowest && found <= highest ? this.#failed[count - 1]?.index : undefined;
   }
 }
 

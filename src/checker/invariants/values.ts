@@ -43,12 +43,14 @@ export function isMarkedFinal({ invocation, completion }: Pair): boolean {
 }
 
 /**
- * For each read, yields two lists of updates. `acknowledged` has those acknowledged between the
- * start of the previous read and the start of this read. `possible` has those that this read may or
- * may not reflect. The arguments `reads` and `updates` must be in invocation order.
+ * For each read, yields three lists of updates. `acknowledged` has those acknowledged between the
+ * start of the previous read and the start of this read. `indeterminate` has those begun in that
+ * time that never got a result, so that this and all later reads may or may not reflect them.
+ * `concurrent` has the others that this read may or may not reflect. The arguments `reads` and
+ * `updates` must be in invocation order.
  */
 export function* updatesByRead(reads: readonly Success[], updates: readonly Pair[]) {
-  /** The updates that have been invoked, but not yet yielded as acknowledged. */
+  /** The updates that have been invoked, but not yet yielded as acknowledged or indeterminate. */
   let open: Pair[] = [];
   let next = 0;
   for (const read of reads) {
@@ -60,8 +62,13 @@ export function* updatesByRead(reads: readonly Success[], updates: readonly Pair
 
     const isAcknowledged = (update: Pair): boolean => isOk(update) && update.completion.index < read.invocation.index;
     const acknowledged = open.filter(isAcknowledged);
-    open = open.filter((update) => !isAcknowledged(update) && operationOutcome(update) !== 'fail');
-    yield { read, acknowledged, possible: open.filter(isInvoked) };
+    const isIndeterminate = (update: Pair): boolean =>
+      operationOutcome(update) === 'info' && update.invocation.index < read.invocation.index;
+    const indeterminate = open.filter(isIndeterminate);
+    open = open.filter(
+      (update) => !isAcknowledged(update) && !isIndeterminate(update) && operationOutcome(update) !== 'fail',
+    );
+    yield { read, acknowledged, indeterminate, concurrent: open.filter(isInvoked) };
   }
 }
 

@@ -6,6 +6,7 @@
 // back to its update. A put is identified at once by its unique value. Deletes have no value, so
 // they are matched by revision once the whole history has been read.
 
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Fields } from '../../base/value-checks.ts';
@@ -191,6 +192,7 @@ export class Revisions {
       }
     }
 
+    const byPosition = new IntervalIndex(absences, ({ first, last }) => [first, last]);
     const candidates = new Map<number, readonly Entry[]>();
     for (const [position, { deletes, smallest }] of this.#delivered) {
       if (this.log.at(position) !== undefined || !byDeletedKey.has(deletes[0]!.key)) {
@@ -199,7 +201,7 @@ export class Revisions {
       const reachedIndex = this.log.highWaterMark.firstReaching(position).index;
       // Collect the filters (see `under`) of the watchers that have read this revision, whether
       // they received nothing or only deletes.
-      const covering = absences.filter(({ first, last }) => first <= position && position <= last);
+      const covering = byPosition.overlapping(position, position);
       const watcherFilters = [
         ...covering.map(({ concerns }) => concerns),
         ...[...smallest.keys()].map((prefix) => this.under(prefix)),

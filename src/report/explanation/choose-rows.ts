@@ -5,7 +5,9 @@
 // system would not do.
 
 import { isDeepStrictEqual } from 'node:util';
+import { groupBy } from '../../base/multimap.ts';
 import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
+import { distanceFrom } from '../rows/embed.ts';
 import { maxImportantPriority } from './diagram-data.ts';
 import type { MissingSync } from './missing-sync.ts';
 import { collapseRepeats } from './repeats.ts';
@@ -172,13 +174,12 @@ function findStartNs(allRows: readonly DiagramRow[], { fromNs, rule }: AnomalyFo
 function activeFaultRows(allRows: readonly DiagramRow[], atNs: number): DiagramRow[] {
   const before = allRows.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
   // A healed fault has two rows, its start and its end, so an active fault has only one.
-  return before.filter(({ fault }) => before.filter((row) => row.fault === fault).length === 1);
+  return [...groupBy(before, ({ fault }) => fault).values()].filter((rows) => rows.length === 1).flat();
 }
 
 /** Removes pre-vote rows that were closely followed by an election. */
 function withoutPrevotes(allRows: readonly DiagramRow[]): readonly DiagramRow[] {
   const electionStartsNs = allRows.filter(({ election }) => election === 'started').map(({ timeNs }) => timeNs);
-  const isFollowed = (preVoteNs: number): boolean =>
-    electionStartsNs.some((timeNs) => Math.abs(timeNs - preVoteNs) < preVoteWindowNs);
-  return allRows.filter(({ election, timeNs }) => election !== 'pre-vote' || !isFollowed(timeNs));
+  const distanceNs = distanceFrom(electionStartsNs);
+  return allRows.filter(({ election, timeNs }) => election !== 'pre-vote' || distanceNs(timeNs) >= preVoteWindowNs);
 }

@@ -7,6 +7,8 @@
 // `ViewFeed` interleaves the history's events with the trace lines, and its *builder* turns both
 // into rows.
 
+import { binarySearch } from '../../base/binary-search.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { rulesOf } from '../../controller/kinds.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
@@ -299,12 +301,14 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
 
   // The history does not record when a node restarts after crashing by itself. The node's next
   // successful response shows that it is up again.
+  const successes = groupBy(
+    pairs.filter(({ completion }) => completion?.type === 'ok'),
+    ({ invocation }) => invocation.node,
+  );
   for (const { time = 0, value } of eventsOf(operations, 'node-crash')) {
     add(time, (builder) => builder.addCrash(value, time));
-    const firstServed = pairs.find(
-      ({ invocation, completion }) =>
-        invocation.node === value.node && (invocation.time ?? 0) > time && completion?.type === 'ok',
-    );
+    const served = successes.get(value.node) ?? [];
+    const firstServed = served[binarySearch(0, served.length, (i) => (served[i]!.invocation.time ?? 0) > time)];
     const servedNs = firstServed?.completion?.time;
     if (servedNs !== undefined) {
       add(servedNs, (builder) => builder.addSignOfLife(value.node, servedNs));

@@ -9,7 +9,7 @@
 
 import { formatElapsed } from '../../base/format.ts';
 import { type Request, requestsOf } from '../../checker/health/failed-requests.ts';
-import { noticedFaults, type Period } from '../../checker/health/timeline.ts';
+import { indexPeriods, noticedFaults, type Period } from '../../checker/health/timeline.ts';
 import { displayValue, type Identity, identityOf } from '../../checker/invariants/values.ts';
 import { type Anomaly, formatList } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
@@ -42,28 +42,31 @@ export function repeatedIdRow(
     return null;
   }
 
-  const allRestarts = restartsOf(history);
-  // Finds the restarts between two requests that hit the later request's node or a dependency.
-  const restartsBetween = (earlier: Request, later: Request): Restart[] =>
-    allRestarts
-      .filter(
-        ({ beginNs, endNs }) => earlier.endNs <= later.beginNs && earlier.beginNs < endNs && beginNs < later.endNs,
-      )
-      .map((restart) => ({
-        ...restart,
-        nodes: restart.nodes.filter((node) => node === later.node || dependencies.includes(node)),
-      }))
-      .filter(({ nodes }) => nodes.length > 0);
+  const allRestarts = indexPeriods(restartsOf(history));
+  const hitBy = ({ nodes }: Restart, later: Request) =>
+    nodes.filter((node) => node === later.node || dependencies.includes(node));
+  // Tests for a restart between two requests that hit the later request's node or a dependency.
+  const separates = (earlier: Request, later: Request) => (restart: Restart) =>
+    earlier.endNs <= later.beginNs &&
+    earlier.beginNs < restart.endNs &&
+    restart.beginNs < later.endNs &&
+    hitBy(restart, later).length > 0;
 
   const { node } = repeat;
   const original = originals.get(repeat)!;
   const previous =
     successes.findLast((success) => success.node === node && success.endNs <= repeat.beginNs) ?? original;
-  const restarts = restartsBetween(previous.beginNs > original.beginNs ? previous : original, repeat);
+  const last = previous.beginNs > original.beginNs ? previous : original;
+  const restarts = allRestarts
+    .overlapping(last.beginNs, repeat.endNs)
+    .filter(separates(last, repeat))
+    .map((restart) => ({ ...restart, nodes: hitBy(restart, repeat) }));
   const repeatsItself = [...originals].some(
     ([later, earlier]) => later.node === node && earlier.node === node && earlier.endNs <= repeat.beginNs,
   );
-  const needsRestart = [...originals].every(([later, earlier]) => restartsBetween(earlier, later).length > 0);
+  const needsRestart = [...originals].every(([later, earlier]) =>
+    allRestarts.findLast(earlier.beginNs, later.endNs, separates(earlier, later)),
+  );
   if (restarts.length === 0 || !repeatsItself || !needsRestart) {
     return null;
   }

@@ -8,6 +8,7 @@ import type { AnomalyFocus, DiagramRow } from '../../system/explanation.ts';
 import type { RunData } from '../input.ts';
 import { pack } from '../pack.ts';
 import { distanceFrom } from '../rows/embed.ts';
+import { listedFaults } from '../timeline/timeline.ts';
 import { isRoutine, type RunRows } from './diagram-data.ts';
 import { requestRow, responseRow } from './operations.ts';
 
@@ -33,7 +34,9 @@ export class RowSampler {
   constructor({ results, operations }: RunData, focus: AnomalyFocus) {
     this.#focus = focus;
     const momentsNs = [
-      ...results.faults.flatMap(({ startTime, stopTime }) => [startTime, stopTime]),
+      ...listedFaults(results)
+        .map((index) => results.faults[index]!)
+        .flatMap(({ startTime, stopTime }) => [startTime, stopTime]),
       ...eventsOf(operations, 'node-crash').map(({ time }) => time),
       ...focus.operations.map(({ invocation, completion }) => (completion ?? invocation).time),
     ].filter((timeNs) => timeNs !== undefined);

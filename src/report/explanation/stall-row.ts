@@ -83,7 +83,8 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
   }
   const leaders = nodesWith('leader');
   const terms = new Set(reports.flatMap(({ time = 0, value }) => (time < fromNs ? [] : (value.term ?? []))));
-  const elections = terms.size > 2 ? `, and the term rises from ${Math.min(...terms)} to ${Math.max(...terms)}` : '';
+  const sorted = [...terms].sort((a, b) => a - b);
+  const elections = terms.size > 2 ? `, and the term rises from ${sorted[0]} to ${sorted.at(-1)}` : '';
   if (leaders.length === 0) {
     const nodes = nodesWith('follower');
     return { nodes, text: `there is no leader among ${formatList(nodes)}${elections}` };

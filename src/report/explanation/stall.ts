@@ -4,7 +4,7 @@
 // A stall lists two kinds of nodes: `lagging` nodes served clients but lacked data, and `faulted`
 // nodes were not expected to make progress because a fault affected them.
 
-import { type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
+import { between, type HealthyWindow, healthyWindows, timeUnderLoad } from '../../checker/health/timeline.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart, lastEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -85,7 +85,7 @@ function stallAfterFaults(
  */
 function pausesIn({ beginNs, endNs, hit }: HealthyWindow, history: readonly Operation[]): Stall[] {
   const traits = traitsOf(history);
-  const successTimes = history
+  const successTimes = between(history, beginNs, endNs)
     .filter((operation) => operation.type === 'ok' && !traits.isLocal(operation))
     .map(({ time = 0 }) => time)
     .filter((time) => time > beginNs && time < endNs);

@@ -4,8 +4,9 @@
 
 import { gzipSync } from 'node:zlib';
 import { plural, truncateText } from '../../base/format.ts';
-import type { FaultRecord } from '../../checker/verdict.ts';
-import { faultId } from '../timeline/timeline.ts';
+import { IntervalIndex } from '../../base/interval-index.ts';
+import type { Results } from '../../checker/verdict.ts';
+import { faultId, listedFaults } from '../timeline/timeline.ts';
 import type { PanelData, Row } from './row.ts';
 
 /**
@@ -28,7 +29,7 @@ export interface RowSource {
    * faults and both ends of the run.
    */
   readonly notable: readonly number[];
-  readonly faults: readonly FaultRecord[];
+  readonly results: Results;
   readonly maxBytes: number;
 }
 
@@ -52,10 +53,7 @@ const notableRank = { base: 20, perRow: 4 };
  */
 export function embedRows(source: RowSource): { readonly packed: string; readonly count: number } {
   const { noun, times, maxBytes } = source;
-  const faults = source.faults.map(({ startTime, endTime }, index) => {
-    return { id: faultId(index), from: startTime / 1e9, to: endTime === undefined ? null : endTime / 1e9 };
-  });
-  const notes = faultRows(source.faults);
+  const notes = faultRows(source.results);
   const order = byImportance(source, notes);
 
   // The compressed size cannot be predicted, so drop rows in proportion to the excess until it
@@ -64,7 +62,7 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
   let count = Math.min(times.length, Math.max(minCount, Math.floor(maxBytes / minBytesPerRow)));
   for (;;) {
     const rows = withNotes(source, new Set(order.slice(0, count)), notes);
-    const json = JSON.stringify({ noun, rows, faults } satisfies PanelData);
+    const json = JSON.stringify({ noun, rows, faults: faultsDuring(rows, source.results) } satisfies PanelData);
     const packed = gzipSync(json).toString('base64');
     const excess = Math.max(packed.length, json.length / maxCompression) / maxBytes;
     if (excess <= 1 || count === minCount) {
@@ -107,11 +105,22 @@ export function distanceFrom(targets: readonly number[]): (value: number) => num
   };
 }
 
+function faultsDuring(rows: readonly Row[], { faults }: Results): PanelData['faults'] {
+  const timed = rows.filter(({ time, note }) => time !== null && note !== 'gap');
+  const byTime = new IntervalIndex(timed, ({ time, end }) => [time!, end ?? time!]);
+  return faults
+    .map(({ startTime, endTime }, index) => {
+      return { id: faultId(index), from: startTime / 1e9, to: endTime === undefined ? null : endTime / 1e9 };
+    })
+    .filter(({ from, to }) => byTime.has(from, to ?? Infinity));
+}
+
 /** The note for the start or the end of a fault. */
 type FaultRow = Row & { readonly time: number };
 
-function faultRows(faults: readonly FaultRecord[]): FaultRow[] {
-  const rows = faults.flatMap(({ nemesis, description, startTime, endTime }, index) => {
+function faultRows(results: Results): FaultRow[] {
+  const rows = listedFaults(results).flatMap((index) => {
+    const { nemesis, description, startTime, endTime } = results.faults[index]!;
     const id = faultId(index);
     const row = (ns: number, event: string) => {
       const text = truncateText(`${id} ${event}: ${nemesis} ${description}`, 200);

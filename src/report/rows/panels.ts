@@ -29,7 +29,7 @@ const shortRunNs = 120e9;
 
 /**
  * The bytes that each panel may add to the page. These limits ensure that the report of a short run
- * stays below 1.5 MB, and any report below 5 MB.
+ * stays below 1.5 MB.
  */
 function budgets({ operations }: AnalyzedHistory): { readonly operations: number; readonly logs: number } {
   const endNs = operations.at(-1)?.time;
@@ -43,7 +43,6 @@ function budgets({ operations }: AnalyzedHistory): { readonly operations: number
  * which the page refers the reader for the rows that do not fit.
  */
 export function operationsPanel(history: AnalyzedHistory, file: string): Html {
-  const { faults } = history.results;
   const pairs = clientOperations(history.operations);
   const labels = operationLabels(history.results);
 
@@ -53,7 +52,7 @@ export function operationsPanel(history: AnalyzedHistory, file: string): Html {
     rowAt: (position) => operationRow(pairs[position]!, labels, history.isUnitless),
     cited: operationPositions(pairs, new Set(citedIndices(history.results))),
     notable: operationPositions(pairs, new Set(labels.keys())),
-    faults,
+    results: history.results,
     maxBytes: budgets(history).operations,
   };
 
@@ -134,7 +133,7 @@ function keysOf({ f, key, value }: Operation): string[] {
 /** Renders the searchable list of what the nodes printed. */
 export function logsPanel(input: ReportInput): Html {
   const { lines, problems } = input.output;
-  const { findings, faults } = input.results;
+  const { findings } = input.results;
   const times = lines.map(({ time }) => time);
   // Finds the lines that were printed at the times of these operations.
   const positionsOf = (indices: readonly number[]): number[] =>
@@ -146,7 +145,7 @@ export function logsPanel(input: ReportInput): Html {
     rowAt: (position) => logRow(lines[position]!, labels.get(position) ?? []),
     cited: [...labels.keys(), ...positionsOf(citedIndices(input.results))],
     notable: positionsOf(findings.flatMap(({ operations }) => operations)),
-    faults,
+    results: input.results,
     maxBytes: budgets(input).logs,
   };
 

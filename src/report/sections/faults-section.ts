@@ -1,4 +1,4 @@
-import { formatElapsed } from '../../base/format.ts';
+import { formatCount, formatElapsed } from '../../base/format.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeImpact, describeQuorum } from '../../checker/health/outages.ts';
 import type { Incident } from '../../checker/incidents.ts';
@@ -25,7 +25,8 @@ export function faultsSection(
 
   // A majority only matters to a system that elects a leader.
   const hasLeader = results.faults.some(({ leader }) => typeof leader === 'string');
-  const rows = timeline.bands.map((band, index) => {
+  const rows = timeline.listedFaults.map((index) => {
+    const band = timeline.bands[index]!;
     const quorum =
       hasLeader && html`<td data-label="majority unaffected:">${describeQuorum(results.faults, index)}</td>`;
     return faultRow(band, timeline.endNs, html`<td class="wide">${describeImpact(results, index)}</td>${quorum}`);
@@ -40,11 +41,23 @@ A node that bridges them reaches both sides, but forwards nothing.</p>`;
   const details = rows.length > 0 && [hasCuts && notation, table];
   const folded = html`<details><summary>Each fault in detail: what clients saw, and evidence that it took effect</summary>${details}</details>`;
   return html`<section id="faults" aria-labelledby="faults-title"><h2 id="faults-title">Faults</h2>
-${incidents.length > 0 ? [incidentTable(incidents, timeline), folded] : details}${map}</section>`;
+${omissionNote(timeline)}${incidents.length > 0 ? [incidentTable(incidents, timeline), folded] : details}${map}</section>`;
 }
 
-function incidentTable(incidents: readonly Incident[], { bands }: Timeline): Html {
-  const rows = incidents.map(({ startNs, title, outcome, faults, steps }) => {
+function omissionNote({ bands, listedFaults }: Timeline): Content {
+  return (
+    listedFaults.length < bands.length &&
+    html`<p class="note">This page lists ${listedFaults.length} of ${formatCount(bands.length)} faults: the first of the run and of each finding,
+and those during which clients waited longest. Zoom in on the timeline to see the others.</p>`
+  );
+}
+
+function incidentTable(incidents: readonly Incident[], { bands, listedFaults }: Timeline): Html {
+  const listed = new Set(listedFaults);
+  const shown = incidents.filter(
+    ({ faults }) => listed.size === bands.length || faults.some((index) => listed.has(index)),
+  );
+  const rows = shown.map(({ startNs, title, outcome, faults, steps }) => {
     const folded = steps !== undefined && html`<details><summary>Steps</summary>${stepList(steps)}</details>`;
     const ids = faults.flatMap((index) => bands[index]?.id ?? []);
     return html`<tr><td class="num">${formatElapsed(startNs)}</td><td class="wide"><a href="${momentLink(startNs, ids[0])}">${title}</a>

@@ -9,6 +9,8 @@ import { networkData } from '../timeline/network-data.ts';
 import { momentLink, type Timeline } from '../timeline/timeline.ts';
 import { findTwoLeaders } from '../timeline/two-leaders.ts';
 
+const maxOverlaps = 100;
+
 /**
  * Renders the report's section on the nodes. Each node gets a lane: a strip along the time axis
  * that shows its roles, such as leader, and the faults (`timeline.bands`) that hit it. Most
@@ -25,8 +27,10 @@ export function nodesSection(input: ReportInput, timeline: Timeline, incidents: 
     ({ fromNs, sentence }) => html`<li><a href="${momentLink(fromNs)}">${sentence}</a></li>`,
   );
   const summary = `In ${plural(overlaps.length, 'period')}, two nodes both thought that they were leader (no error in itself)`;
+  const rest = overlaps.length > maxOverlaps && html`<li>and ${overlaps.length - maxOverlaps} more</li>`;
   const twoLeaders =
-    overlaps.length > 0 && html`<details class="cited"><summary>${summary}</summary><ul>${overlaps}</ul></details>`;
+    overlaps.length > 0 &&
+    html`<details class="cited"><summary>${summary}</summary><ul>${overlaps.slice(0, maxOverlaps)}${rest}</ul></details>`;
   // A valid run has no moment of failure, so the page initially selects the time of its first
   // fault.
   const moment =

@@ -3,6 +3,7 @@
 
 import { addToList, addToSet } from '../../base/multimap.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
+import { abbreviate } from '../../checker/verdict.ts';
 import type { Link } from '../../cluster/cluster.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
@@ -140,7 +141,7 @@ function drawConnection(
   const linkKeys = [`${from} ${to}`, `${to} ${from}`, from, to];
   const faults = new Set(linkKeys.flatMap((key) => linkFaults.get(key) ?? []));
   const colours = [...new Set([...faults].map(({ colour }) => colour))];
-  const ids = [...faults].map(({ id, fault }) => `${id} ${fault.nemesis}`).join(', ');
+  const ids = abbreviate([...faults], 20, ({ id, fault }) => `${id} ${fault.nemesis}`).join(', ');
   const effect = toBox.isOutside ? 'out of reach of faults' : ids || 'not affected by any fault';
   const title = `${from} to ${to}: ${effect}`;
 

@@ -17,8 +17,6 @@ const rowHeight = 17;
  * window.
  */
 const maxFullRows = 3;
-/** Nobody would search a longer menu. The other faults can be clicked on the timeline. */
-const maxMenuFaults = 200;
 
 /**
  * Renders the timeline of anomalies, faults and outages, which sticks to the top of the window. The
@@ -93,13 +91,13 @@ const zoomButtons = [
 ];
 
 /** The controls of the time cursor. browser/report/view.ts acts on their `data-` attributes. */
-function toolbar({ endNs, marks, bands, ticks }: Timeline): Html {
+function toolbar({ endNs, marks, bands, listedFaults, ticks }: Timeline): Html {
   const anomalies = marks.map((mark) => option(`${mark.id} ${mark.anomaly.kind}`, anomalyLink(mark, endNs)));
-  const faults = bands
-    .slice(0, maxMenuFaults)
+  const faults = listedFaults
+    .map((index) => bands[index]!)
     .map((band) => option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultLink(band, endNs)));
 
-  const heading = bands.length > maxMenuFaults ? `The first ${maxMenuFaults} faults` : 'Faults';
+  const heading = bands.length > faults.length ? `${faults.length} of the faults` : 'Faults';
   const choices = html`<option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group(heading, faults)}`;
   const steps = ticks.length > 1 ? stepButtons : null;
   return html`<div class="toolbar"><select id="view" aria-label="Go to an anomaly or a fault">${choices}</select>

@@ -19,6 +19,8 @@ export interface Timeline {
   readonly isUnitless?: boolean | undefined;
   readonly endNs: number;
   readonly bands: readonly FaultSpan[];
+  /** The indices of the faults that tables and menus list. */
+  readonly listedFaults: readonly number[];
   /** The listed anomalies. */
   readonly marks: readonly AnomalyMark[];
   /** All anomalies that the findings count, listed or not, in order of time. */
@@ -79,6 +81,7 @@ const maxTicks = 1000;
 
 /** The maximum number of anomalies shown in full. */
 const maxListedAnomalies = 50;
+const maxListedFaults = 300;
 
 const nsPerSecond = 1e9;
 /** A link shows a share of the run around its target, but no more than in a run of this length. */
@@ -101,6 +104,7 @@ export function buildTimeline(run: AnalyzedHistory): Timeline {
     isUnitless: run.isUnitless,
     endNs,
     bands: placeFaults(run.results.faults, endNs),
+    listedFaults: listedFaults(run.results),
     marks,
     ticks: placeTicks(run, marks, endNs),
   };
@@ -145,6 +149,20 @@ function placeFaults(faults: readonly FaultRecord[], endNs: number): FaultSpan[]
 export function listedAnomalies({ findings }: Results): readonly (readonly number[])[] {
   const share = Math.ceil(maxListedAnomalies / findings.length);
   return findings.slice(0, maxListedAnomalies).map(({ anomalies }) => anomalies.slice(0, share));
+}
+
+/**
+ * Returns the indices of the faults that the page shows in full, in order. If there are too many,
+ * those are the first of each finding and of the run, and those during which clients waited
+ * longest.
+ */
+export function listedFaults({ faults, findings }: Results): number[] {
+  const all = [...faults.keys()];
+  const suspects = findings.map((finding) => [...finding.faults, ...(finding.nearby?.faults ?? [])]);
+  const first = [...suspects, all].flatMap((indices) => indices.slice(0, maxListedFaults / 10));
+  const worst = all.toSorted((a, b) => (faults[b]!.longestPauseNs ?? 0) - (faults[a]!.longestPauseNs ?? 0));
+  const chosen = new Set([...new Set([...first, ...worst])].slice(0, maxListedFaults));
+  return all.filter((index) => chosen.has(index));
 }
 
 /** Marks the listed anomalies, except those whose operations have no times. */

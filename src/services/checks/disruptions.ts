@@ -1,6 +1,7 @@
 // Every request to a service must be served, unless a fault or a crash excuses it. This file
 // computes which requests each of them excuses, from its recorded effects.
 
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { excusingFaults, overlap, type Period } from '../../checker/health/timeline.ts';
 import type { FaultRecord } from '../../checker/verdict.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
@@ -22,6 +23,8 @@ export interface Disruption extends Period {
   readonly description: string;
   /** Absent if the disruption is a crash. */
   readonly fault?: FaultRecord;
+  /** It excuses no request that begins after this time. */
+  readonly untilNs: number;
   /** Whether a request to a node may fail because of this disruption. */
   excuses(request: Period & { readonly node: string }): boolean;
 }
@@ -59,15 +62,23 @@ export function disruptionsOf(history: readonly Operation[], spec: ServiceSpec):
     const excuses: Disruption['excuses'] = (request) =>
       periods.some((period) => overlap(period, request)) ||
       (beginNs <= request.endNs && damaged.some((node) => mayShareState || node === request.node));
+    const untilNs = damaged.length > 0 ? Infinity : Math.max(...periods.map((period) => period.endNs));
     const description = `${nemesis} ${fault.description}`;
-    return { kind, name: `F${number} (${nemesis})`, description, fault, beginNs, endNs, excuses };
+    return { kind, name: `F${number} (${nemesis})`, description, fault, beginNs, endNs, untilNs, excuses };
   });
 
   const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value: { node, restart } }): Disruption => {
     const period = { beginNs: time - crashNoticeNs, endNs: restart === undefined ? Infinity : time };
     const name = `the crash of ${node}`;
     const excuses = (request: Period) => overlap(withBackoff(period, recoveryNs), request);
-    return { kind: 'fault', name, description: name, ...period, excuses };
+    return {
+      kind: 'fault',
+      name,
+      description: name,
+      ...period,
+      untilNs: withBackoff(period, recoveryNs).endNs,
+      excuses,
+    };
   });
   return [...faults, ...crashes];
 }
@@ -96,4 +107,17 @@ function kindOf(fault: FaultRecord, { nodes, system }: ServiceSpec): Disruption[
  */
 export function withBackoff({ beginNs, endNs }: Period, extraNs = 0): Period {
   return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
+}
+
+/** Returns a function that finds the last disruption that excuses a request. Crashes come first. */
+export function excuseFinder(disruptions: readonly Disruption[]) {
+  const [crashes, faults] = [true, false].map((isCrash) => {
+    const some = disruptions.filter(({ fault }) => (fault === undefined) === isCrash);
+    return new IntervalIndex(some, ({ beginNs, untilNs }) => [beginNs, untilNs]);
+  });
+  return (request: Parameters<Disruption['excuses']>[0], { allowsDelay = true } = {}): Disruption | undefined => {
+    const applies = ({ kind, excuses }: Disruption) => excuses(request) && (allowsDelay || kind !== 'delay');
+    const { beginNs, endNs } = request;
+    return crashes!.findLast(beginNs, endNs, applies) ?? faults!.findLast(beginNs, endNs, applies);
+  };
 }

@@ -4,7 +4,9 @@
 //
 // Excuses can be generous, because the recovery check finds whatever still fails after the faults.
 
+import { binarySearch } from '../../base/binary-search.ts';
 import { formatCount, formatElapsed, plural } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
 import {
   describeError,
   type FailedRequest,
@@ -12,11 +14,11 @@ import {
   type Request,
 } from '../../checker/health/failed-requests.ts';
 import type { MachineLoad } from '../../checker/health/machine.ts';
-import { overlap } from '../../checker/health/timeline.ts';
+import { indexPeriods, overlap } from '../../checker/health/timeline.ts';
 import { type Anomaly, AnomalyCollector, abbreviate, type CheckerResult, formatList } from '../../checker/verdict.ts';
 import { isEvent, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type Disruption, withBackoff } from './disruptions.ts';
+import { type Disruption, excuseFinder, withBackoff } from './disruptions.ts';
 
 /** A run of a service, as the checks of its errors and shutdowns see it. */
 export interface ServiceRun {
@@ -126,13 +128,13 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
   const firstServedNs = new Map(successes.toReversed().map((success) => [routeOf(success), success.endNs]));
   const lastServedNs = new Map(successes.map(({ node, endNs }) => [node, endNs]));
   const maxStartNs = (lastEvent(history, 'first-operations')?.time ?? 0) + recoveryNs;
-  const slow = slowSuccesses(run);
+  const isOverloaded = overloadTest(run);
+  const findExcuse = excuseFinder(disruptions);
+  const firstTimeout = run.failures.find((failure) => failure.kind !== 'other' && mayBeTimeout(failure));
 
   return (failure) => {
     const { node, completion, beginNs, endNs } = failure;
-    const disruption = disruptions.findLast(
-      ({ kind, excuses }) => excuses(failure) && (kind !== 'delay' || mayComeFromDelay(failure, run)),
-    );
+    const disruption = findExcuse(failure, { allowsDelay: mayComeFromDelay(failure, firstTimeout) });
     if (disruption !== undefined) {
       return disruption.name;
     }
@@ -153,7 +155,7 @@ function createExcuser(run: ServiceRun): (failure: FailedRequest) => string | nu
     if (mayBeTimeout(failure) && machine.stalledNs(beginNs - loadSampleNs, endNs + loadSampleNs) > 0) {
       return 'a busy host';
     }
-    return mayBeTimeout(failure) && !isLogicError(failure) && isOverloaded(failure, slow, run) ? overloadExcuse : null;
+    return mayBeTimeout(failure) && !isLogicError(failure) && isOverloaded(failure) ? overloadExcuse : null;
   };
 }
 
@@ -175,12 +177,8 @@ export function mayBeTimeout({ kind, status, sqlState, beginNs, endNs }: FailedR
  * Whether a fault that only adds delay can explain a failure. A slow service may shed load with a
  * 503. And once any request may have timed out, a circuit breaker may fail later requests at once.
  */
-function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boolean {
-  if (isLogicError(failure)) {
-    return false;
-  }
-  const soFar = failures.filter(({ kind, endNs }) => kind !== 'other' && endNs <= failure.endNs);
-  return failure.status === 503 || soFar.some(mayBeTimeout);
+function mayComeFromDelay(failure: FailedRequest, firstTimeout: FailedRequest | undefined): boolean {
+  return !isLogicError(failure) && (failure.status === 503 || (firstTimeout?.endNs ?? Infinity) <= failure.endNs);
 }
 
 /**
@@ -188,30 +186,33 @@ function mayComeFromDelay(failure: FailedRequest, { failures }: ServiceRun): boo
  * period is extended by the time for which retries may still be backing off.
  */
 function slowSuccesses({ successes, disruptions, opTimeoutNs }: ServiceRun): Request[] {
-  const faulty = disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault));
+  const faulty = indexPeriods(disruptions.filter(({ kind }) => kind !== 'delay').map((fault) => withBackoff(fault)));
   return successes
     .filter(({ beginNs, endNs }) => endNs - beginNs >= slowRatio * opTimeoutNs)
-    .filter((success) => !faulty.some((period) => overlap(success, period)));
+    .filter(({ beginNs, endNs }) => !faulty.has(beginNs, endNs));
 }
 
 /**
- * Whether a slow success shows an overload at the time of a failure. It must be within the recovery
- * timeout of it, or be the node's last success, of any kind or of the failed kind: once a queue is
- * too long, nothing in it succeeds.
+ * Tests whether a slow success shows an overload at the time of a failure. It must be within the
+ * recovery timeout of it, or be the node's last success, of any kind or of the failed kind: once a
+ * queue is too long, nothing in it succeeds.
  */
-function isOverloaded(
-  failure: FailedRequest,
-  slow: readonly Request[],
-  { successes, recoveryNs }: ServiceRun,
-): boolean {
-  if (slow.length === 0) {
-    return false;
-  }
-  const around = { beginNs: failure.beginNs - recoveryNs, endNs: failure.endNs + recoveryNs };
-  const isEarlier = ({ node, endNs }: Request) => endNs <= failure.endNs && node === failure.node;
-  const last = successes.findLast(isEarlier);
-  const lastOfKind = successes.findLast((success) => isEarlier(success) && routeOf(success) === routeOf(failure));
-  return slow.some((success) => success === last || success === lastOfKind || overlap(success, around));
+function overloadTest(run: ServiceRun): (failure: FailedRequest) => boolean {
+  const { successes, recoveryNs } = run;
+  const slow = new Set(slowSuccesses(run));
+  const byTime = indexPeriods([...slow]);
+  const byNode = groupBy(successes, ({ node }) => node);
+  const byRoute = groupBy(successes, routeOf);
+  return (failure) =>
+    byTime.has(failure.beginNs - recoveryNs, failure.endNs + recoveryNs) ||
+    [byNode.get(failure.node), byRoute.get(routeOf(failure))]
+      .flatMap((alike) => lastEndedBy(failure.endNs, alike) ?? [])
+      .some((last) => slow.has(last));
+}
+
+/** The requests must be in the order of their completion. */
+export function lastEndedBy(timeNs: number, requests: readonly Request[] = []): Request | undefined {
+  return requests[binarySearch(0, requests.length, (i) => requests[i]!.endNs > timeNs) - 1];
 }
 
 function toAnomaly(failure: FailedRequest, { disruptions }: ServiceRun): Omit<Anomaly, 'kind'> {

@@ -1,6 +1,8 @@
+import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
 import type { Checks } from '../../checker/health/recorded-run.ts';
-import { excusingFaults, overlap, type Period } from '../../checker/health/timeline.ts';
+import { excusingFaults, indexPeriods, type Period, withoutPeriods } from '../../checker/health/timeline.ts';
 import { AnomalyCollector } from '../../checker/verdict.ts';
 import { type HarnessEvent, lastEvent } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
@@ -41,7 +43,7 @@ export function checkHangs(history: readonly Operation[], expectedErrors: Expect
   for (const hang of unexcused) {
     const { node, request, startNs } = hang;
     // Cite the latest timed-out operation that may have sent the request.
-    const call = unexpected.findLast((timeout) => precedes(timeout, hang));
+    const call = unexpected.lastBefore(hang);
     const { index } = call?.invocation ?? event;
     const start = formatElapsed(startNs);
     const problem =
@@ -72,24 +74,25 @@ export function checkHangs(history: readonly Operation[], expectedErrors: Expect
  * `hangs` are in the order of their start, and each takes the timeout that ends first. That excuses
  * as many as possible.
  */
-function unexcusedHangs(hangs: readonly Hang[], expected: readonly Timeout[], unexpected: readonly Timeout[]): Hang[] {
-  const unused = expected.toSorted((a, b) => a.endNs - b.endNs);
+function unexcusedHangs(hangs: readonly Hang[], expected: Timeouts, unexpected: Timeouts): Hang[] {
+  const used = new Set<Timeout>();
   const unmatched: Hang[] = [];
   for (const hang of hangs) {
-    const index = unused.findIndex((timeout) => mayHaveSent(timeout, hang));
-    if (index < 0) {
+    const [sender] = expected
+      .sendersOf(hang)
+      .filter((timeout) => !used.has(timeout))
+      .sort((a, b) => a.endNs - b.endNs);
+    if (sender === undefined) {
       unmatched.push(hang);
     } else {
-      unused.splice(index, 1);
+      used.add(sender);
     }
   }
 
   // If no other operation can have sent such a request, then an expected one sends several, as a
   // client that retries does. Counting proves nothing about those requests.
-  const followsExpected = (hang: Hang) => expected.some((timeout) => precedes(timeout, hang));
-  const surplus = unmatched.filter(
-    (hang) => followsExpected(hang) && !unexpected.some((timeout) => mayHaveSent(timeout, hang)),
-  );
+  const followsExpected = (hang: Hang) => expected.lastBefore(hang) !== undefined;
+  const surplus = unmatched.filter((hang) => followsExpected(hang) && unexpected.sendersOf(hang).length === 0);
   const repeated = new Set(surplus.map(({ request }) => request));
   return unmatched.filter((hang) => !(repeated.has(hang.request) && followsExpected(hang)));
 }
@@ -99,35 +102,39 @@ function splitTimeouts(history: readonly Operation[], expectedErrors: ExpectedEr
   const faults = excusingFaults(history).map(({ startTime, endTime = Infinity }) =>
     withBackoff({ beginNs: startTime, endNs: endTime }),
   );
+  const calm = withoutPeriods([{ beginNs: 0, endNs: Infinity }], faults);
   const timeouts = clientPairs(history)
     .filter(({ completion }) => completion?.error?.code === 'timeout')
     .map(({ invocation, completion }): Timeout => {
-      const timeout = { invocation, beginNs: invocation.time ?? 0, endNs: completion?.time ?? 0 };
+      const endNs = completion?.time ?? 0;
       // A fault, or a chain of them, can delay a request until after its operation has timed out.
-      for (const fault of faults) {
-        if (overlap(fault, timeout)) {
-          timeout.endNs = Math.max(timeout.endNs, fault.endNs);
-        }
-      }
-      return timeout;
+      const next = calm[binarySearch(0, calm.length, (i) => calm[i]!.endNs > endNs)];
+      return { invocation, beginNs: invocation.time ?? 0, endNs: Math.max(endNs, next?.beginNs ?? Infinity) };
     });
 
   const traits = traitsOf(history);
   const isExpected = ({ invocation }: Timeout) =>
     traits.mayBlock(invocation) || isTimeoutExpected(invocation, expectedErrors);
-  return { expected: timeouts.filter(isExpected), unexpected: timeouts.filter((timeout) => !isExpected(timeout)) };
+  return {
+    expected: indexTimeouts(timeouts.filter(isExpected)),
+    unexpected: indexTimeouts(timeouts.filter((timeout) => !isExpected(timeout))),
+  };
 }
 
 function isTimeoutExpected({ f }: Operation, expectedErrors: ExpectedErrors): boolean {
   return expectedErrors.some(({ source, flags }) => new RegExp(source, flags).test(`${f}: timed out`));
 }
 
-function precedes({ invocation, beginNs }: Timeout, { node, startNs }: Hang): boolean {
-  return invocation.node === node && beginNs <= startNs;
-}
+type Timeouts = ReturnType<typeof indexTimeouts>;
 
-function mayHaveSent(timeout: Timeout, hang: Hang): boolean {
-  return precedes(timeout, hang) && hang.startNs <= timeout.endNs;
+function indexTimeouts(timeouts: readonly Timeout[]) {
+  const groups = groupBy(timeouts, ({ invocation }) => invocation.node);
+  const byNode = new Map([...groups].map(([node, group]) => [node, indexPeriods(group)]));
+  return {
+    lastBefore: ({ node, startNs }: Hang) => byNode.get(node)?.findLast(-Infinity, startNs, () => true),
+    /** The operations that may have sent the request. */
+    sendersOf: ({ node, startNs }: Hang) => byNode.get(node)?.overlapping(startNs, startNs) ?? [],
+  };
 }
 
 /**
@@ -147,8 +154,8 @@ function halfOpenWarnings({ value }: HarnessEvent<'hangs'>): string[] {
  * Warns if a hang was excused by an expected timeout, although it may belong to another operation
  * that must not hang. The history does not say which of the two sent the request.
  */
-function ambiguousHangWarnings(hang: Hang, unexpected: readonly Timeout[]): string[] {
-  const pending = unexpected.filter((timeout) => mayHaveSent(timeout, hang));
+function ambiguousHangWarnings(hang: Hang, unexpected: Timeouts): string[] {
+  const pending = unexpected.sendersOf(hang);
   return pending.map(
     ({ invocation: { f } }) =>
       `${f} may hang: a request never ended, but it may also belong to an operation whose timeouts are in expectedErrors. To check, run without that operation`,

@@ -6,11 +6,13 @@
 // fault has left one of the node's connections *stalled*, that is, half-open or retransmitting.
 
 import { formatElapsed, plural } from '../../base/format.ts';
+import type { IntervalIndex } from '../../base/interval-index.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { describeError, type FailedRequest, messagePattern } from '../../checker/health/failed-requests.ts';
-import { overlap } from '../../checker/health/timeline.ts';
+import { indexPeriods } from '../../checker/health/timeline.ts';
 import { AnomalyCollector, type CheckerResult } from '../../checker/verdict.ts';
 import { eventsOf, type HarnessEvent, isEvent, lastEvent } from '../../history/events.ts';
-import type { ServiceRun } from './errors.ts';
+import { lastEndedBy, type ServiceRun } from './errors.ts';
 
 type Shutdown = ReturnType<typeof toShutdown>;
 
@@ -22,14 +24,15 @@ function toShutdown({ index, time: endNs = 0, value }: HarnessEvent<'shutdown'>)
  * Returns the shutdowns during the workload that no crash or fault preceded, other than SIGTERMs.
  */
 function undisturbedShutdowns({ history, disruptions }: ServiceRun): Shutdown[] {
-  return eventsOf(history, 'shutdown')
-    .map(toShutdown)
-    .filter((shutdown) => {
-      const earlier = disruptions.filter(({ beginNs }) => beginNs <= shutdown.endNs);
+  const all = indexPeriods(disruptions);
+  const others = indexPeriods(disruptions.filter(({ kind }) => kind !== 'sigterm'));
+  return (
+    eventsOf(history, 'shutdown')
+      .map(toShutdown)
+      .filter(({ endNs }) => !others.has(-Infinity, endNs))
       // Skip a shutdown that overlaps a second SIGTERM, on which many programs exit at once.
-      const signals = earlier.filter((disruption) => overlap(disruption, shutdown));
-      return earlier.every(({ kind }) => kind === 'sigterm') && signals.length === 1;
-    });
+      .filter(({ beginNs, endNs }) => all.overlapping(beginNs, endNs).length === 1)
+  );
 }
 
 function finalShutdowns({ history }: ServiceRun) {
@@ -49,10 +52,16 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
   }
 
   const anomalies = new AnomalyCollector();
-  for (const shutdown of shutdowns) {
+  const failures = indexPeriods(run.failures);
+  const failedBy = failureFinder(run, failures);
+  const timeouts = groupBy(
+    run.history.filter(({ error }) => error?.code === 'timeout'),
+    ({ node }) => node,
+  );
+  for (const [position, shutdown] of shutdowns.entries()) {
     const { node, index, beginNs, durationNs, wasKilled, closedServer } = shutdown;
     const subject = `${node} got SIGTERM at ${formatElapsed(beginNs)}${closedServer ? ' and closed its server' : ''}`;
-    for (const failure of closedServer ? [...droppedBy(shutdown, run), ...failedBy(shutdown, run)] : []) {
+    for (const failure of closedServer ? [...droppedBy(shutdown, failures), ...failedBy(shutdown)] : []) {
       const { invocation, completion, kind, endNs } = failure;
       const outcome = `${kind === 'status' ? 'failed' : 'cut off'} a request that it had accepted`;
       anomalies.add('dropped-request', completion.index, () => ({
@@ -64,11 +73,7 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
 
     // A late exit is excused if requests to the node had timed out before the signal, because it
     // may still be working through a backlog.
-    const hasBacklog =
-      underLoad.includes(shutdown) &&
-      run.history.some(
-        ({ error, node: target, time = 0 }) => error?.code === 'timeout' && target === node && time < beginNs,
-      );
+    const hasBacklog = position < underLoad.length && (timeouts.get(node)?.[0]?.time ?? Infinity) < beginNs;
     if (wasKilled && !hasBacklog) {
       anomalies.add('shutdown-timeout', index, () => ({
         sentence: `${subject}, but had to be killed ${formatElapsed(durationNs)} later${describeHandles(shutdown)}.`,
@@ -102,10 +107,10 @@ function describeHandles({ handles }: Shutdown): string {
  * connections do not count: a request may be in flight while the server closes an idle connection,
  * and no program can prevent that.
  */
-function droppedBy(shutdown: Shutdown, { failures }: ServiceRun): FailedRequest[] {
-  const lost = failures.filter(
-    (failure) => failure.node === shutdown.node && isLost(failure) && overlap(failure, shutdown),
-  );
+function droppedBy(shutdown: Shutdown, failures: IntervalIndex<FailedRequest>): FailedRequest[] {
+  const lost = failures
+    .overlapping(shutdown.beginNs, shutdown.endNs)
+    .filter((failure) => failure.node === shutdown.node && isLost(failure));
   // `unansweredNs` says when the server accepted each request that it never answered, relative to
   // the SIGTERM. Match each of these times with a different lost request that was then in flight.
   return shutdown.unansweredNs.flatMap((offsetNs) => {
@@ -120,28 +125,35 @@ function isLost({ completion }: FailedRequest): boolean {
 }
 
 /**
- * Returns the requests that were in progress at the SIGTERM and then got an error response, as
+ * Finds the requests that were in progress at a SIGTERM and then got an error response, as
  * happens if a program closes its database pool before its server. These cases do not count:
  * - The status is 503, which is the proper way to reject a request.
  * - The node was already failing, or the same error also occurs without a fault.
  * - The nodes may call each other, so that another node may have caused the error.
  */
-function failedBy(shutdown: Shutdown, { history, successes, failures, disruptions }: ServiceRun): FailedRequest[] {
-  const { node, beginNs } = shutdown;
-  const callsPeers = lastEvent(history, 'connections')?.value.some(({ to }) =>
-    successes.some(({ node }) => node === to),
+function failureFinder(
+  { history, successes, failures, disruptions }: ServiceRun,
+  byTime: IntervalIndex<FailedRequest>,
+) {
+  const served = groupBy(successes, ({ node }) => node);
+  const failed = groupBy(failures, ({ node }) => node);
+  const callsPeers = lastEvent(history, 'connections')?.value.some(({ to }) => served.has(to));
+  const faulty = indexPeriods(disruptions);
+  const usualMessages = new Set(
+    failures.filter(({ beginNs, endNs }) => !faulty.has(beginNs, endNs)).map(messagePattern),
   );
-  const lastEndNs = (requests: ServiceRun['successes']): number =>
-    requests.findLast((request) => request.node === node && request.endNs < beginNs)?.endNs ?? 0;
-  if (callsPeers !== false || lastEndNs(successes) <= lastEndNs(failures)) {
-    return [];
-  }
-  const usual = failures.filter((failure) => !disruptions.some((signal) => overlap(signal, failure)));
-  const usualMessages = new Set(usual.map(messagePattern));
-  return failures
-    .filter((failure) => failure.node === node && failure.kind === 'status' && failure.status !== 503)
-    .filter((failure) => failure.beginNs < beginNs && beginNs < failure.endNs)
-    .filter((failure) => !usualMessages.has(messagePattern(failure)));
+
+  return ({ node, beginNs }: Shutdown): FailedRequest[] => {
+    const lastEndNs = (byNode: typeof served): number => lastEndedBy(beginNs - 1, byNode.get(node))?.endNs ?? 0;
+    if (callsPeers !== false || lastEndNs(served) <= lastEndNs(failed)) {
+      return [];
+    }
+    return byTime
+      .overlapping(beginNs, beginNs)
+      .filter((failure) => failure.node === node && failure.kind === 'status' && failure.status !== 503)
+      .filter((failure) => failure.beginNs < beginNs && beginNs < failure.endNs)
+      .filter((failure) => !usualMessages.has(messagePattern(failure)));
+  };
 }
 
 export const abruptExitWarning =
@@ -152,15 +164,16 @@ const stalledExitWarning =
 
 /** Warns of dropped requests and late exits that `checkShutdowns` does not count as anomalies. */
 export function shutdownWarnings(run: ServiceRun, { isSimulated }: { readonly isSimulated: boolean }): string[] {
+  const lost = indexPeriods(run.failures.filter(isLost));
   if (isSimulated) {
     const abrupt = undisturbedShutdowns(run).filter(({ closedServer }) => !closedServer);
     return [
-      ...(abrupt.some((shutdown) => droppedBy(shutdown, run).length > 0) ? [abruptExitWarning] : []),
+      ...(abrupt.some((shutdown) => droppedBy(shutdown, lost).length > 0) ? [abruptExitWarning] : []),
       ...(finalShutdowns(run).some(({ isStalled }) => isStalled) ? [stalledExitWarning] : []),
     ];
   }
   const signals = run.disruptions.filter(({ kind }) => kind === 'sigterm');
-  return run.failures.some((failure) => isLost(failure) && signals.some((signal) => overlap(signal, failure)))
+  return signals.some(({ beginNs, endNs }) => lost.has(beginNs, endNs))
     ? ['requests were cut off after SIGTERM; only a simulation can tell whether the program had accepted them']
     : [];
 }
