@@ -28,6 +28,7 @@ it.skipIf(!(await needsDocker()))('crashes a container at a breakpoint, and agai
       onProgress: ({ incidents }) => told.push(...incidents.flatMap((incident) => incident.steps ?? [])),
     });
     expect(results, results.summary).toMatchObject({ valid: true, faults: [{ effective: true }, { effective: true }] });
-    expect(told[0]).toMatch(/before "(write|sync|log) /);
+    // Any file operation or log line may come first.
+    expect(told[0]).toMatch(/, just before "/);
   }),
 );
