@@ -51,6 +51,7 @@ async function simulate(seed, minutes) {
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => run.writer?.append(operation),
+    history: () => run.writer.operations,
     onPhase: () => {},
     onStart: ({ originNs }) => {
       run.writer = new HistoryWriter(sink, cluster.clock, originNs);

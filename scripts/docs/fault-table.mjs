@@ -123,6 +123,7 @@ async function underLoad(name, nemeses, work) {
     cluster,
     record,
     interrupt,
+    history: () => [],
     onPhase: enter,
     onStart: () => {},
   });

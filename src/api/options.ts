@@ -30,12 +30,6 @@ export const seriesOptions = {
       'the number of runs; each run takes the next seed and the next scenario, and in the simulator its seed also randomizes the options that you omit',
     default: 1,
   },
-  keepGoing: {
-    name: 'keepGoing',
-    type: booleanType,
-    description: 'continue a swarm after a seed fails; in Docker, all seeds always run',
-    default: false,
-  },
   shrinkMs: {
     name: 'shrink',
     type: durationType(0),

@@ -21,7 +21,7 @@ import {
   type SimulatedOriginal,
   summarizeReplays,
 } from '../controller/store/replay.ts';
-import { replayCommandOf, type TestRecord } from '../controller/store/run-folder.ts';
+import { replayCommandOf, specToRepeat, type TestRecord } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isDifferentBuild, versions } from '../controller/versions.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
@@ -90,7 +90,7 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const original = { ...readRunToReplay(source, definitions), test };
   const commandOf = commandWith('replay', source, replayOptions, values);
   const repetition = { commandOf, values, code, faults: 'history' in original ? [] : original.faults };
-  const spec = restoreSpec(withKubernetes(original.test, values.kubernetes).options, repetition, context);
+  const spec = restoreSpec(specToRepeat(withKubernetes(original.test, values.kubernetes)), repetition, context);
 
   // Only a simulated original has the field `history`. It is an error if the file is damaged.
   const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, test.options);
@@ -240,7 +240,7 @@ function historyMismatch(
   const where = history === 'readable' ? ` from line ${firstDifferingLine(source, run)} on` : '';
   return new ChaosError('replay-differs', `the replay's history differs from that of ${source}${where}`, {
     remedy:
-      'A run cannot be replayed if it was interrupted, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
+      'A run cannot be replayed if it was interrupted or short of memory or disk, or if its workload or nemesis has changed. Anything else is a bug in the simulator.',
   });
 }
 

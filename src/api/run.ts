@@ -41,7 +41,7 @@ export type RunSeries = Omit<SeriesResult, 'kind'>;
 export type RunsResult = RunResult | SeriesResult | SwarmResult;
 
 /** Settings that the command line or a nightly run adds to the user's options. */
-type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'>;
+type Caller = Pick<ReportedRunRequest, 'discardTraces' | 'configured'> & { readonly runsAllSeeds?: true };
 type Backend = RunSpec['backend'];
 type RunValues = ValuesOf<typeof runCommandOptions>;
 
@@ -57,13 +57,7 @@ interface SeedRange {
  */
 export async function executeRuns(options: ChaosOptions, context: Context, caller: Caller = {}): Promise<RunsResult> {
   const values = parseOptions(runCommandOptions, options);
-  const {
-    seeds: count,
-    keepGoing,
-    shrinkMs,
-    keepCluster,
-    runsDir: runsDirectory,
-  } = withDefaults(seriesOptions, values);
+  const { seeds: count, shrinkMs, keepCluster, runsDir: runsDirectory } = withDefaults(seriesOptions, values);
   if (keepCluster && values.kubernetes !== undefined) {
     throw new UsageError('bad-option', '--keep cannot be combined with --kubernetes', { remedy: 'Omit --keep.' });
   }
@@ -79,6 +73,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   }
 
   if (isSwarm(request.backend, count)) {
+    const keepGoing = caller.runsAllSeeds ?? values.keepGoing === true;
     const swarm = { request, ...seeds, keepGoing, shrinkMs, runsDirectory, configured: caller.configured };
     return withPool(request, (pool) => runSwarm({ ...swarm, pool }, context));
   }

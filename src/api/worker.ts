@@ -17,7 +17,7 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
     case 'batch':
       // A batch is a group of runs within a nightly run. There are so many that the traces of valid
       // runs would fill the disk, so those are discarded.
-      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true });
+      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true, runsAllSeeds: true });
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);
     case 'shrink':

@@ -2,6 +2,7 @@
 // together with the cluster's reaction to it.
 
 import { formatElapsed, plural } from '../base/format.ts';
+import type { LiveAnomaly } from '../checker/health/live-anomalies.ts';
 import { formatWait } from '../checker/incidents.ts';
 import { type EndedIncident, maxHoldNs } from '../controller/incident-feed.ts';
 import type { Terminal } from './terminal.ts';
@@ -47,6 +48,14 @@ export class IncidentPrinter {
     }
   }
 
+  /** Prints an anomaly at once, and so before the incident that is still going on. */
+  addAnomaly(anomaly: LiveAnomaly | undefined): void {
+    if (anomaly !== undefined) {
+      this.#printRepeats();
+      this.#printAt(anomaly.timeNs, `✗ ${anomaly.kind}: ${anomaly.sentence}`);
+    }
+  }
+
   /** Prints the repeats that have been held back. */
   flush(): void {
     this.#printRepeats();
@@ -69,8 +78,12 @@ export class IncidentPrinter {
     this.#terminal.logClauses(indent, `Clients waited longest during these. The report has the ${rest}.`);
   }
 
+  #printAt(timeNs: number, text: string): void {
+    this.#terminal.logClauses(`${formatElapsed(timeNs)}  `.padStart(indent.length), text);
+  }
+
   #print({ startNs, title, outcome }: EndedIncident): void {
-    this.#terminal.logClauses(`${formatElapsed(startNs)}  `.padStart(indent.length), title);
+    this.#printAt(startNs, title);
     this.#terminal.logClauses(`${indent}→ `, outcome);
   }
 }

@@ -49,6 +49,7 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         }
         if (!isSwarm) {
           incidents.add(event.incidents, event.elapsedMs * 1e6);
+          incidents.addAnomaly(event.anomaly);
         }
         if (event.phase === 'collecting logs') {
           incidents.flush();

@@ -2,7 +2,7 @@
 
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
-import type { RecordOperation } from '../history/operation.ts';
+import type { Operation, RecordOperation } from '../history/operation.ts';
 import type { PlannedFault } from '../nemesis/plan.ts';
 import type { OperationListener } from './clients/clients.ts';
 import type { ScriptRecorder } from './script.ts';
@@ -19,6 +19,10 @@ export interface RunContext {
   readonly cluster: Cluster;
   /** Appends to the history. It is first called after `onStart`. */
   readonly record: RecordOperation;
+  /** Returns the history with its secrets. After `onStart`, that is one array, which grows. */
+  readonly history: () => readonly Operation[];
+  /** Called for each operation of the load. Says which resource is running short, if any. */
+  readonly findShortage?: () => string | undefined;
   /**
    * Signals that the run should stop early. An interrupted run heals all faults, performs its final
    * reads and returns.

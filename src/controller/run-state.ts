@@ -72,12 +72,12 @@ export class Run {
    * operations that must still be served on it before the workload may stop using it.
    */
   readonly failingKeys = new Map<string, number>();
-  /**
-   * The history so far, without times. While the run waits for replicas to catch up, it must know
-   * how many values they lack. If the workload has no `lag` function to say so, the checkers count
-   * them in this history. In all other runs, it stays empty.
-   */
-  readonly history: Operation[] = [];
+  /** Whether the load was ended early, because the verdict was certain. */
+  isDecided = false;
+  /** Whether the faults have ended, because the cluster did not recover from one. */
+  isStuck = false;
+  /** Called after each operation has been recorded. */
+  onRecord: (() => void) | undefined;
 
   /** Crashes and rule violations during startup wait here. Null once the history has begun. */
   #earlyOperations: NewOperation[] | null = [];
@@ -131,6 +131,10 @@ export class Run {
     return present(this.#offsets, 'the history has not begun');
   }
 
+  get history(): readonly Operation[] {
+    return this.context.history();
+  }
+
   get hasWorkloadFailed(): boolean {
     return this.#hasWorkloadFailed;
   }
@@ -175,15 +179,13 @@ export class Run {
     }
 
     this.faults.observe(operation);
-    if (this.workloadDefinition.converges === true && this.workload.lag === undefined) {
-      this.history.push({ ...operation, index: this.history.length });
-    }
     this.calls.observe(operation);
     this.context.record(operation);
-    // These only say what the nemeses intended, so a scripted run lacks them.
-    if (!isEvent(operation, 'hard-case') && !isEvent(operation, 'not-tried')) {
+    // These only say what the harness intended or concluded, so a scripted run lacks them.
+    if (!isEvent(operation, 'hard-case') && !isEvent(operation, 'not-tried') && !isEvent(operation, 'anomaly')) {
       this.sequencer.advance();
     }
+    this.onRecord?.();
   };
 
   get moment(): Moment {

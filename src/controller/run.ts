@@ -1,5 +1,5 @@
 // One run of a test, on any backend. Each phase is a function in `phases/`, and they share a `Run`.
-// The run decides no verdict: it records all that happens in the history, which `check/` reads.
+// The run gives no verdict: it records all that happens in the history, which `check/` reads.
 //
 // In a simulation, the history that a seed produces depends on the order in which promise
 // continuations run. So adding an `await` can keep stored runs from replaying exactly.
@@ -23,11 +23,13 @@ import { Run } from './run-state.ts';
 import type { Ending } from './script.ts';
 
 /**
- * The phases that follow the faults. An ordinary run has the `whole` list, and a shrunk run only
- * what its failure needs. The list stops at the first failure, since a later phase could hide it.
+ * The phases that follow the faults. An ordinary run has the `whole` list, unless it is `decided`
+ * during the load. A shrunk run has only what its failure needs. The list stops at the first
+ * failure, since a later phase could hide it.
  */
-const finalPhases: Record<Ending['kind'], readonly FinalPhase[]> = {
+const finalPhases: Record<Ending['kind'] | 'decided', readonly FinalPhase[]> = {
   whole: [recovery, readsBeforeClosing, closingLoad, closingActions, phaseOfKind, finalRestart],
+  decided: [recovery, finalReads],
   'without-closing': [recovery, finalReads, phaseOfKind, finalRestart],
   reads: [recovery, finalReads, commonRules.awaitPendingWork],
   recovery: [recovery],
@@ -54,7 +56,7 @@ export async function executeRun(context: RunContext): Promise<void> {
     }
 
     await applyLoadAndFaults(run);
-    for (const phase of finalPhases[run.ending.kind]) {
+    for (const phase of finalPhases[run.isDecided && run.ending.kind === 'whole' ? 'decided' : run.ending.kind]) {
       if (!(await phase(run))) {
         break;
       }

@@ -147,6 +147,7 @@ async function simulate(
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => writer?.append(operation),
+    history: () => writer?.operations ?? [],
     onPhase: () => {},
     onStart,
   };

@@ -50,6 +50,8 @@ const eventSchemas = {
   'broken-rule': values.brokenRule,
   /** A database driver raised an error outside any operation. */
   'driver-error': values.driverError,
+  /** A check of the history so far found its first anomaly, which had happened at `timeNs`. */
+  anomaly: v.object({ kind: v.string(), sentence: v.string(), operations: v.array(v.number()), timeNs: v.number() }),
   /** A signal, such as Ctrl-C, stopped the run. */
   stopped: noValue,
   /** A wait for one condition of a cluster without faults has just ended. */
@@ -80,7 +82,7 @@ const eventSchemas = {
   'final-restart': v.array(v.string()),
   /** The final restart cut these nodes' power right after new writes, instead of killing them. */
   'final-power-cut': v.array(v.string()),
-  /** Warnings about what the run skipped, because the cluster lacks a feature or is stuck. */
+  /** Warnings about what the run skipped, as for lack of a feature, or by an early end. */
   'not-tried': v.array(values.caveat),
   /** The nodes' logs were searched for lines that show a failure. */
   'node-logs': values.nodeLogs,

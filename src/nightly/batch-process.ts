@@ -22,10 +22,7 @@ interface BatchProcess {
  * result.
  */
 export function executeBatch(options: BatchOptions, settings: BatchProcess): Promise<BatchResult> {
-  return callInSubprocess<BatchResult>(
-    { name: 'batch', options: { ...options, keepGoing: true, shrink: 0 } },
-    settings,
-  );
+  return callInSubprocess<BatchResult>({ name: 'batch', options: { ...options, shrink: 0 } }, settings);
 }
 
 /** Executes a call in another process. Never rejects. */

@@ -71,7 +71,7 @@ export const entrySchema = v.object({
   lastGood: v.nullable(ref),
   commits: strings,
   // The options of the failed runs, which later nights repeat.
-  retests: v.pipe(v.array(v.record(optionName, v.union([string, strings]))), v.minLength(1)),
+  retests: v.pipe(v.array(v.record(optionName, v.union([string, strings, v.literal(true)]))), v.minLength(1)),
   // The names of the system options that the user had set.
   configured: strings,
   // The failure counts as fixed once `needed` such runs have passed.

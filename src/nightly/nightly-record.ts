@@ -146,7 +146,7 @@ export interface Acceptance {
 }
 
 /** The options of one run, by their names in the API. */
-export type StoredOptions = Readonly<Record<string, string | string[]>>;
+export type StoredOptions = Readonly<Record<string, string | string[] | true>>;
 
 /** The ledger has one entry for each signature of each system. */
 export interface LedgerEntry {

@@ -94,6 +94,11 @@ export interface CheckerContext {
   readonly optionalGuarantees?: readonly string[] | undefined;
   /** The time and memory limits for a checker's search. */
   readonly budget: Budget;
+  /**
+   * Set if the run is still going on, so that only an anomaly that no later operation could excuse
+   * may be reported. The checkers of user-defined workloads are not called then.
+   */
+  readonly isPrefix?: boolean;
 }
 
 export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantees'> {

@@ -22,17 +22,18 @@ export default defineSystem({ name: 'tiny', program: './server.cjs', port: 80, n
 }
 
 /**
- * Creates a project with `system.ts`, `server.cjs` and `files`. `args` are those of a short
- * simulated run of it.
+ * Creates a project with `system.ts`, `server.cjs` and `files`. `args` are those of a run of it,
+ * by default a short simulated one.
  */
 export function withService<T>(
   files: Readonly<Record<string, string>>,
   use: (args: readonly string[], folder: string) => Promise<T>,
+  flags = '--backend sim --time-limit 1',
 ): Promise<T> {
   return withDirectory((folder) => {
     writeFiles(folder, { 'system.ts': moduleOf(), 'server.cjs': serverOf('const extra = () => 0;'), ...files });
     symlinkSync(join(import.meta.dirname, '../../node_modules'), join(folder, 'node_modules'));
     const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', join(folder, 'runs')];
-    return use(['run', ...'--backend sim --nemesis none --time-limit 1 --seed 1'.split(' '), ...paths], folder);
+    return use(['run', ...`${flags} --nemesis none --seed 1`.split(' '), ...paths], folder);
   });
 }

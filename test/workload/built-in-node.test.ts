@@ -4,12 +4,17 @@ import { expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { raft } from '../../src/node/raft.ts';
 import { supportedWorkloads } from '../../src/workload/workloads.ts';
+import { expectNoPrefixStops } from '../support/prefixes.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 
 /** Runs a workload in a simulation with five nodes, and with faults from the first second. */
 async function runAndCheck(request: Partial<TestRequest>, seed: number) {
-  const { results } = await simulateRun(specOf({ backend: 'sim', timeLimitMs: scaled(2000, 6000), ...request }, seed));
+  const spec = specOf({ backend: 'sim', timeLimitMs: scaled(2000, 6000), ...request }, seed);
+  const { results, operations } = await simulateRun(spec);
+  if (results.valid === true) {
+    expectNoPrefixStops(spec, operations);
+  }
   return results;
 }
 

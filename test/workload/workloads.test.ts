@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { workloadCheckers } from '../../src/controller/check/workload-checkers.ts';
 import { Refused } from '../../src/system/tested-node.ts';
 import type {
   BankClient,
@@ -33,6 +34,7 @@ import { uniqueIds } from '../../src/workload/catalog/unique-ids.ts';
 import { watch } from '../../src/workload/catalog/watch.ts';
 import type { Workload } from '../../src/workload/workload.ts';
 import { workloads } from '../../src/workload/workloads.ts';
+import { expectNoPrefixStops, specForChecks } from '../support/prefixes.ts';
 import { scaled } from '../support/scale.ts';
 import { createLogs, createWatchedStore } from './catalog/log-systems.ts';
 import { type InMemoryEnvironment, runInMemory } from './in-memory.ts';
@@ -525,6 +527,22 @@ describe.each(subjects as readonly Subject<object>[])('$workload.name', (subject
     const { valid, anomalies } = await run(seed, true);
     expect(valid).toBe(false);
     expect(anomalies.map(({ kind }) => kind)).toEqual(expect.arrayContaining([expect.stringMatching(kinds)]));
+  });
+
+  // The faulty system's history is valid under some of the weaker guarantees.
+  it.each(seeds)('is stopped by no prefix of a valid history (seed %i)', { tags: 'integration' }, async (seed) => {
+    let validCount = 0;
+    for (const isFaulty of [false, true]) {
+      const { history } = await run(seed, isFaulty);
+      for (const guarantee of workload.guarantees?.slice(0, scaled(3)) ?? [null]) {
+        const spec = specForChecks(workload.name, { guarantee, optionalGuarantees: optionalGuarantees ?? [] });
+        if (Object.values(workloadCheckers(workload, {}, spec.system)).every((check) => check(history).valid)) {
+          expectNoPrefixStops(spec, history);
+          validCount++;
+        }
+      }
+    }
+    expect(validCount).toBeGreaterThan(0);
   });
 
   // For every commit, test/workload/built-in-node.test.ts covers this.

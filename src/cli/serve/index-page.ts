@@ -8,16 +8,16 @@ import { resolveFile } from '../../base/real/folder-files.ts';
 import { describeOperationCounts } from '../../checker/figures.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import type { Validity } from '../../checker/verdict.ts';
-import { readResults, runFiles } from '../../controller/store/run-folder.ts';
+import { readResults, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
 import { nightlyFiles } from '../../nightly/folder.ts';
 import { readLedger } from '../../nightly/ledger.ts';
 import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
 import { renderDocument } from '../../report/document.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
-import { verdictBadge } from '../../report/sections/header-section.ts';
+import { runningBadge, verdictBadge } from '../../report/sections/header-section.ts';
 import { headlineOf } from '../print-verdict.ts';
-import { isRunning } from './live-report.ts';
+import { describeFound, isRunning } from './live-report.ts';
 
 /** The directories to serve, by the first segment of their URLs. */
 export type Directories = Readonly<Record<'runs' | 'nightly', string>>;
@@ -53,7 +53,7 @@ function runRow(root: keyof Directories, directory: string, path: string): Html 
   const folder = join(directory, path);
   const { valid, headline, size = '' } = summarize(folder);
   const verdict = valid === null ? html`<span class="badge unchecked">no verdict</span>` : verdictBadge(valid);
-  const badge = isRunning(folder) ? html`<span class="badge running">running</span>` : verdict;
+  const badge = isRunning(folder) ? runningBadge(valid) : verdict;
   const { dir, base } = posix.parse(path);
   const started = base.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d).*/, '$1-$2-$3 $4:$5:$6');
   const link = html`<a href="${linkTo(`${root}/${path}/${runFiles.report}`)}">${dir || base}</a>`;
@@ -66,7 +66,8 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
   try {
     const results = readResults(folder);
     if (results === null) {
-      return { valid: null, headline: 'not checked' };
+      const found = describeFound(readTestRecord(folder));
+      return found === '' ? { valid: null, headline: 'not checked' } : { valid: false, headline: found };
     }
     const size = `${countFaultsAndActions(results.faults, results.hardCases)} · ${describeOperationCounts(results.stats)}`;
     return { valid: results.valid, headline: headlineOf(results), size };

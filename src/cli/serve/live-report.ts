@@ -1,6 +1,13 @@
 import { shellQuote } from '../../base/escape.ts';
+import { formatElapsed } from '../../base/format.ts';
 import { analyzeHistory } from '../../checker/analyze.ts';
-import { readResults, readRunHistory, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
+import {
+  readResults,
+  readRunHistory,
+  readTestRecord,
+  runFiles,
+  type TestRecord,
+} from '../../controller/store/run-folder.ts';
 import { modifiedAtMs } from '../../controller/store/run-list.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 
@@ -21,9 +28,14 @@ export function isRunning(folder: string): boolean {
   return Date.now() - (modifiedAtMs(folder, runFiles.test) ?? 0) < maxStartupMs;
 }
 
+/** Describes the anomalies that an unfinished run has found, or returns an empty string. */
+export function describeFound({ anomalies = [] }: TestRecord): string {
+  return anomalies.map(({ kind, sentence, timeNs }) => `${kind} at ${formatElapsed(timeNs)}: ${sentence}`).join(' ');
+}
+
 /**
  * Renders a report for a run that has no report.html yet, from the files that it has written so
- * far. No checker runs: a partial history would mislead some of them.
+ * far. No checker runs: the run itself says what it has found.
  */
 export function renderLiveReport(folder: string): Promise<string> {
   const test = readTestRecord(folder);
@@ -32,9 +44,11 @@ export function renderLiveReport(folder: string): Promise<string> {
 
   const reason =
     live === 'running'
-      ? 'the history is checked when the run has ended'
+      ? 'no anomaly has been found so far'
       : `the run has stopped writing its history. If it was killed, \`raft-chaos report ${shellQuote(folder)}\` checks it`;
-  const unchecked = () => analyzeHistory(operations, { run: () => ({ valid: 'unknown', reason, anomalies: [] }) });
+  const found = describeFound(test);
+  const verdict = found === '' ? { valid: 'unknown' as const, reason } : { valid: false, reason: found };
+  const unchecked = () => analyzeHistory(operations, { run: () => ({ ...verdict, anomalies: [] }) });
   const stored = live === 'silent' ? readResults(folder) : null;
   const results = stored ?? unchecked();
   return renderRunReport(folder, { test, operations, results, live }, null);

@@ -43,7 +43,14 @@ import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
-import { checkEvents, checkFaults, checkInterruption, ineffectiveFaultsNote, shortfallsOf } from './coverage.ts';
+import {
+  checkEvents,
+  checkFaults,
+  checkInterruption,
+  ineffectiveFaultsNote,
+  requireConfirmation,
+  shortfallsOf,
+} from './coverage.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { rejectUnusedLimits, workloadCheckers } from './workload-checkers.ts';
 
@@ -123,7 +130,7 @@ function checkStartedRun(
       faults: checkFaults(spec, history, shortfalls),
     }),
   };
-  const results = analyzeHistory(history, checkers, machine);
+  const results = requireConfirmation(analyzeHistory(history, checkers, machine), history);
   const caveats = [...(ofKind?.warnings ?? []), ...hangs.warnings, ...observedCaveats(history, results)];
 
   return {
@@ -179,7 +186,8 @@ function correctnessCheckers(spec: RunSpec, workload: Workload, limits: Resource
   );
 }
 
-function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
+/** The check `progress`, with the run's timeouts. */
+export function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
   // Simulated nodes start at once. A real process needs seconds on a busy machine, so it may take
   // up to the recovery timeout to start.
   const startMs = spec.backend === 'docker' ? spec.recoveryTimeoutMs : 0;

@@ -10,6 +10,7 @@ import type { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
 import {
+  asSentence,
   type CheckerResult,
   type FaultRecord,
   formatList,
@@ -179,6 +180,17 @@ export function checkInterruption(history: readonly Operation[]): CheckerResult 
   return (
     stop && unknown(`the run was stopped by a signal after ${formatElapsed(stop.time ?? 0)}, before it had finished`)
   );
+}
+
+/** A run that found an anomaly early may have ended because of it, so it is never valid. */
+export function requireConfirmation(results: Results, history: readonly Operation[]): Results {
+  const early = results.valid === true ? lastEvent(history, 'anomaly') : undefined;
+  if (early === undefined) {
+    return results;
+  }
+  const reason = `the whole history does not confirm what a check during the run found: ${early.value.sentence}`;
+  const checkers = { run: unknown(reason), ...results.checkers };
+  return { ...results, valid: 'unknown', summary: asSentence(reason), checkers, quotedCheckers: ['run'] };
 }
 
 /** A run with a malformed event is never valid, because the other checkers skip that event. */

@@ -29,7 +29,7 @@ export function createBudget({ memoryBytes, timeMs }: ResourceLimits): Budget {
 }
 
 /** The free memory on the machine or in the current container, whichever is less. */
-function freeMemoryBytes(): number {
+export function freeMemoryBytes(): number {
   const limitBytes = process.constrainedMemory();
   const freeBytes = freemem();
   return limitBytes > 0 ? Math.min(freeBytes, Math.max(0, limitBytes - process.memoryUsage.rss())) : freeBytes;

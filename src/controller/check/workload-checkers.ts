@@ -16,12 +16,14 @@ export function workloadCheckers(
   { checkers, guarantees }: Workload,
   limits: ResourceLimits,
   { guarantee, optionalGuarantees }: Pick<SystemSpec, 'guarantee' | 'optionalGuarantees'> = { guarantee: null },
+  overrides: Partial<CheckerContext> = {},
 ): Readonly<Record<string, Checker>> {
   const budget = createBudget(limits);
   const context: CheckerContext = {
     guarantee: guarantee ?? guarantees?.[0],
     optionalGuarantees,
     budget,
+    ...overrides,
   };
   return Object.fromEntries(
     Object.entries(checkers).map(([name, checker]) => [

@@ -272,6 +272,10 @@ export class Clients {
     return this.#limit?.onlyReads === true;
   }
 
+  get isRestricted(): boolean {
+    return this.#limit !== null;
+  }
+
   requestCount(node: string): number {
     return this.#requestCounts.get(node) ?? 0;
   }

@@ -23,6 +23,7 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
     hadFault() ||
     run.damagedNodes.size > 0 ||
     run.crashes.exitedNodes.length > 0 ||
+    run.isDecided ||
     run.interrupt.requested ||
     run.hasWorkloadFailed;
   if (isDisturbed()) {
@@ -47,6 +48,7 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   clients.restrict(null);
   isStuck ||= await isStuckOn(writesSucceed(run, isCaughtUp));
   if (isStuck) {
+    run.isStuck = true;
     recordEvent(run.record, 'not-tried', ['the faults ended early, because the cluster did not recover from one']);
   }
   return isStuck;

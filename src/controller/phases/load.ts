@@ -11,6 +11,7 @@ import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
 import { rulesOf } from '../kinds.ts';
+import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { isShrunk, maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
@@ -33,16 +34,20 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
   const faultsDone = nemeses.run();
 
   try {
-    await awaitEndOfPhase(run, faultsDone);
+    const ending = await awaitEndOfPhase(run, faultsDone);
     if (run.ending.kind === 'cut-off') {
       return;
     }
 
     context.onPhase('healing');
     nemeses.stop();
+    const timer = run.isDecided ? run.cluster.clock.setTimer(maxHealingLoadMs, () => void clients.stop()) : undefined;
     await faultsDone;
     await run.cluster.healAll();
-    await extendLoad(run);
+    timer?.cancel();
+    if (ending !== 'early') {
+      await extendLoad(run);
+    }
     run.noteCall({ kind: 'end-load' });
   } catch (error) {
     nemeses.stop();
@@ -51,6 +56,8 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
   }
 }
 
+/** How long the clients of a decided run go on while faults heal, which may take much longer. */
+const maxHealingLoadMs = 4000;
 const successPollMs = 20;
 
 /**
@@ -131,10 +138,11 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
 }
 
 /**
- * Waits until the time limit is reached and all faults are healed, or the run is interrupted. A run
- * that is cut off does not wait for its faults. Rejects if a nemesis or the workload fails.
+ * Waits until the time limit is reached and all faults are healed, or the run is decided or
+ * interrupted. A run that is cut off does not wait for its faults. Rejects if a nemesis or the
+ * workload fails.
  */
-function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> {
+function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<'early' | undefined> {
   const { options, interrupt } = run;
   const { clock } = run.cluster;
   // Nemeses enforce the time limit themselves. If they have a fixed number of faults or episodes,
@@ -144,7 +152,8 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
   const elapsedMs = options.script === null ? 0 : run.moment.atNs / 1e6;
   const minDurationMs = hasFixedCount ? 0 : Math.max(0, options.timeLimitMs - elapsedMs);
 
-  return clock.promise((resolve, reject) => {
+  return clock.promise((resolveWith, reject) => {
+    const resolve = (): void => resolveWith(undefined);
     if (interrupt.requested) {
       resolve();
       return;
@@ -152,6 +161,7 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
     const end = (settle: () => void): void => {
       timer.cancel();
       unsubscribe();
+      stopFollowing?.();
       settle();
     };
 
@@ -170,6 +180,9 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<void> 
       endIfDone();
     });
     const unsubscribe = interrupt.onRequest(() => end(resolve));
+    // A script says by itself when it ends.
+    const stopFollowing =
+      options.script === null ? followVerdict(run, () => end(() => resolveWith('early'))) : undefined;
     // End a real run early if most nodes have exited. A simulation runs on, because that is cheap,
     // and its scripted replay must have the same duration.
     run.cluster.onCrash(() => {

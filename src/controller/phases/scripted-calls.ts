@@ -63,6 +63,8 @@ async function perform(run: Run, call: ScriptedCall): Promise<void> {
     void run.cluster.view.status(call.node, call.timeoutMs);
   } else if (call.kind === 'restrict') {
     run.clients.restrict(call.limit);
+  } else if (call.kind === 'end-early') {
+    run.isDecided = true;
   } else if (call.kind === 'settle') {
     await staysStuck(run, call.isCaughtUp);
   }

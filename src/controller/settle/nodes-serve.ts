@@ -211,7 +211,8 @@ class Recovery {
   async #awaitVoters(): Promise<number | null | undefined> {
     const { cluster, options, crashes } = this.#run;
     const timeoutMs = options.recoveryTimeoutMs;
-    const mayChange = this.#after === 'faults' && this.#unreplaced === undefined;
+    // A node that has crashed for good cannot catch up, and its crash is the verdict.
+    const mayChange = this.#after === 'faults' && this.#unreplaced === undefined && crashes.exitedNodes.length === 0;
     if (!mayChange || cluster.system.actions?.changeMembers === undefined) {
       return undefined;
     }

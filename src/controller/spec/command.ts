@@ -76,24 +76,34 @@ export function restoreCommand(spec: RunSpec, stored: string): string {
   return command === stored ? command : commandOf(spec);
 }
 
+/** Replaces the time limit in a command that has one, unless `timeLimitMs` is undefined. */
+export function withTimeLimit(command: string, timeLimitMs: number | undefined): string {
+  const replacement = timeLimitMs === undefined ? '$&' : argsOf(runOptions, { timeLimitMs }).join(' ');
+  return command.replace(/--time-limit \S+/, replacement);
+}
+
 export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
   return [system.module, workload.module, ...nemeses.map(({ name }) => name)].some(isInline);
 }
 
 /** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */
-export function optionsOfCommand(command: string): Record<string, string | string[]> {
-  // The first two words are `raft-chaos run`. After them, flags and their values alternate.
+export function optionsOfCommand(command: string): Record<string, string | string[] | true> {
+  // The first two words are `raft-chaos run`.
   const args = shellSplit(command.endsWith(noConfig) ? command.slice(0, -noConfig.length) : command).slice(2);
   const names = optionNames(runOptions);
-  const options: Record<string, string | string[]> = {};
-  for (let index = 0; index < args.length; index += 2) {
+  const options: Record<string, string | string[] | true> = {};
+  for (let index = 0; index < args.length; index++) {
     const flag = args[index]!;
     const name = names.find((candidate) => flagOf(candidate) === flag);
     if (name === undefined) {
       throw unknownNameError('bad-option', 'option', flag, names.map(flagOf));
     }
-    const value = args[index + 1] ?? '';
-    options[name] = name === 'option' ? [options[name] ?? [], value].flat() : value;
+    if (name === runOptions.keepGoing.name) {
+      options[name] = true;
+      continue;
+    }
+    const value = args[++index] ?? '';
+    options[name] = name === 'option' ? [options[name] ?? [], value].flat().map(String) : value;
   }
   return options;
 }

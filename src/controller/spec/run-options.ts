@@ -10,6 +10,7 @@ import * as v from 'valibot';
 import { parseDurationRangeUs } from '../../base/duration.ts';
 import { unknownNameError } from '../../base/errors.ts';
 import {
+  booleanType,
   choiceType,
   durationRangeType,
   durationType,
@@ -317,6 +318,13 @@ export const plainOptions = {
     description:
       'inject the faults as this many random episodes, in which a node or a dependency leaves and returns; the run ends after the last one, and clients use the full rate only in bursts',
     defaultDescription: 'only in swarms',
+  },
+  keepGoing: {
+    name: 'keepGoing',
+    group: 'Runs',
+    type: booleanType,
+    description:
+      'go on after a failure: a run until its time limit, and a swarm until its last seed; in Docker, all seeds always run',
   },
   quietTimeMs: {
     name: 'quietTime',

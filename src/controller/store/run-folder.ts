@@ -53,6 +53,11 @@ export interface TestRecord extends Readonly<InferOutput<typeof testRecordSchema
   };
 }
 
+/** Returns the options with which to reproduce a run. */
+export function specToRepeat({ options, ending }: Pick<TestRecord, 'options' | 'ending'>): RunSpec {
+  return { ...options, timeLimitMs: ending?.timeLimitMs ?? options.timeLimitMs };
+}
+
 const maxFolderAttempts = 100;
 
 /** Creates the folder for a new run. Throws a ChaosError on failure. */
@@ -154,7 +159,7 @@ export function withSafeCommand(test: TestRecord, path: string): TestRecord {
   // A replayed or shrunk run follows a fixed list of faults, which flags cannot express. So it is
   // repeated with `raft-chaos replay`.
   const isReplay = needsReplay(test.options) || test.command.startsWith('raft-chaos replay ');
-  const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(test.options, test.command);
+  const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(specToRepeat(test), test.command);
   // Also convert the trace offsets to numbers. If a trace counts nanoseconds since 1970, its offset
   // is so large that `parseJson` has returned a bigint.
   const traceOffsetsNs = Object.fromEntries(Object.entries(test.traceOffsetsNs).map(([id, ns]) => [id, Number(ns)]));

@@ -67,6 +67,8 @@ export const testRecordSchema = v.object({
       failure: targetFailure,
     }),
   ),
+  /** The anomalies found so far, for `serve`. Absent once the run has its results. */
+  anomalies: v.exactOptional(v.array(v.object({ kind: v.string(), sentence: v.string(), timeNs: v.number() }))),
   /** How the run ended. Absent if the controller died before the run finished. */
   ending: v.exactOptional(
     v.object({
@@ -74,6 +76,8 @@ export const testRecordSchema = v.object({
       historySha256: v.string(),
       /** Whether the user stopped the run early. A replay runs to completion, so it may differ. */
       interrupted: v.boolean(),
+      /** The time limit for reproducing the run, if it failed long before its own. */
+      timeLimitMs: v.exactOptional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
     }),
   ),
 });

@@ -13,6 +13,7 @@ import type { Interrupt } from '../../base/interrupt.ts';
 import { listSubdirectories } from '../../base/real/folder-files.ts';
 import { updateLatest } from '../../base/real/latest-run.ts';
 import { redact, redactData } from '../../base/secrets/secrets.ts';
+import { type LiveAnomaly, liveAnomalyOf } from '../../checker/health/live-anomalies.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
 import { missingFeatureOf } from '../../cluster/features.ts';
@@ -34,13 +35,16 @@ import { LiveTraceCheck } from '../check/live-traces.ts';
 import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { type EndedIncident, IncidentFeed } from '../incident-feed.ts';
+import { longRunMs } from '../monitors/verdict-monitor.ts';
 import { mayHaveSecrets, operationRedactor, redactResults, withRunSecrets } from '../redaction.ts';
 import { executeRun } from '../run.ts';
 import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
+import { withTimeLimit } from '../spec/command.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
 import { describeDuration, describeNodes, needsReplay, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
+import { validateSpec } from '../spec/validate-spec.ts';
 import { versions } from '../versions.ts';
 import { fetchLostWrites, storeLostWrites } from './lost-writes.ts';
 import { moveRedacted } from './redacted-files.ts';
@@ -52,6 +56,7 @@ import {
   type TestRecord,
   writeRunJson,
 } from './run-folder.ts';
+import { shortageFinder } from './shortage.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
 import { compressTraces } from './trace-files.ts';
 
@@ -77,7 +82,7 @@ export interface StoredRunRequest extends Definitions {
   readonly keepCluster?: boolean;
   /** Receives one-line progress messages about slow steps. */
   readonly log: (line: string) => void;
-  /** Called at the start of each phase and once per second. */
+  /** Called at the start of each phase, for anomalies, and once per second. */
   readonly onProgress: (progress: RunProgress) => void;
 }
 
@@ -100,6 +105,8 @@ export interface RunProgress {
    * instead.
    */
   readonly incidents: readonly EndedIncident[];
+  /** An anomaly that has just been found. Only the first of each kind is reported. */
+  readonly anomaly?: LiveAnomaly | undefined;
 }
 
 export interface StoredRun {
@@ -168,8 +175,9 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
     : {};
 
   const historySha256 = recorder.historySha256();
-  const ending = { historySha256, interrupted: interrupt.requested };
-  const test: TestRecord = { ...recorder.test, ...environmentOf(options), ending };
+  const ending = { historySha256, interrupted: interrupt.requested, ...shorterTimeLimit(request, recorder.anomalies) };
+  const command = withTimeLimit(recorder.test.command, ending.timeLimitMs);
+  const test: TestRecord = { ...recorder.test, ...environmentOf(options), command, ending };
   const run = { folder, detached, test, results, operations, observer: system.observer, historySha256, failure };
   try {
     writeRunJson(folder, runFiles.results, results);
@@ -225,6 +233,25 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
   };
 }
 
+/**
+ * Returns a time limit that suffices to reproduce an early anomaly, if the run's own is longer. A
+ * simulation needs none: it repeats exactly, and so ends early again.
+ */
+function shorterTimeLimit(request: StoredRunRequest, [first]: readonly LiveAnomaly[]): { timeLimitMs?: number } {
+  const { options } = request;
+  if (first === undefined || options.backend === 'sim' || options.episodes !== undefined) {
+    return {};
+  }
+  const timeLimitMs = longRunMs * Math.max(1, Math.ceil((2 * first.timeNs) / 1e6 / longRunMs));
+  try {
+    validateSpec({ ...options, timeLimitMs }, request);
+  } catch {
+    // Some fault has a fixed time beyond that limit.
+    return {};
+  }
+  return 2 * timeLimitMs <= options.timeLimitMs ? { timeLimitMs } : {};
+}
+
 /** Executes the run itself. A forced stop rejects at once. */
 async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: Recorder): Promise<void> {
   const { options, scriptedFaults, interrupt } = request;
@@ -235,6 +262,8 @@ async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: 
     cluster,
     interrupt,
     record: recorder.record,
+    history: () => recorder.unredacted,
+    findShortage: shortageFinder(recorder.folder),
     onPhase: (phase) => recorder.setPhase(phase),
     onWait: (subject) => recorder.setWait(subject),
     onStart: (start) => recorder.begin(start),
@@ -399,6 +428,8 @@ class Recorder {
   test: TestRecord;
   /** The time on the cluster's clock at which the history begins. */
   originNs: number;
+  /** The first anomaly of each kind that was found while the run went on. */
+  readonly anomalies: LiveAnomaly[] = [];
   readonly folder: string;
   readonly traceCheck: LiveTraceCheck;
   readonly #cluster: Cluster;
@@ -508,11 +539,23 @@ class Recorder {
     this.#counters.count(operation);
     try {
       this.#writer.append(operation);
+      this.#announce(liveAnomalyOf(this.#writer.written.at(-1)!));
     } catch (error) {
       this.failure = error;
       this.#request.interrupt.request();
     }
   };
+
+  #announce(anomaly: LiveAnomaly | undefined): void {
+    const { anomalies } = this;
+    // The final phases of a failed run mostly find consequences, which the verdict will sort out.
+    const isNews = anomalies.every(({ kind }) => kind !== anomaly?.kind && this.#phase === 'running');
+    if (anomaly !== undefined && isNews) {
+      anomalies.push(anomaly);
+      writeRunJson(this.folder, runFiles.test, { ...this.test, anomalies });
+      this.#reportProgress(anomaly);
+    }
+  }
 
   /** The nodes whose stored data a fault may have damaged. */
   get damagedNodes(): ReadonlySet<string> {
@@ -563,7 +606,7 @@ class Recorder {
     this.#request.interrupt.request();
   }
 
-  #reportProgress(): void {
+  #reportProgress(anomaly?: LiveAnomaly): void {
     this.#requireHistory();
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
@@ -591,6 +634,7 @@ class Recorder {
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
       incidents: reportsIncidents ? this.#incidents.take(this.operations ?? [], { isComplete }) : [],
+      anomaly,
     });
   }
 }

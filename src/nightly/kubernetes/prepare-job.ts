@@ -83,14 +83,14 @@ export async function prepareSwarmJob(
 ): Promise<PreparedJob> {
   const values = parseOptions(swarmJobOptions, options);
   const { seeds, runsDir, seed = randomSeed() } = withDefaults(swarmJobOptions, values);
-  const { shrink, keep, keepGoing, runsDir: _, ...shared } = options;
+  const { shrink, keep, runsDir: _, ...shared } = options;
 
   // Use a folder without a record of earlier nightly runs, so that their failures are not retested.
   const nightlyDir = join(runsDir, 'swarms');
   const job = await prepareNightlyJob({ ...shared, tests: [{}], budget: swarmBudget, nightlyDir }, context);
 
   rejectIfSet({ shrink, keep: keep || undefined });
-  if (keepGoing === false) {
+  if (options.keepGoing === false) {
     throw new UsageError(
       'bad-option',
       '--shards runs all seeds, because a pod that finds a failure cannot stop the others',

@@ -45,9 +45,9 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
 /** Returns the command for the first of `retests`, the options of runs that had this failure. */
 export function reproduceCommand({ retests: [options = {}] }: LedgerEntry): string {
   const args = Object.entries(options).flatMap(([name, values]) =>
-    [values].flat().map((value) => `${shellQuote(flagOf(name))} ${shellQuote(value)}`),
+    [values].flat().flatMap((value) => (value === true ? [flagOf(name)] : [flagOf(name), value])),
   );
-  return `raft-chaos run ${args.join(' ')} --config none`;
+  return `raft-chaos run ${args.map(shellQuote).join(' ')} --config none`;
 }
 
 /**

@@ -38,7 +38,7 @@ export function verdictHeader(
     countFaultsAndActions(faults, results.hardCases),
   ];
 
-  const badge = live === 'running' ? html`<span class="badge running">running</span>` : verdictBadge(valid);
+  const badge = live === 'running' ? runningBadge(valid) : verdictBadge(valid);
   const refresh = html`<label class="note"><input type="checkbox" id="refresh" checked> Refresh until the report is final</label>`;
   return html`<header id="verdict"><h1>${badge} <span>${name}</span></h1>
 <p class="note">${[...facts, ...size].join(' · ')}</p>${live !== undefined && refresh}</header>`;
@@ -59,4 +59,9 @@ export function headerSection(run: RunData): Html {
 function describeSystem({ options, cluster }: TestRecord): string {
   const version = cluster['systemVersion'];
   return typeof version === 'string' ? `${options.system.name} ${truncateText(version, 60)}` : options.system.name;
+}
+
+/** The badge of an unfinished run, which may be invalid already. */
+export function runningBadge(valid: Validity | null): Html {
+  return html`<span class="badge running">running</span>${valid === false && html` ${verdictBadge(valid)}`}`;
 }

@@ -23,7 +23,10 @@ export const lockSet: Workload<LockClient> = {
   operations: lock.operations,
   traits: { ...lock.traits },
   optionalGuarantees: ['global-versions'],
-  checkers: { ...lock.checkers, 'lost-updates': (history) => checkLostUpdates(markAbandonedLocks(history)) },
+  checkers: {
+    ...lock.checkers,
+    'lost-updates': (history, { isPrefix }) => checkLostUpdates(markAbandonedLocks(history, isPrefix)),
+  },
 };
 
 /**

@@ -39,15 +39,15 @@ export const lock: Workload<LockClient> = {
   // A system may claim that the fencing tokens of all locks come from one sequence.
   optionalGuarantees: ['global-versions'],
   checkers: {
-    linearizability: prefixClosed((history, { budget, optionalGuarantees = [] }) => {
+    linearizability: prefixClosed((history, { budget, optionalGuarantees = [], isPrefix }) => {
       const mutex = getModel('mutex');
-      const exclusion = checkLinearizability(markAbandonedLocks(withoutVersions(history)), mutex, { budget });
+      const exclusion = checkLinearizability(markAbandonedLocks(withoutVersions(history), isPrefix), mutex, { budget });
 
       // Check the fencing tokens on the original history. The tokens of abandoned locks matter too,
       // because fencing exists to stop their holders. `parts` has the calls of each lock, and
       // `never-happened` leaves out the refused acquires.
       const { parts } = partitionHistory(history, mutex, { ...defaultSemantics, failedCas: 'never-happened' });
-      const terminated = terminatedOwners(history);
+      const terminated = terminatedOwners(history, isPrefix);
       const expiring = parts.map((part) => withExpiries(part, terminated));
       return withVersionCheck(exclusion, expiring, optionalGuarantees.includes('global-versions'), budget);
     }),
@@ -79,8 +79,8 @@ function withExpiries(part: ObjectCalls, terminated: ReadonlySet<unknown>): Obje
  * holding the lock. The service may release such a lock at any time. The checker must therefore not
  * object if another client acquires it.
  */
-export function markAbandonedLocks(history: readonly Operation[]): readonly Operation[] {
-  const terminated = terminatedOwners(history);
+export function markAbandonedLocks(history: readonly Operation[], isPrefix = false): readonly Operation[] {
+  const terminated = terminatedOwners(history, isPrefix);
   return history.map((operation) => {
     const { type, f, value } = operation;
     return f === 'acquire' && type !== 'invoke' && terminated.has(value) ? { ...operation, type: 'info' } : operation;
@@ -90,8 +90,9 @@ export function markAbandonedLocks(history: readonly Operation[]): readonly Oper
 /**
  * Returns the lock owners whose client terminated while holding the lock. Either the client's
  * program died, or the client was closed after an unknown outcome without having released the lock.
+ * In a prefix of a history, that may yet turn out to be true of any owner who holds a lock.
  */
-function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
+function terminatedOwners(history: readonly Operation[], isPrefix = false): ReadonlySet<unknown> {
   const terminated = new Set<unknown>();
   /** The process of each owner that holds a lock. */
   const processes = new Map<unknown, Operation['process']>();
@@ -113,7 +114,7 @@ function terminatedOwners(history: readonly Operation[]): ReadonlySet<unknown> {
       }
     }
   }
-  return terminated;
+  return isPrefix ? new Set([...terminated, ...processes.keys()]) : terminated;
 }
 
 interface HeldLock {

@@ -39,7 +39,11 @@ export const append: Workload<ListClient> = {
   traits: { txn: transactionTraits },
   guarantees: ['strong-serializable', ...consistencyModelNames],
   checkers: {
-    'list-append': (history, { guarantee, budget }) => checkListAppend(history, { ...modelOptions(guarantee), budget }),
+    'list-append': (history, { guarantee, budget, isPrefix }) => {
+      const result = checkListAppend(history, { ...modelOptions(guarantee), budget });
+      // An append that no read has shown so far may still appear.
+      return isPrefix ? { ...result, anomalies: result.anomalies.filter(({ kind }) => kind !== 'lost') } : result;
+    },
   },
 };
 

@@ -172,6 +172,17 @@ describe('the report of a running test', () => {
     rmSync(dirname(run.folder), { recursive: true });
   });
 
+  it('shows the anomalies that the run has found so far', async () => {
+    const { path, folder } = begin('decided');
+    const test = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8'));
+    const anomalies = [{ kind: 'lost', sentence: 'm7 is gone.', timeNs: 8e9 }];
+    writeFileSync(join(folder, 'test.json'), JSON.stringify({ ...test, anomalies }));
+    for (const page of ['', `${path}/report.html`]) {
+      expect(await body(page)).toMatch(/>running<\/span> <span[^>]*>✗ INVALID.*lost at 8.0 s: m7 is gone/s);
+    }
+    rmSync(dirname(folder), { recursive: true });
+  });
+
   it('is shown before its history begins, and is not running once it has gone silent', async () => {
     const { path, folder } = begin('starting');
     utimesSync(join(folder, 'history.jsonl'), 0, 0);

@@ -62,7 +62,7 @@ it('resolves to the same spec, whatever the swarm, the scenario and the configur
     {},
     { bug: 'lost-ack' },
     { nemesis: 'partition,kill' },
-    { bug: 'stale-snapshot', checkTimeout: 3 },
+    { bug: 'stale-snapshot', checkTimeout: 3, keepGoing: true },
     { backend: 'docker', nodes: 3 },
     { backend: 'docker', system: etcd },
     { backend: 'docker', system: etcd, rate: 100, timeLimit: 30, quietTime: 0 },

@@ -55,7 +55,7 @@ describe('a run turned into a script', () => {
   // A script does not repeat what the nemeses noted about their intentions and the leader.
   const withoutNotes = (history: readonly Operation[]) =>
     history
-      .filter(({ f }) => f !== 'hard-case' && f !== 'not-tried')
+      .filter(({ f }) => f !== 'hard-case' && f !== 'not-tried' && f !== 'anomaly')
       .map((each) => formatOperation({ ...each, index: 0 }).replace(/"leader":("\w+"|null),/, ''));
   const expectExactScript = async (spec: RunSpec) => {
     const { history, run } = await simulateAndRecord(spec, {});
@@ -77,6 +77,11 @@ describe('a run turned into a script', () => {
     const spec = specOf({ ...brief, nemeses: ['partition', 'kill'], timeLimitMs: 10_000, rate: 20 }, 1);
     const calls = await expectExactScript({ ...spec, watched: false });
     expect([...calls]).toEqual(expect.arrayContaining(['status', 'settle']));
+  });
+
+  it('has the same history if the run was decided early', { tags: 'integration' }, async () => {
+    const spec = specOf({ backend: 'sim', nodeCount: 3, bug: 'lost-ack', timeLimitMs: 3_600_000, rate: 20 }, 1);
+    expect(await expectExactScript({ ...spec, watched: false })).toContain('end-early');
   });
 
   it.each(['sessions', 'queue', 'lock', 'set'])(

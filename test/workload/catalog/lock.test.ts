@@ -10,6 +10,7 @@ import { type Completion, clientExitedCode, type Invocation } from '../../../src
 import type { LockClient } from '../../../src/system/typed-clients.ts';
 import { lock } from '../../../src/workload/catalog/lock.ts';
 import { lockSet } from '../../../src/workload/catalog/lock-set.ts';
+import { expectNoPrefixStops, specForChecks } from '../../support/prefixes.ts';
 import { type InMemoryEnvironment, runInMemory } from '../in-memory.ts';
 
 it('clients always have locks to use, although each lock is replaced after some time', () => {
@@ -109,6 +110,7 @@ describe.each([lock, lockSet])('session locks in the workload $name', (workload)
     const { valid, summary, history } = await runInMemory(workload, 1, (memory) => sessionLocks(memory, false));
     expect(valid, summary).toBe(true);
     expect(history.filter(({ error }) => error?.message === 'held by another owner')).toEqual([]);
+    expectNoPrefixStops(specForChecks(workload.name), history);
   });
 
   it('are rejected if one has two owners', { tags: 'integration' }, async () => {

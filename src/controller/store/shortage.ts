@@ -1,0 +1,88 @@
+// A run that exhausts its memory or its disk has no verdict. So the load ends while enough is left
+// for the final reads, the check and the report.
+
+import { statfsSync } from 'node:fs';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { freeMemoryBytes } from '../check/search-limits.ts';
+
+/** The check and the report need up to this multiple of the memory that the load has taken. */
+const reserveFactor = 2;
+const minMemoryReserveBytes = 256e6;
+const diskReserveBytes = 1e9;
+/** Measuring takes system calls, so it is done only at every nth call. */
+const callsPerMeasurement = 128;
+
+/**
+ * Returns a function that says what is running short, if anything. It is called for each operation
+ * of the load, and counts only what has been used since the first call. So a short run still works
+ * on a machine that has little to begin with.
+ */
+export function shortageFinder(folder: string): () => string | undefined {
+  let callCount = 0;
+  let measure: (() => string | undefined) | undefined;
+  return () => {
+    measure ??= startMeasuring(folder);
+    return ++callCount % callsPerMeasurement === 0 ? measure() : undefined;
+  };
+}
+
+function startMeasuring(folder: string): () => string | undefined {
+  const start = { heap: usedHeapBytes(), memory: freeMemoryBytes(), disk: freeDiskBytes(folder) };
+  const limitBytes = heapLimitBytes();
+  const maxLiveBytes = start.heap + (limitBytes - start.heap) / (1 + reserveFactor);
+  let collectAtBytes = maxLiveBytes;
+
+  return () => {
+    // Only a collection tells live data from garbage.
+    if (usedHeapBytes() > collectAtBytes) {
+      collectGarbage();
+      if (usedHeapBytes() > maxLiveBytes) {
+        const flag = `--max-old-space-size=${Math.round((4 * limitBytes) / 2 ** 20)}`;
+        return `Node's heap was running short (allow more, as with NODE_OPTIONS=${flag})`;
+      }
+      collectAtBytes = Math.max(maxLiveBytes, usedHeapBytes() + limitBytes / 10);
+    }
+
+    // Other systems than Linux do not count their caches as free memory.
+    const memory = freeMemoryBytes();
+    const reserveBytes = Math.max(minMemoryReserveBytes, reserveFactor * (usedHeapBytes() - start.heap));
+    if (process.platform === 'linux' && memory < Math.min(start.memory / 2, reserveBytes)) {
+      return `the machine had only ${Math.round(memory / 1e6)} MB of memory left`;
+    }
+    const disk = freeDiskBytes(folder);
+    return disk < Math.min(start.disk / 2, diskReserveBytes)
+      ? `the disk had only ${Math.round(disk / 1e6)} MB left (choose another with --runs-dir)`
+      : undefined;
+  };
+}
+
+/** Leaves out the young generation, which is mostly garbage, and has a limit of its own. */
+function usedHeapBytes(): number {
+  const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
+  return spaces.reduce((sum, space) => sum + space.space_used_size, 0);
+}
+
+/** V8 tells only the sum of both generations' limits, which is far off if the old one is small. */
+function heapLimitBytes(): number {
+  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
+  const limitMiB = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1];
+  return Number(limitMiB) * 2 ** 20 || getHeapStatistics().heap_size_limit;
+}
+
+function collectGarbage(): void {
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc()');
+  // Simulated programs must not find `gc` among their globals.
+  setFlagsFromString('--no-expose-gc');
+}
+
+/** NaN if the folder is gone, which the run reports in another way. */
+function freeDiskBytes(folder: string): number {
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize;
+  } catch {
+    return Number.NaN;
+  }
+}
