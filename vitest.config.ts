@@ -117,7 +117,7 @@ export default defineConfig(({ mode }) => ({
       { name: 'integration', description: 'Real time or whole runs. CI runs these.' },
       { name: 'slow', description: 'Too slow for every commit. These run nightly.', timeout: slowTimeoutMs },
     ],
-    globalSetup: ['test/support/skipped-setup.ts'],
+    globalSetup: ['test/support/skipped-setup.ts', 'test/support/seed-setup.ts'],
     // Many tests wait for containers, sockets or timers, which leaves room for more workers.
     maxWorkers: availableParallelism() + 1,
     // Tests provoke the library's warnings on purpose.

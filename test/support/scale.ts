@@ -15,8 +15,11 @@ export function stride(step: number): number {
   return Math.max(1, Math.floor(step / testScale));
 }
 
+/** Carries the default seed from seed-setup.ts to the processes of the tests. */
+export const drawnSeedVariable = 'RAFT_CHAOS_DRAWN_SEED';
+
 /** RAFT_CHAOS_TEST_SEED, which repeats a failure. By default, each test run has a new seed. */
-export function testSeed(fallback = Date.now() % 2 ** 31): number {
+export function testSeed(fallback = readInteger(drawnSeedVariable, 0) ?? Date.now() % 2 ** 31): number {
   return readInteger('RAFT_CHAOS_TEST_SEED', 0) ?? fallback;
 }
 
