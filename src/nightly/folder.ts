@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as v from 'valibot';
 import { asChaosError, type Outcome, UsageError, writeError } from '../base/errors.ts';
-import { shellQuote, shellSplit } from '../base/escape.ts';
 import type { DirectoryLock } from '../base/ports/disk.ts';
 import { lockDirectory } from '../base/real/directory-lock.ts';
 import { listFilesRecursive, replaceFile, resolveFile } from '../base/real/folder-files.ts';
@@ -18,6 +17,7 @@ import { parseJson } from '../history/formats/json.ts';
 import { type BatchRecord, mapFolders } from './batch-record.ts';
 import type { NightlyRecord, RunSummary } from './nightly-record.ts';
 import type { Shard, TestCase } from './scheduler.ts';
+import { nightlySchema } from './stored-schema.ts';
 
 export const nightlyFiles = {
   /**
@@ -138,62 +138,11 @@ function toJsonLine(batch: BatchRecord): string {
   return `${JSON.stringify(batch)}\n`;
 }
 
-export const innerPath = v.pipe(
-  v.string(),
-  v.check((path) => !/[\\\0]/.test(path) && !path.split('/').includes('..'), 'a path leaves its folder'),
-);
-
-/**
- * A stored command. Its first two words are replaced with `raft-chaos` and one of `names`, and
- * every argument is quoted again, so that the shell cannot be made to run anything else.
- */
-function commandSchema(...names: readonly [string, ...string[]]) {
-  const rebuild = (command: string): string => {
-    const [, name = '', ...args] = shellSplit(command);
-    return ['raft-chaos', names.includes(name) ? name : names[0], ...args.map(shellQuote)].join(' ');
-  };
-  // A run that failed to start may have no command, which `blameFailedStarts` then supplies.
-  return v.union([v.literal(''), v.pipe(v.string(), v.transform(rebuild))]);
-}
-
-/** A swarm that runs as a Kubernetes Job has a manifest too. */
-export const manifestCommand = commandSchema('nightly', 'run');
-
-/** The fields of a stored `RunSummary` that users follow as links, or paste into a shell. */
-export const runReferences = {
-  shrunk: v.exactOptional(v.record(v.string(), v.nullable(innerPath))),
-  command: commandSchema('run'),
-  folder: v.nullable(innerPath),
-};
-
-const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
-
-/** The fields of an untrusted folder that become part of paths and commands, or limit its runs. */
-const guardedFields = v.looseObject({
-  manifest: v.looseObject({
-    id: v.pipe(v.string(), v.regex(/^\w[\w.-]*$/)),
-    commit: v.nullish(v.pipe(v.string(), v.hexadecimal())),
-    command: manifestCommand,
-    shard: v.looseObject({ number: count, count }),
-    seed: count,
-    runsPerTest: v.nullable(count),
-    budgetMs: v.number(),
-  }),
-  batches: v.array(
-    v.looseObject({
-      index: count,
-      startedAt: v.pipe(v.string(), v.isoTimestamp()),
-      seconds: v.number(),
-      runs: v.array(v.looseObject(runReferences)),
-    }),
-  ),
-});
-
 export function readNightly(folder: string): StoredNightly {
-  const { manifest, batches } = parseStored(folder, guardedFields, {
+  const { manifest, batches } = parseStored(folder, nightlySchema, {
     manifest: readJsonFile(folder, nightlyFiles.manifest),
     batches: readJsonLines(resolveFile(folder, nightlyFiles.batches)),
-  }) as unknown as StoredNightly;
+  });
   return { folder, manifest, batches: dedupeBatches(batches) };
 }
 

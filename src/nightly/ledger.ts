@@ -14,6 +14,7 @@ import { runOptions } from '../controller/spec/run-options.ts';
 import { makeDirectories } from '../controller/store/run-folder.ts';
 import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
 import { failureStates, type LedgerEntry, type PastNightly } from './nightly-record.ts';
+import { count, plainSignature, ref } from './stored-schema.ts';
 
 /** What is remembered from night to night. */
 export interface Ledger {
@@ -34,30 +35,6 @@ const maxNights = 100;
 
 const string = v.string();
 const strings = v.array(string);
-const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
-/** Identifies a nightly run. */
-export const ref = v.object({
-  id: v.pipe(string, v.regex(/^\w[\w.-]*$/)),
-  startedAt: v.pipe(string, v.isoTimestamp()),
-  commit: v.nullable(v.pipe(string, v.hexadecimal())),
-});
-
-const plainSignature = v.object({
-  id: string,
-  severity: v.picklist(['safety', 'crash', 'liveness']),
-  workload: v.nullable(string),
-  symptom: string,
-  title: string,
-  sentence: string,
-  source: v.nullable(string),
-});
-
-export const signatureSchema = v.object({
-  ...plainSignature.entries,
-  // Other failures that this failure probably caused.
-  subsumed: v.exactOptional(v.array(plainSignature)),
-});
-
 const optionName = v.pipe(string, v.values(optionNames(runOptions)));
 
 export const entrySchema = v.object({

@@ -40,7 +40,6 @@ const marker = join(root, 'ran');
 /** The only folder that commands may write to. It is deep, so that an escape stays in `root`. */
 const runs = join(root, 'a/b/c/d/e/runs');
 const seed = testSeed();
-const random = seededRandom(seed);
 
 const command = `FORGED; touch ${marker}`;
 const payloads = [
@@ -140,7 +139,7 @@ async function fuzz<Document extends object>(
   const certain = all.filter(({ field }) => risky.test(field));
   expect(certain).not.toEqual([]);
   const before = outsideRuns();
-  for (const { path, payload, field } of [...certain, ...random.shuffle(all).slice(0, scaled(20, 100))]) {
+  for (const { path, payload, field } of [...certain, ...seededRandom(seed).shuffle(all).slice(0, scaled(20, 100))]) {
     rmSync(runs, { recursive: true, force: true });
     await use(forge(document, path, payload), field);
     expect(outsideRuns(), `${field} = ${payload}, seed ${seed}`).toEqual(before);
@@ -295,7 +294,7 @@ it('so does a forged nightly folder, when it is merged or resumed', () => {
   const stored = { manifest: { ...night.manifest, isFinished: false, budgetMs: 1 }, batch: night.batches[0] };
   return fuzz(
     stored,
-    /^manifest\.(id|commit|runsPerTest|shard|tests\.0\.options)/,
+    /^manifest\.(id|commit|isFinished|runsPerTest|shard|tests\.0\.options)/,
     async ({ manifest, batch }, field) => {
       // A forged test must get its turn, so it has time left and no finished batch.
       const isTest = field.startsWith('manifest.tests.0.options');
@@ -303,8 +302,10 @@ it('so does a forged nightly folder, when it is merged or resumed', () => {
         'sent/manifest.json': JSON.stringify(isTest ? { ...manifest, budgetMs: 30_000 } : manifest),
         'sent/batches.jsonl': isTest ? '' : `${JSON.stringify(batch)}\n`,
       });
-      await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
-      await runInProcess(['nightly', 'merge', join(runs, 'sent'), '--nightly-dir', runs]);
+      // If the folder passed for finished, a new nightly run with the default budget would begin.
+      const resumed = await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
+      const merged = await runInProcess(['nightly', 'merge', join(runs, 'sent'), '--nightly-dir', runs]);
+      expect([resumed.status, merged.status], `${field}: ${resumed.stderr}${merged.stderr}`).not.toContain(255);
     },
   );
 });

@@ -222,6 +222,18 @@ describe('the folder of a nightly run', () => {
     });
   });
 
+  it.each([
+    ['isFinished', 'no'],
+    ['startedAt', '2026-12-18T23:00:00+01'],
+    ['shard', { number: 0, count: 0 }],
+    ['shard', { number: 1, count: 2 ** 31 }],
+    ['tests', []],
+  ])('refuses the %s %j', (field, value) => {
+    const sent = createNightly(directory, { ...manifest, id: 'sent', [field]: value }).folder;
+    appendBatch(sent, batch('a', 1, []));
+    expect(() => readNightly(sent)).toThrow(`manifest.${field}`);
+  });
+
   it('can only be used by one process at a time', async () => {
     const unlock = await lockNightly({ folder, manifest });
     await expect(lockNightly({ folder, manifest })).rejects.toMatchObject({ code: 'already-running' });

@@ -1,6 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { summarizeBatch } from '../../src/nightly/batch-record.ts';
+import { storedManifest } from '../nightly/report/fixtures.ts';
 import { writeSuite } from './fixtures.ts';
 
 const load = (path: string) => import(join(import.meta.dirname, 'track-record', path));
@@ -10,12 +12,13 @@ const { rows } = await load('libraries/rows.mjs');
 /** Matches a nightly run with one invalid run, in which n1 stays behind. */
 function match(changedFiles: Record<string, unknown>) {
   const startedAt = '2027-01-01T00:00:00Z';
-  const runs = [{ valid: false, folder: 'run', seed: 1, command: 'raft-chaos run --seed 1' }];
+  const run = { valid: false, folder: 'run', seed: 1, command: 'raft-chaos run --seed 1' };
+  const outcome = summarizeBatch(run, storedManifest.tests[0]!, '.');
   const files = {
     'ledger.json': { nights: [{ id: 'a' }] },
     'a/manifest.json': manifest,
     'a/nightly.json': { startedAt, endedAt: startedAt, tests: [] },
-    'a/batches.jsonl': { index: 0, startedAt: '2027-01-01T00:05:00Z', seconds: 61, runs },
+    'a/batches.jsonl': { ...outcome, test: 'a', index: 0, startedAt: '2027-01-01T00:05:00Z', seconds: 61 },
     'a/run/results.json': { anomalies: [{ kind: 'not-converged', sentence: 'n1 is behind.', nodes: ['n1'] }] },
     'a/run/nodes/n1/stderr.log': '',
     ...changedFiles,
@@ -28,15 +31,7 @@ function match(changedFiles: Record<string, unknown>) {
   return matchNightly(folder, { version: '1.0', rows });
 }
 
-const manifest = {
-  id: 'a',
-  shard: { number: 1, count: 1 },
-  seed: 1,
-  runsPerTest: null,
-  budgetMs: 600_000,
-  isFinished: true,
-  command: 'raft-chaos nightly --option version=1.0',
-};
+const manifest = { ...storedManifest, command: 'raft-chaos nightly --option version=1.0' };
 const rejectedSnapshot = 'Installed remote snapshot, previous log term mis-match. ';
 
 it.each([
@@ -44,7 +39,7 @@ it.each([
   ['interrupted by retry installling request', 'A retried snapshot request blocks the follower'],
 ])('credits a stall only to the bug that the log of its node shows: %s', (log, title) => {
   expect(match({ 'a/run/nodes/n1/stderr.log': log }).finds).toEqual({
-    [title]: { minute: 7, seed: 1, command: 'raft-chaos run --seed 1', evidence: 'n1 is behind.' },
+    [title]: { minute: 7, workload: 'set', seed: 1, command: 'raft-chaos run --seed 1', evidence: 'n1 is behind.' },
   });
   expect(match({ 'a/run/nodes/n2/stderr.log': log }).unmatched).toHaveLength(1);
 });

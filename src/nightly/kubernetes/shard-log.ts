@@ -17,7 +17,7 @@ import { sightingsOf } from '../failures.ts';
 import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
 import type { RunSummary } from '../nightly-record.ts';
 import type { Shard } from '../scheduler.ts';
-import { runFilesSchema, shardSchema } from './shard-schema.ts';
+import { nightlySchema, runFilesSchema } from '../stored-schema.ts';
 
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
 /** The kubelet rotates a log at 10 MiB by default, and serves only the newest file. */
@@ -86,7 +86,7 @@ export function decodeShard(log: string, shard: Shard, folder: string): StoredNi
   if (last === undefined) {
     throw badLogError(`it ends with: ${lines.slice(-3).join(' ').slice(-500)}`);
   }
-  const { manifest, batches } = decodeLine(last, shardSchema);
+  const { manifest, batches } = decodeLine(last, nightlySchema);
   if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count) {
     throw badLogError(`it is that of shard ${manifest.shard.number}/${manifest.shard.count}`);
   }

@@ -11,9 +11,10 @@ import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { accepts, failsJob, stateWhenSeen } from '../failures.ts';
-import { nightlyFiles, parseStored, parseUntrustedJson, readJsonFile, runReferences } from '../folder.ts';
-import { entrySchema, keyOf, ref, signatureSchema } from '../ledger.ts';
+import { nightlyFiles, parseStored, parseUntrustedJson, readJsonFile } from '../folder.ts';
+import { entrySchema, keyOf } from '../ledger.ts';
 import type { Acceptance, LedgerEntry, NightlyRef } from '../nightly-record.ts';
+import { ref, runReferences, signatureSchema } from '../stored-schema.ts';
 import { formatNightlyRun, titleOf } from './format.ts';
 import { renderFailure } from './summary.ts';
 

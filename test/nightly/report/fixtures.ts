@@ -1,5 +1,6 @@
 import { present } from '../../../src/base/assert.ts';
 import type { Signature } from '../../../src/controller/signature.ts';
+import type { NightlyManifest } from '../../../src/nightly/folder.ts';
 import type {
   Failure,
   NightlyRecord,
@@ -275,3 +276,33 @@ function busyMachine(tests: readonly string[], runs: number): NightlyRecord['inc
     tests,
   };
 }
+
+/** A finished nightly run with the one test `a`. */
+export const storedManifest: NightlyManifest = {
+  id: 'a',
+  startedAt: '2027-01-01T00:00:00Z',
+  commit: null,
+  versions: {},
+  machines: [],
+  command: '',
+  missingShards: [],
+  seed: 1,
+  runsPerTest: null,
+  shard: { number: 1, count: 1 },
+  budgetMs: 600_000,
+  options: {},
+  isFinished: true,
+  tests: [
+    {
+      name: 'a',
+      backend: 'docker',
+      system: 'raft',
+      workload: 'set',
+      nemesis: null,
+      nodes: 1,
+      bug: null,
+      options: {},
+      timeLimitMs: 1,
+    },
+  ],
+};
