@@ -19,6 +19,7 @@ import { listCommits } from './git.ts';
 import { emptyLedger, ledgerBefore, readLedger, saveNight } from './ledger.ts';
 import type { Failure, NightlyRecord } from './nightly-record.ts';
 import type { nightlyOutputOptions } from './options.ts';
+import { pruneOldNights } from './prune.ts';
 import { writeNightlyReport } from './report/write-report.ts';
 import { toPastNightly, triage } from './triage.ts';
 
@@ -62,7 +63,12 @@ export function finalizeNightly(
   // an old nightly run again either. `before` omits this nightly run only if it is the ledger's
   // latest, so finding it in `before` means that newer ones have followed.
   if (!isSwarm && manifest.shard.count === 1 && !before.nights.some(({ id }) => id === manifest.id)) {
-    saveNight(nightlyDir, before, toPastNightly(record), record.failures);
+    const night = toPastNightly(record);
+    saveNight(nightlyDir, before, night, record.failures);
+    // Once is enough, and the first time frees the disk for tonight's runs.
+    if (ledger.nights.at(-1)?.id !== night.id) {
+      pruneOldNights(nightlyDir, [...before.nights, night]);
+    }
   }
   return { status: exitStatusOf(record.valid), report: join(folder, nightlyFiles.page), record };
 }
