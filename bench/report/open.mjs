@@ -57,7 +57,9 @@ function msToOpen(path, javaScriptEnabled) {
     const startMs = performance.now();
     await page.goto(pathToFileURL(path).href);
     if (javaScriptEnabled) {
-      await page.waitForFunction(() => document.querySelector('#operations output:not(:empty)') !== null);
+      await page.waitForFunction(
+        () => document.querySelector('body:not([aria-busy]) #operations output:not(:empty)') !== null,
+      );
     }
     await draw();
     return performance.now() - startMs;

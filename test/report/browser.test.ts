@@ -9,6 +9,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
+import type { Operation } from '../../src/history/operation.ts';
 import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
 import { renderNightlyReport } from '../../src/nightly/report/page.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
@@ -17,7 +18,7 @@ import { renderJunit } from '../../src/report/junit.ts';
 import { renderReport } from '../../src/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
 import { failingNightly, hostileNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
-import { type OpenedPage, SharedPage } from '../support/browser.ts';
+import { drawn, type OpenedPage, SharedPage } from '../support/browser.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
 import { emptyRun, hostileRun, lostRun, validRun } from './fixture-run.ts';
@@ -31,6 +32,7 @@ const PAGES = {
   large: renderReport(reportInput(lostRun(1000))),
   hostile: renderReport(reportInput(hostileRun(HOSTILE))),
   oneWay: renderReport(reportInput(oneWayRun())),
+  soak: renderReport(reportInput(soakRun(), { traces: new Map() })),
   stale: renderHistoryReport(staleHistory()),
   unitless: renderHistoryReport(unitlessHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
@@ -44,6 +46,24 @@ function oneWayRun(): RunData {
   const effects = [{ kind: 'cut', links: [{ from: 'n1', to: 'n2' }] }] as const;
   const fault = { ...run.results.faults[0]!, nemesis: 'partition', startTime: 1e9, endTime: 2e9, effects };
   return { ...run, results: { ...run.results, faults: [fault] } };
+}
+
+/** Fifty writes a second for five minutes, except for 300 ms from 200 s on. n1 leaks memory. */
+function soakRun(): RunData {
+  const operations: Operation[] = [];
+  const add = (ms: number, operation: Omit<Operation, 'index'>) =>
+    operations.push({ ...operation, index: operations.length, time: ms * 1e6 });
+  for (let ms = 0; ms < 300_000; ms += ms === 199_980 ? 320 : 20) {
+    add(ms, { process: 0, type: 'invoke', f: 'write' });
+    add(ms + 5, { process: 0, type: 'ok', f: 'write' });
+    if (ms % 60_000 === 0) {
+      const usage = { n1: { memoryBytes: ms, dataBytes: null } };
+      const value = { timersLateMs: {}, processorWaitMs: {}, diskWriteMs: {}, pressurePercent: null, usage };
+      add(ms + 5, { process: 'nemesis', type: 'invoke', f: 'machine-load' });
+      add(ms + 5, { process: 'nemesis', type: 'info', f: 'machine-load', value });
+    }
+  }
+  return { ...validRun(), operations };
 }
 
 /** One of fifty clients reads a value that was replaced long before. */
@@ -95,6 +115,17 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     for (const id of ['throughput', 'latency', 'quantiles']) {
       expect(await distinctColours(page, id)).toBeGreaterThan(20);
     }
+  });
+
+  it('shows a short outage after a zoom, and the usage that was measured', async () => {
+    const { page } = await open('soak', 1280);
+    const values = (id: string) =>
+      page.evaluate<number[]>(`raftChaos.charts.${id}.data.datasets[0].data.map(({ y }) => Math.round(y))`);
+    expect(await values('memory')).toEqual([0, 60_000, 120_000, 180_000, 240_000]);
+    expect(await page.locator('#data-size').count()).toBe(0);
+    expect(new Set(await values('throughput'))).toEqual(new Set([50, 47]));
+    await page.evaluate("location.hash = 'from=195&to=205'");
+    await expect.poll(async () => (await values('throughput')).filter((rate) => rate !== 50)).toEqual([0, 0, 0]);
   });
 
   it('draws unitless times as the file has them', async () => {
@@ -160,7 +191,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       page.evaluate<[number, number]>('(({ min, max }) => [min, max])(raftChaos.charts.latency.scales.x)');
     const cursors = () =>
       page.evaluate<number[]>(
-        "[...document.querySelectorAll('line.cursor')].map((line) => parseFloat(line.getAttribute('x1')) * 0.3)",
+        "[...document.querySelectorAll('line.cursor')].map((line) => parseFloat(line.getAttribute('x1')) / 100)",
       );
     const isOnScreen = async (selector: string) => {
       const { y, height } = await boxOf(page, selector);
@@ -190,8 +221,10 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       const { at, from, to } = selection();
       await page.click('#sections >> text=Charts');
       await page.reload();
+      await drawn(page);
       expect(await shownRange()).toEqual([Number(from), Number(to)]);
-      expect(await cursors()).toEqual([expect.closeTo(Number(at)), expect.closeTo(Number(at))]);
+      const share = (Number(at) - Number(from)) / (Number(to) - Number(from));
+      expect(await cursors()).toEqual([expect.closeTo(share), expect.closeTo(share)]);
       expect(await page.locator('#F2').getAttribute('class')).toBe('selected');
       await page.goBack();
       await expect.poll(shownRange).toEqual([0, 30]);
@@ -212,7 +245,6 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
       await page.selectOption('#view', { label: 'A1 lost' });
       const [from, to] = await shownRange();
       expect(to - from).toBeLessThan(7);
-      expect(await page.locator('svg.zoom').first().getAttribute('width')).toBe(`${3000 / (to - from)}%`);
       await page.click('[data-zoom="2"]');
       expect((await shownRange())[0]).toBeLessThan(from);
       await page.click('text=Whole run');
@@ -221,7 +253,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
 
     it('follows clicks on the timeline: on an anomaly, a fault, and a moment', async () => {
       await page.locator('#timeline').scrollIntoViewIfNeeded();
-      const tick = await boxOf(page, 'path.ticks');
+      const tick = await boxOf(page, 'rect.tick');
       await page.mouse.click(tick.x - 3, tick.y + 8);
       await expect.poll(selection).toMatchObject({ item: 'A1' });
       await page.locator('[data-link$="F2"]').click();
@@ -274,6 +306,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     it('tolerates nonsense in the URL', async () => {
       await page.evaluate(`location.hash = ${JSON.stringify(`at=1e99&from=-5&to=1e99&item=${HOSTILE}`)}`);
       await page.reload();
+      await drawn(page);
       expect(await shownRange()).toEqual([0, 30]);
       expect(await page.evaluate('document.images.length')).toBe(0);
     });

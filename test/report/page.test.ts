@@ -203,7 +203,6 @@ describe('size', { tags: 'slow' }, () => {
     const run = lostRun(1000);
     const traces = new Map(NODES.map((node) => [node, flappingTrace(node)]));
     const page = renderReport(reportInput(run, { traces }));
-    expect(page).toMatch(/a sample of [34],\d{3} of 30,000 operations/);
     expect(Buffer.byteLength(page)).toBeLessThan(2 * MEGABYTE);
   });
 

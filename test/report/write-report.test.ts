@@ -24,7 +24,7 @@ describe('writing a report into a run’s folder', () => {
     await writeFile(join(folder, 'results.json'), '{}');
     await writeReport(folder, lostRun());
     const first = await written();
-    expect(first[0]).toContain('n1 leader, term 1');
+    expect(first[0]).toContain('n1: leader 1 time');
     expect(first[0]).toContain('href="./nodes/n1/trace.jsonl"');
     await writeReport(folder, lostRun());
     expect(await written()).toEqual(first);

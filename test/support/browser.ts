@@ -14,6 +14,11 @@ export interface OpenedPage {
   readonly errors: string[];
 }
 
+/** Waits until a report has unpacked its data, and drawn its charts and lanes. */
+export function drawn(page: Page): Promise<void> {
+  return page.locator('body[aria-busy]').waitFor({ state: 'detached' });
+}
+
 /**
  * A browser with a single page that all tests share, because opening a new page takes longer than
  * most tests.
@@ -56,6 +61,7 @@ export class SharedPage {
       }
     });
     await page.goto(address);
+    await drawn(page);
     return { page, errors };
   }
 

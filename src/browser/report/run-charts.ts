@@ -49,6 +49,7 @@ interface TimeChart extends Pick<ChartSpec, 'type' | 'y' | 'tooltip'> {
   readonly dots: (range: Range, buckets: readonly Range[]) => Dot[][];
 }
 
+type Radius = number | ((context: { readonly raw: unknown }) => number);
 type Operations = readonly (OperationSeries & Points)[];
 
 /** Shorter buckets would only show whether an operation happened to fall into them. */
@@ -91,9 +92,9 @@ export async function drawRunCharts(): Promise<void> {
 
 /** The shape tells the operation, as in the legend. The outcome shows in the size and the dashes. */
 const shapes = ['circle', 'triangle', 'rect', 'rectRot', 'crossRot'] as const;
-const dashes = { ok: [], fail: [6, 3], info: [2, 3], p50: [], p95: [10, 3], p99: [5, 3], max: [1.5, 3] };
+const dashes = { ok: [], fail: [6, 3], info: [2, 3], p50: [], p95: [7, 3], p99: [4, 6], max: [1.5, 3.5] };
 
-function seriesOf({ name, rank, outcome }: OperationSeries, part: keyof typeof dashes, pointRadius: number) {
+function seriesOf({ name, rank, outcome }: OperationSeries, part: keyof typeof dashes, pointRadius: Radius) {
   const style: Series = {
     label: `${name} ${outcomeWord(part)}`,
     colour: outcome === 'ok' ? seriesColour(rank) : outcome,
@@ -110,15 +111,17 @@ function seriesOf({ name, rank, outcome }: OperationSeries, part: keyof typeof d
 }
 
 function throughputChart(operations: Operations): TimeChart {
+  // A mark at a rate of zero would look like an operation.
+  const radius: Radius = ({ raw }) => ((raw as Dot | undefined)?.y ? 2 : 0);
   const completions = operations.map(({ times, values }) => times.map((time, at) => time + values[at]! / 1000).sort());
   return {
     type: 'line',
-    series: operations.map((series) => seriesOf(series, series.outcome, 2)),
+    series: operations.map((series) => seriesOf(series, series.outcome, radius)),
     dots: (_, buckets) =>
-      completions.map((times) => {
+      completions.map((times, index) => {
         const counts = buckets.map((bucket) => times.subarray(...positionsIn(times, bucket)).length);
-        // A line falls to zero and then pauses, or idle series would cover each other.
-        const isIdle = (at: number): boolean => !(counts[at - 1] || counts[at] || counts[at + 1]);
+        // Only the first line stays at zero. The others pause there, or they would cover it.
+        const isIdle = (at: number): boolean => index > 0 && !(counts[at - 1] || counts[at] || counts[at + 1]);
         return buckets.map((bucket, at) =>
           bucketDot(bucket, isIdle(at) ? null : counts[at]! / (bucket[1] - bucket[0])),
         );

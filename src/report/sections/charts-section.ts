@@ -55,7 +55,7 @@ function operationCharts(operations: ChartData['operations'], { isUnitless }: Ti
   // The times in another tool's history file may have no known unit.
   const rate = html`completions per ${isUnitless ? 'time unit of the file' : 'second'}<span class="bucket"></span>`;
   const successes = html`of successful operations<span class="bucket"></span>`;
-  const dots = html`at the time it began; where dots crowd, only the slowest`;
+  const dots = html`at its start; overlapping dots are left out`;
   return html`${[
     count >= minOperations.throughput && chart('throughput', 'Throughput', rate, legend(outcomes)),
     chart('latency', 'Latency per operation', dots, legend(outcomes)),

@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { quantile } from '../../../src/base/quantile.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { clientOperations } from '../../../src/report/outcomes.ts';
-import { latencyQuantiles, latencyScatter, throughput } from '../../../src/report/timeline/series.ts';
+import { decodePoints } from '../../../src/report/page-data.ts';
+import { operationSeries } from '../../../src/report/timeline/series.ts';
 import { buildTimeline } from '../../../src/report/timeline/timeline.ts';
-import { emptyRun, lostRun, SECOND, validRun } from '../fixture-run.ts';
+import { lostRun, SECOND, validRun } from '../fixture-run.ts';
 
 const NONE = new Set<number>();
 
@@ -41,58 +42,27 @@ describe('client operations', () => {
   });
 });
 
-describe('throughput', () => {
-  it('counts every completion once', () => {
-    const run = validRun();
-    const timeline = buildTimeline(run);
-    const { ok, fail, info } = throughput(clientOperations(run.operations), timeline);
-    const sum = [...ok, ...fail, ...info].reduce((a, b) => a + b, 0);
-    expect(Math.round(sum * (timeline.bucketNs / SECOND))).toBe(3000);
-    expect(ok).toHaveLength(timeline.endNs / timeline.bucketNs);
+describe('the series of the charts', () => {
+  const pair = (index: number, f: string, latencyNs: number, outcome: 'ok' | 'fail' = 'ok') => {
+    const invocation = { index, time: index * 1_234_567, process: 0, type: 'invoke', f } as const;
+    return { invocation, completion: null, outcome, latencyNs };
+  };
+
+  it('are split by name and outcome, and combine the rarest names', () => {
+    const pairs = [...'abbcdef'].map((f, at) => pair(at, f, 0, at === 2 ? 'fail' : 'ok'));
+    const series = operationSeries(pairs, NONE).map(
+      ({ name, outcome, points }) => `${name} ${outcome} ${points.values.length}`,
+    );
+    expect(series).toEqual(['b ok 1', 'b fail 1', 'a ok 1', 'c ok 1', 'd ok 1', '2 others ok 2']);
   });
 
-  it.each([0.4, 30, 600, 86_400, 10_000_000])('divides a run of %d seconds into at most 80 intervals', (seconds) => {
-    const run = emptyRun();
-    const operations = [{ index: 0, time: seconds * SECOND, process: 0, type: 'invoke', f: 'read' } as const];
-    const { endNs, bucketNs } = buildTimeline({ ...run, operations });
-    expect(endNs / bucketNs).toBeLessThanOrEqual(80);
-    expect(endNs).toBeGreaterThanOrEqual(seconds * SECOND);
-    expect(Number.isInteger(endNs / bucketNs)).toBe(true);
-  });
-});
-
-describe('latency', () => {
-  it('has no quantiles without successful operations', () => {
-    const run = validRun();
-    const quantiles = latencyQuantiles([], buildTimeline(run));
-    expect(quantiles.p50.every((value) => value === null)).toBe(true);
-  });
-
-  it('shows all operations of a small run', () => {
-    const run = validRun();
-    const scatter = latencyScatter(clientOperations(run.operations), buildTimeline(run), NONE);
-    expect(scatter.plotted).toBe(3000);
-    expect(Object.values(scatter.points).flat()).toHaveLength(3000);
-  });
-
-  it('samples a large run, but keeps slow, rare and cited operations', { tags: 'integration' }, () => {
-    const run = validRun(1000);
-    const operations = clientOperations(run.operations);
-    const cited = operations.find(({ outcome }) => outcome === 'ok')?.completion?.index ?? -1;
-    const scatter = latencyScatter(operations, buildTimeline(run), new Set([cited]));
-    expect(scatter.total).toBe(30_000);
-    expect(scatter.plotted).toBeGreaterThan(3000);
-    expect(scatter.plotted).toBeLessThan(5000);
-    const slowest = operations.reduce((max, { latencyNs }) => Math.max(max, latencyNs ?? 0), 0);
-    const shown = Object.values(scatter.points).flat();
-    expect(shown.reduce((max, [, ms]) => Math.max(max, ms), 0)).toBeCloseTo(slowest / 1e6, 2);
-    expect(scatter.points.info.length).toBeGreaterThan(0);
-    expect(scatter.points.ok).toContainEqual([
-      0,
-      expect.any(Number),
-      expect.any(Number),
-      expect.stringMatching(/ on n\d$/),
-    ]);
+  it('have every operation to a millisecond, and describe the slow and the cited ones', () => {
+    const pairs = Array.from({ length: 60_000 }, (_, at) => pair(at, 'read', at === 9 ? 1_049_400_000 : 123_456));
+    const { points, details, cited } = operationSeries(pairs, new Set([7]))[0]!;
+    const { times, values } = decodePoints(points);
+    expect([times.length, times.at(-1)]).toEqual([60_000, 74.072]);
+    expect([values[8], values[9]]).toEqual([0.12, 1049]);
+    expect([Object.keys(details), cited]).toEqual([['7', '9'], [7]]);
   });
 });
 

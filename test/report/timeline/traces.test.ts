@@ -9,7 +9,7 @@ import { TraceCollector } from '../../../src/raft-rules/trace-summary.ts';
 import { commitSteps, laneMarks, roleSegments, silentPeriods } from '../../../src/report/timeline/lane-segments.ts';
 import { readTraces } from '../../../src/report/timeline/node-traces.ts';
 import { NODES, SECOND, traceStart } from '../fixture-run.ts';
-import { flappingTrace, nodeTraces, traceEvents } from '../fixture-traces.ts';
+import { nodeTraces, traceEvents } from '../fixture-traces.ts';
 
 const summarize = present(raft.observer?.traces?.summarize, 'our own node writes traces');
 
@@ -113,12 +113,12 @@ describe('lanes', () => {
     expect((after?.commitIndex ?? 0) - (before?.commitIndex ?? 0)).toBeGreaterThan(300);
   });
 
-  it('marks snapshots and membership changes, and combines close ones', () => {
+  it('marks snapshots and membership changes', () => {
     const collector = new TraceCollector('n1');
     const line = { node: 'n1', boot: 1 };
     const at = (seconds: number): number => traceStart(0) + seconds * SECOND;
     const content = { term: 1, members: [] };
-    for (const index of [10, 20, 30]) {
+    for (const index of [10, 20]) {
       collector.add({
         ...line,
         time: at(1) + index,
@@ -134,25 +134,14 @@ describe('lanes', () => {
       { id: 'n1', role: 'voter' },
       { id: 'n2', role: 'incoming' },
     ];
+    collector.add({ ...line, time: at(2), event: 'members', members });
     collector.add({ ...line, time: at(3), event: 'members', members });
     const marks = laneMarks(collector.finish(), -traceStart(0), END);
-    expect(marks.map(({ kind, description, count }) => [kind, description, count])).toEqual([
-      ['snapshot', '30', 3],
-      ['installed', '90', 1],
-      ['members', 'n1, n2 (voter in the new configuration only)', 1],
+    expect(marks.map(({ kind, detail }) => [kind, detail])).toEqual([
+      ['snapshot', '10'],
+      ['snapshot', '20'],
+      ['installed', '90'],
+      ['members', 'n1, n2 (voter in the new configuration only)'],
     ]);
-  });
-
-  it('draws constant role changes with few shapes and without gaps', () => {
-    const segments = roleSegments(flappingTrace('n1', 40_000), -traceStart(0), END);
-    expect(segments.length).toBeLessThan(200);
-    expect(segments[0]?.fromNs).toBe(0);
-    expect(segments.at(-1)?.toNs).toBe(END);
-    for (const [at, segment] of segments.entries()) {
-      if (at > 0) {
-        expect(segment.fromNs).toBe(segments[at - 1]?.toNs);
-      }
-    }
-    expect(segments.reduce((sum, segment) => sum + segment.changes, 0)).toBeGreaterThan(39_000);
   });
 });
