@@ -537,6 +537,9 @@ export interface Cluster {
   stop(): Promise<void>;
 }
 
+/** Smaller traces are stored as they are, so that an editor can open them. */
+export const minCompressedTraceBytes = 8 * 1024 ** 2;
+
 /**
  * The prefix of the keys that a run uses. Nodes that existed before the run, such as those of a
  * Compose project, may still hold the keys of earlier runs.

@@ -41,9 +41,10 @@ export interface Inspector {
   /** Calls the listener when a program with an HTTP server has exited after SIGTERM. */
   onShutdown(listener: (shutdown: ShutdownValue) => void): void;
 
-  /** Returns everything that a node has printed. */
-  output(node: string): string;
-  trace(node: string): string;
+  /** Returns all lines that a node has printed. */
+  output(node: string): Iterable<string>;
+  /** Returns the lines of a node's trace, in batches. */
+  trace(node: string): Iterable<readonly string[]>;
   /** Makes each program record in its trace what it is still waiting for. */
   endTraces(): void;
   /** Returns the 5xx responses of each node, with their times since `originNs`. */

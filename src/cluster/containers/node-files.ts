@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, writeFile } from 'node:fs/promises';
 import { join, normalize } from 'node:path';
 import { withWriteError } from '../../base/real/sparse-file.ts';
 
@@ -6,22 +6,32 @@ import { withWriteError } from '../../base/real/sparse-file.ts';
 export const dataDirectory = '/data';
 const traceName = 'trace.jsonl';
 
+const streams = ['stdout', 'stderr'] as const;
+type Frames = Readonly<Record<(typeof streams)[number], readonly Buffer[]>>;
+
 /**
  * Writes `stdout.log` and `stderr.log`. Beside each, an `.origins.jsonl` file records the time of
- * every line, relative to the Unix time `originMs`. `output` consists of frames: chunks of text
- * that each begin with a timestamp from Docker or Kubernetes.
+ * every line, relative to the Unix time `originMs`. `output` consists of batches of frames: chunks
+ * of text that each begin with a timestamp from Docker or Kubernetes.
  */
 export async function writeLogs(
   directory: string,
-  output: Readonly<Record<'stdout' | 'stderr', readonly Buffer[]>>,
+  output: AsyncIterable<Frames> | Iterable<Frames>,
   originMs: number,
 ): Promise<void> {
   await withWriteError(directory, mkdir(directory, { recursive: true }));
-  for (const [stream, frames] of Object.entries(output)) {
-    for (const [extension, content] of Object.entries(splitTimestamps(frames, originMs))) {
-      const path = join(directory, `${stream}.${extension}`);
-      await withWriteError(path, writeFile(path, content));
+  const positions = { stdout: { isLineStart: true }, stderr: { isLineStart: true } };
+  const store = async (frames: Frames, write: typeof appendFile): Promise<void> => {
+    for (const stream of streams) {
+      for (const [extension, content] of Object.entries(splitTimestamps(frames[stream], originMs, positions[stream]))) {
+        const path = join(directory, `${stream}.${extension}`);
+        await withWriteError(path, write(path, content));
+      }
     }
+  };
+  await store({ stdout: [], stderr: [] }, writeFile);
+  for await (const frames of output) {
+    await store(frames, appendFile);
   }
 }
 
@@ -54,21 +64,20 @@ const maxTimestampBytes = 40;
  * Separates the timestamps from the output. A long line spans several frames, each with a
  * timestamp, and gets the time of the first.
  */
-function splitTimestamps(frames: readonly Buffer[], originMs: number): { log: Buffer; 'origins.jsonl': string } {
+function splitTimestamps(frames: readonly Buffer[], originMs: number, position: { isLineStart: boolean }) {
   const chunks: Buffer[] = [];
   let origins = '';
-  let isLineStart = true;
   for (const frame of frames) {
     const { timeNs, text } = parseFrame(frame, originMs);
     chunks.push(text);
 
     for (let start = 0; start < text.length; ) {
-      if (isLineStart) {
+      if (position.isLineStart) {
         origins += `${JSON.stringify({ time: timeNs })}\n`;
       }
       const end = text.indexOf('\n', start);
-      isLineStart = end >= 0;
-      start = isLineStart ? end + 1 : text.length;
+      position.isLineStart = end >= 0;
+      start = position.isLineStart ? end + 1 : text.length;
     }
   }
   return { log: Buffer.concat(chunks), 'origins.jsonl': origins };

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import type Docker from 'dockerode';
 import { asChaosError } from '../../base/errors.ts';
 import { dataDirectory, type Extract, writeLogs } from '../containers/node-files.ts';
@@ -17,13 +18,30 @@ export async function collectNode(
   { sinceS, originMs }: CollectOptions,
 ): Promise<void> {
   try {
-    const logs = await Promise.all(
-      containers.map((container) => readLogs(container, { since: sinceS, timestamps: true })),
-    );
-    const output = { stdout: logs.flatMap(({ stdout }) => stdout), stderr: logs.flatMap(({ stderr }) => stderr) };
-    await writeLogs(directory, output, originMs);
+    await writeLogs(directory, streamLogs(containers, sinceS), originMs);
   } catch (thrown) {
     throw collectError(thrown, containers.at(-1));
+  }
+}
+
+async function* streamLogs(containers: readonly Docker.Container[], since: number): AsyncGenerator<Output> {
+  for (const { id, modem } of containers) {
+    // `container.logs` would read the whole log into one buffer.
+    const options = { stdout: true, stderr: true, timestamps: true, since };
+    const request = {
+      path: `/containers/${id}/logs?`,
+      method: 'GET',
+      isStream: true,
+      statusCodes: { 200: true },
+      options,
+    };
+    const log = await promisify(modem.dial.bind(modem))(request);
+    let rest: Buffer = Buffer.alloc(0);
+    for await (const chunk of log as AsyncIterable<Buffer>) {
+      const output = splitStreams(Buffer.concat([rest, chunk]));
+      rest = output.rest;
+      yield output;
+    }
   }
 }
 
@@ -114,15 +132,12 @@ export async function oomCause(container: Docker.Container): Promise<'memory-lim
   return (HostConfig.Memory ?? 0) > 0 ? 'memory-limit' : 'machine-memory';
 }
 
-async function readLogs(
-  container: Docker.Container,
-  options: { tail?: number; since?: number; timestamps?: boolean } = {},
-): Promise<Output> {
+async function readLogs(container: Docker.Container, options: { tail?: number; since?: number }): Promise<Output> {
   return splitStreams(await container.logs({ stdout: true, stderr: true, follow: false, ...options }));
 }
 
 export function splitStreams(log: Buffer): Output {
-  const streams: Output = { stdout: [], stderr: [] };
+  const streams: Omit<Output, 'rest'> = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for
   // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text.
   const headerBytes = 8;
@@ -131,13 +146,18 @@ export function splitStreams(log: Buffer): Output {
     const stream = log[offset] === 2 ? streams.stderr : streams.stdout;
     const textStart = offset + headerBytes;
     const textEnd = textStart + log.readUInt32BE(offset + 4);
+    if (textEnd > log.length) {
+      break;
+    }
     stream.push(log.subarray(textStart, textEnd));
     offset = textEnd;
   }
-  return streams;
+  return { ...streams, rest: log.subarray(offset) };
 }
 
 interface Output {
   readonly stdout: Buffer[];
   readonly stderr: Buffer[];
+  /** An incomplete last frame. */
+  readonly rest: Buffer;
 }

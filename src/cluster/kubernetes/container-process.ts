@@ -173,7 +173,7 @@ export class ContainerProcess implements PodProcess {
   async collect(directory: string, { originMs }: CollectOptions): Promise<void> {
     const { logs, lifecycle, options } = this.#pod;
     await logs.fetch().catch((error: unknown) => (lifecycle.alive ? Promise.reject(error) : undefined));
-    await writeLogs(directory, { stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }, originMs);
+    await writeLogs(directory, [{ stdout: logs.lines.map((line) => Buffer.from(line)), stderr: [] }], originMs);
     // Fail if the watch on the pods was lost, because crashes may then have gone unnoticed.
     options.watch.throwIfClosed();
   }

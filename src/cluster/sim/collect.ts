@@ -1,10 +1,10 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
+import { minCompressedTraceBytes } from '../cluster.ts';
 import type { SimNode } from './sim-node.ts';
 
 /**
- * Writes a node's output and trace to `directory/<node>/`. This module is the only part of a
- * simulation that writes real files.
+ * Writes a node's output and trace to `directory/<node>/`.
  *
  * `stdout.log` has only what the node printed. Line n of `stdout.origins.jsonl` describes line n of
  * `stdout.log`: its time since `originNs`, the start of the history, and, if known, the line of the
@@ -13,20 +13,33 @@ import type { SimNode } from './sim-node.ts';
  * `ServerError` for each of its 5xx responses.
  */
 export function collectSimNode(node: SimNode, directory: string, originNs: number): void {
-  const { name, log, logOrigins, crashOrigins } = node;
-  const write = (path: string, content: string | Uint8Array) => writeFile(join(directory, name, path), content);
+  const { name, crashOrigins } = node;
+  const write = (path: string, parts: Iterable<string | Uint8Array>) => writeFile(join(directory, name, path), parts);
 
-  write('stdout.log', log);
-  const origins = logOrigins.map(({ time, source }) => `${JSON.stringify({ time: time - originNs, source })}\n`);
-  write('stdout.origins.jsonl', origins.join(''));
+  write('stdout.log', node.output.texts());
+  write('stdout.origins.jsonl', originsSince(originNs, node));
   if (crashOrigins.length > 0) {
-    write('crashes.json', JSON.stringify(crashOrigins));
+    write('crashes.json', [JSON.stringify(crashOrigins)]);
   }
   const errors = node.serverErrors(originNs);
   if (errors.length > 0) {
-    write('errors.json', JSON.stringify(errors));
+    write('errors.json', [JSON.stringify(errors)]);
   }
-  write('trace.jsonl', node.wholeTrace());
+  const trace = node.updateTrace();
+  if (trace.length < minCompressedTraceBytes) {
+    write('trace.jsonl', trace.texts());
+  } else {
+    write('trace.jsonl.gz', trace.compressed());
+  }
+}
+
+function* originsSince(originNs: number, node: SimNode): Generator<string> {
+  for (const text of node.outputOrigins.texts()) {
+    yield text.replace(/.+/g, (line) => {
+      const { time, source } = JSON.parse(line);
+      return JSON.stringify({ time: time - originNs, source });
+    });
+  }
 }
 
 /** Copies the files in a node's `/data` that match `keepPattern` to `directory/<node>/data/`. */
@@ -38,7 +51,7 @@ export function collectSimData({ name, host }: SimNode, directory: string, keepP
   const copy = (path: string): void => {
     const content = host.disk.content(posix.join('/data', path));
     if (content !== null && path.search(keepPattern) >= 0) {
-      writeFile(join(directory, name, 'data', path), content);
+      writeFile(join(directory, name, 'data', path), [content]);
     }
     for (const entry of host.disk.names(posix.join('/data', path))) {
       copy(posix.join(path, entry));
@@ -47,7 +60,10 @@ export function collectSimData({ name, host }: SimNode, directory: string, keepP
   copy('');
 }
 
-function writeFile(path: string, content: string | Uint8Array): void {
+function writeFile(path: string, parts: Iterable<string | Uint8Array>): void {
   mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, content);
+  writeFileSync(path, '');
+  for (const part of parts) {
+    appendFileSync(path, part);
+  }
 }

@@ -90,12 +90,14 @@ export class SimInspector implements Inspector {
     this.#shutdownListeners.add(listener);
   }
 
-  output(node: string): string {
-    return this.#nodes.get(node).log;
+  output(node: string): Iterable<string> {
+    return this.#nodes.get(node).output.lines();
   }
 
-  trace(node: string): string {
-    return this.#nodes.get(node).wholeTrace();
+  *trace(node: string): Iterable<readonly string[]> {
+    for (const text of this.#nodes.get(node).updateTrace().texts()) {
+      yield text.match(/.+/g) ?? [];
+    }
   }
 
   endTraces(): void {

@@ -1,6 +1,6 @@
 // One machine of a simulated cluster. The same object lasts across all restarts of its program.
 //
-// The disk, the program's output (`log`) and the trace outlive a process. A callback may still
+// The disk, the program's output and the trace outlive a process. A callback may still
 // arrive after its process has been replaced. It detects this by checking whether `startCount` has
 // changed. `exitWithError` decides what an exit means: a crash that the checkers must see, an
 // expected effect of a fault, the end of a cron job, or something that the simulator does not
@@ -32,10 +32,13 @@ import { originOfError } from '../stack-origin.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
+import { Spool } from './spool.ts';
 
 /** The name of the simulated host on which the workload's clients run. */
 export const clientHost = 'clients';
 const traceFile = '/data/trace.jsonl';
+/** Roughly how much of a node's output and trace stays in memory. */
+const bufferedChars = 256 * 1024;
 
 /** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
@@ -111,12 +114,17 @@ export class SimNode {
   isIdle = false;
   /** Whether a cron job has ever run to completion. */
   hasCompleted = false;
+  readonly output: Spool;
+  /** The end of `output`. */
   log = '';
   /** Where the output of the latest process begins in `log`. */
   #logStart = 0;
-  /** The true time and the source code location of each line of `log`. Empty if tracing is off. */
-  readonly logOrigins: { readonly time: number; readonly source: string | undefined }[] = [];
-  trace = '';
+  /**
+   * The true time and the source code location of each line of `output`, as JSON. Empty if tracing
+   * is off.
+   */
+  readonly outputOrigins = new Spool(bufferedChars);
+  readonly #trace: Spool;
   /** They get the lines of a trace that the program or its probe writes in every run. */
   readonly traceListeners = new Set<(line: string) => void>();
   /** The source code location of each crash that was reported. */
@@ -138,7 +146,7 @@ export class SimNode {
   #serverLog: ServerLog | null = null;
   #clockRate = 1;
   #startNs = 0;
-  /** The size of the program's own trace file when its process started. */
+  /** Where the part of the program's own trace file begins that is not yet in `#trace`. */
   #traceStartBytes = 0;
   /** The bits that were flipped when the process started. It may have read them before healing. */
   #flippedAtStart: readonly FlippedBit[] = [];
@@ -170,6 +178,10 @@ export class SimNode {
     this.#program = program;
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
+    // A run that is not stored, as in a swarm, spends no time on files.
+    const blockChars = observers.traceTime === null ? Number.POSITIVE_INFINITY : bufferedChars;
+    this.output = new Spool(blockChars);
+    this.#trace = new Spool(blockChars);
     host.disk.onCall((when, { kind, path, newPath, bytes }) => {
       this.events.emitCall(when, kind, newPath ?? path);
       if (this.traceListeners.size > 0 && when === 'after' && bytes !== undefined && `/${path}`.endsWith(traceFile)) {
@@ -291,12 +303,12 @@ export class SimNode {
     const append = (lines: string): void => {
       // If the program writes its own trace file, that file alone is the trace.
       if (system.observer?.traceFile === undefined) {
-        this.trace += lines;
+        this.#trace.append(lines);
       }
     };
     const appendIfAlive = (lines: string): void => {
       if (this.startCount === incarnation && this.state !== 'dead') {
-        this.trace += lines;
+        this.#trace.append(lines);
         this.#emitTrace(lines);
       }
     };
@@ -374,24 +386,33 @@ export class SimNode {
 
   /**
    * Returns the trace so far. If the program writes its own trace file, the file's new lines are
-   * copied to `trace` before each exit, so that a power cut loses no trace lines. A power cut in
+   * copied to it before each exit, so that a power cut loses no trace lines. A power cut in
    * Docker spares the trace too.
    */
-  wholeTrace(): string {
-    if (this.state === 'dead' || this.#program.system.observer?.traceFile === undefined) {
-      return this.trace;
+  updateTrace(): Spool {
+    if (this.state !== 'dead' && this.#program.system.observer?.traceFile !== undefined) {
+      const added = this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes) ?? new Uint8Array();
+      this.#traceStartBytes += added.length;
+      // The file may be larger than a string can be.
+      for (let start = 0, end = 0; start < added.length; start = end) {
+        end = added.indexOf('\n'.charCodeAt(0), start + bufferedChars) + 1 || added.length;
+        this.#trace.append(new TextDecoder().decode(added.subarray(start, end)));
+      }
     }
-    const sinceStart = this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes);
-    return this.trace + new TextDecoder().decode(sinceStart);
+    return this.#trace;
   }
 
   #print(text: string, source?: string): void {
+    this.output.append(`${text}\n`);
+    if (this.log.length > 2 * bufferedChars) {
+      const dropped = this.log.lastIndexOf('\n', this.log.length - bufferedChars) + 1;
+      this.log = this.log.slice(dropped);
+      this.#logStart = Math.max(0, this.#logStart - dropped);
+    }
     this.log += `${text}\n`;
     const time = this.#observers.traceTime?.();
     if (time !== undefined) {
-      for (const _line of text.split('\n')) {
-        this.logOrigins.push({ time, source });
-      }
+      this.outputOrigins.append(`${JSON.stringify({ time, source })}\n`.repeat(text.split('\n').length));
     }
   }
 
@@ -402,7 +423,7 @@ export class SimNode {
     if (this.state === 'dead') {
       return;
     }
-    this.trace = this.wholeTrace();
+    this.updateTrace();
     this.host.crash();
     this.#markDead(ending);
   }
@@ -412,6 +433,9 @@ export class SimNode {
     this.stop('killed');
     this.#pendingRestart = null;
     this.#runResource?.discard();
+    for (const spool of [this.output, this.outputOrigins, this.#trace]) {
+      spool.close();
+    }
   }
 
   #markDead(ending: string | number): void {
@@ -489,7 +513,7 @@ export class SimNode {
     if (this.exitReason === 'power off' && this.state === 'dead') {
       return;
     }
-    this.trace = this.wholeTrace();
+    this.updateTrace();
     this.host.powerLoss(extent, this.#program.system.observer?.traceFile && traceFile);
     this.#markDead('power off');
   }

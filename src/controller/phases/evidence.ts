@@ -1,5 +1,5 @@
 // The last phase of a run adds to the history what only the cluster knows. The logs and traces of
-// containers are searched later, once they have been copied to the run's folder.
+// containers are checked by `store/stored-run.ts`.
 
 import { recordEvent } from '../../history/events.ts';
 import { skippedPreparations } from '../../system/dependencies.ts';
@@ -33,7 +33,7 @@ export async function collectEvidence(run: Run): Promise<void> {
   const { inspector } = cluster;
   inspector?.endTraces();
 
-  // A swarm stores no files, so simulated traces are checked in memory.
+  // A swarm stores no files, so simulated traces are read from the nodes.
   const { observer } = cluster.system;
   if (inspector !== null && observer?.traceFile !== undefined) {
     const test = { options, ...run.offsets };
@@ -49,7 +49,7 @@ function recordFailingLogLines({ cluster, damagedNodes, record }: Run): void {
   const logs = cluster.nodes.map((node) => ({
     node,
     source: 'stdout.log',
-    lines: cluster.inspector?.output(node).split('\n') ?? [],
+    lines: cluster.inspector?.output(node) ?? [],
   }));
   const matches = searchNodeLogs(logs, cluster.system, damagedNodes, { isSimulated: true });
   if (matches.failing.length > 0 || matches.suspicious?.length) {

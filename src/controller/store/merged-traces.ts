@@ -20,10 +20,10 @@ export interface MergedLine {
 
 export type TracedRun = { readonly options: RunSpec; readonly traceOffsetsNs: Readonly<Record<string, number>> };
 /**
- * Returns a node's whole trace, or its lines in batches with null for a gap. Returns null if the
+ * Returns the lines of a node's trace in batches, with null for a gap. Returns null if the
  * node has no trace.
  */
-export type TraceSource = (node: string) => string | LineBatches | null;
+export type TraceSource = (node: string) => LineBatches | null;
 type LineBatches = AsyncIterable<readonly string[] | null> | Iterable<readonly string[]>;
 
 /**
@@ -41,8 +41,7 @@ export class MergedTraces {
       if (trace === null || offsetNs === undefined) {
         return [];
       }
-      const batches = typeof trace === 'string' ? [trace.match(/.+/g) ?? []] : trace;
-      return [{ node, batches: parseBatches(batches, node, offsetNs, parse), lines: [] }];
+      return [{ node, batches: parseBatches(trace, node, offsetNs, parse), lines: [] }];
     });
     this.nodes = this.#readers.map(({ node }) => node);
   }

@@ -7,18 +7,23 @@ import { listFilesRecursive } from '../../base/real/folder-files.ts';
 import { writeSparseFile } from '../../base/real/sparse-file.ts';
 import { overwriteSecrets, redact, redactData } from '../../base/secrets/secrets.ts';
 import { formatJson, parseJson } from '../../history/formats/json.ts';
+import { isTraceFile, readTraceBytes } from './trace-files.ts';
 
 /** Lines longer than this are split, to limit memory use: a file may have no line breaks at all. */
 const maxLineBytes = 1 << 24;
 
 /**
  * Moves all files to `toFolder`, replacing the secrets in them. Logs keep their line numbers,
- * traces stay JSON, and the files in `data/` keep their size.
+ * traces become plain JSON, and the files in `data/` keep their size.
  */
 export async function moveRedacted(fromFolder: string, toFolder: string): Promise<void> {
   try {
     for (const { path } of listFilesRecursive(fromFolder)) {
-      await writeSparseFile(join(toFolder, path), redactedChunks(fromFolder, path));
+      const source = join(fromFolder, path);
+      const [name, chunks] = isTraceFile(path)
+        ? [path.replace(/\.gz$/, ''), readTraceBytes(source)]
+        : [path, createReadStream(source, { highWaterMark: 1 << 20 })];
+      await writeSparseFile(join(toFolder, name), redactedChunks(name, chunks));
     }
   } catch (error) {
     throw writeError(error, toFolder);
@@ -30,9 +35,9 @@ export async function moveRedacted(fromFolder: string, toFolder: string): Promis
 /**
  * Yields a file's redacted contents, in chunks that end at line breaks so as to split no secret.
  */
-async function* redactedChunks(folder: string, path: string): AsyncGenerator<Buffer> {
+async function* redactedChunks(path: string, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let rest = Buffer.alloc(0);
-  for await (const chunk of createReadStream(join(folder, path), { highWaterMark: 1 << 20 })) {
+  for await (const chunk of chunks) {
     const bytes = Buffer.concat([rest, chunk]);
     const end = bytes.length > maxLineBytes ? bytes.length : bytes.lastIndexOf('\n') + 1;
     yield redactChunk(path, bytes.subarray(0, end));

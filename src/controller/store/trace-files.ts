@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import { StringDecoder } from 'node:string_decoder';
 import { createGunzip, createGzip } from 'node:zlib';
 import { listDirectory, resolveFile } from '../../base/real/folder-files.ts';
+import { minCompressedTraceBytes } from '../../cluster/cluster.ts';
 import type { TraceSource } from './merged-traces.ts';
 
 /**
@@ -12,11 +13,9 @@ import type { TraceSource } from './merged-traces.ts';
  */
 const maxTraceBytes = 16 * 1024 ** 3;
 const maxLineChars = 1024 * 1024;
-/** Smaller traces stay as they are, so that an editor can open them. */
-const minCompressedBytes = 8 * 1024 ** 2;
 
 export function isTraceFile(path: string): boolean {
-  return /\/trace\.jsonl(\.gz)?$/.test(path);
+  return /^nodes\/[^/]+\/trace\.jsonl(\.gz)?$/.test(path);
 }
 
 /** Returns the path of a node's trace. Throws a UsageError if it is not a regular file. */
@@ -36,7 +35,7 @@ export function traceFilesIn(runFolder: string): TraceSource {
 export async function compressTraces(runFolder: string): Promise<void> {
   const compress = async (node: string): Promise<void> => {
     const path = resolveFile(runFolder, `nodes/${node}/trace.jsonl`);
-    if (path === null || statSync(path).size < minCompressedBytes) {
+    if (path === null || statSync(path).size < minCompressedTraceBytes) {
       return;
     }
     const partial = `${path}.gz.part`;

@@ -11,6 +11,7 @@ import { distanceFrom } from '../rows/embed.ts';
 import { maxImportantPriority } from './diagram-data.ts';
 import type { MissingSync } from './missing-sync.ts';
 import { collapseRepeats } from './repeats.ts';
+import { countRows } from './routine-rows.ts';
 
 export const maxRows = 60;
 
@@ -102,7 +103,7 @@ function selectRows(allRows: readonly DiagramRow[], focus: AnomalyFocus, knownCa
   const rows = candidates.filter((row) => chosen.has(row));
 
   const messages = countMessages(inRange) - countMessages(rows);
-  return { rows, cause, omitted: { messages, others: inRange.length - rows.length - messages } };
+  return { rows, cause, omitted: { messages, others: countRows(inRange) - rows.length - messages } };
 }
 
 /**
@@ -149,7 +150,7 @@ function findCrashCause(rows: readonly DiagramRow[], node: string): DiagramRow |
 }
 
 function countMessages(rows: readonly DiagramRow[]): number {
-  return rows.filter(({ kind }) => ['message', 'late', 'lost'].includes(kind)).length;
+  return countRows(rows.filter(({ kind }) => ['message', 'late', 'lost'].includes(kind)));
 }
 
 /**

@@ -18,6 +18,7 @@ import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
 import { maxValueLength, requestRow, responseRow } from './operations.ts';
+import { condenseRoutineRows } from './routine-rows.ts';
 import { violationRow } from './violation-row.ts';
 
 /**
@@ -27,6 +28,8 @@ import { violationRow } from './violation-row.ts';
 const messagesBeforeCrash = 3;
 /** A message counts as the trigger of a violation if it arrived less than this long before. */
 const triggerWindowNs = 1e6;
+/** This many of the latest rows are never condensed. */
+const recentRows = 25_000;
 
 /**
  * Builds an anomaly's explanation one row at a time. Callers pass in all history events and node
@@ -39,6 +42,8 @@ export class ExplanationBuilder {
   readonly #activeFaults = new Map<number, FaultRecord>();
   /** The time of the crash of each node that has not been seen running since. */
   readonly #crashedNs = new Map<string, number>();
+  /** The number of rows at the start of `#rows` that have been condensed. */
+  #condensedCount = 0;
   #nowNs = 0;
   #isPastAnomaly = false;
   #hasTraceGap = false;
@@ -232,6 +237,7 @@ export class ExplanationBuilder {
 
   /** Removes and returns the rows so far, so that a long run need not be held in memory. */
   takeRows(): readonly DiagramRow[] {
+    this.#condensedCount = 0;
     return this.#rows.splice(0);
   }
 
@@ -312,6 +318,11 @@ export class ExplanationBuilder {
       this.#emphasizeMessages(nodes[0], { count: 1, sinceNs: timeNs - triggerWindowNs });
     }
     this.#rows.push(row);
+    if (this.#rows.length >= this.#condensedCount + 2 * recentRows) {
+      const old = condenseRoutineRows(this.#rows.slice(this.#condensedCount, -recentRows));
+      this.#rows.splice(this.#condensedCount, recentRows, ...old);
+      this.#condensedCount += old.length;
+    }
   }
 
   /**

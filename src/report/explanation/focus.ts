@@ -38,7 +38,7 @@ export function chooseFocus(
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
   const rule = findRuleViolation(anomaly, pairs);
 
-  // A violation that was found in the traces is recorded at the end of the history, so use the time
+  // A violation that was found in the traces is recorded later, so use the time
   // at which it happened, `rule.timeNs`.
   const times =
     rule?.timeNs === undefined ? anomaly.operations.flatMap((index) => operations[index]?.time ?? []) : [rule.timeNs];

@@ -79,7 +79,7 @@ function containerWith(archive: Readable): Docker.Container {
   const frame = (stream: number) => Buffer.from([stream, 0, 0, 0, 0, 0, 0, 1, 0x78]);
   return {
     id: 'id',
-    logs: async () => Buffer.concat([frame(1), frame(2)]),
+    modem: { dial: (_: unknown, done: (error: null, log: Buffer[]) => void) => done(null, [frame(1), frame(2)]) },
     getArchive: async () => archive,
   } as unknown as Docker.Container;
 }

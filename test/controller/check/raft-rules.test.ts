@@ -128,7 +128,7 @@ describe('traces of other systems', () => {
     const format = (line: object | string) => (typeof line === 'string' ? line : JSON.stringify({ time: 1, ...line }));
     await recordRuleViolations(
       (operation) => history.push({ index: history.length, ...operation }),
-      (node) => (traces[node] ?? []).map(format).join('\n'),
+      (node) => [(traces[node] ?? []).map(format)],
       { options, traceOffsetsNs: { n1: 0, n2: 0 } },
       raftTraces(),
     );

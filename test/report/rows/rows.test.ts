@@ -90,7 +90,10 @@ describe('the output of nodes', () => {
       return Buffer.concat([Buffer.from([1, 0, 0, 0, 0, 0, 0, body.length]), body]);
     };
     const frames = [frame('00.500000000', 'up\n'), frame('02.000250000', 'lo'), frame('03.000000000', 'ng\n')];
-    const container = { logs: async () => Buffer.concat(frames) } as unknown as Docker.Container;
+    const chunks = Array.from(Buffer.concat(frames), (byte) => Buffer.of(byte));
+    const container = {
+      modem: { dial: (_: unknown, done: (error: null, log: Buffer[]) => void) => done(null, chunks) },
+    } as unknown as Docker.Container;
     const originMs = Date.parse('2026-03-01T10:15:01Z');
     await collectNode([container], join(folder, 'nodes/d'), { sinceS: 0, originMs });
     expect(readOutput(folder, ['d']).lines).toMatchObject([

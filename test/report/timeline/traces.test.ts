@@ -105,6 +105,16 @@ describe('lanes', () => {
     expect(seconds('n1')).toEqual([]);
   });
 
+  it('thins the commit indexes of a long run, instead of ending early', () => {
+    const collector = new TraceCollector('n1');
+    for (let commitIndex = 1; commitIndex <= 200_000; commitIndex++) {
+      collector.add({ node: 'n1', boot: 1, time: commitIndex * 10e6, event: 'commit', term: 1, commitIndex });
+    }
+    const { truncatedAt, commits } = collector.finish();
+    expect([truncatedAt, commits.at(-1)?.commitIndex]).toEqual([null, 200_000]);
+    expect(commits.length).toBeLessThan(60_000);
+  });
+
   it('shows a constant commit index while a node is cut off', () => {
     const steps = commitSteps(...lane('n1'));
     const before = steps.filter(({ atNs }) => atNs < 4 * SECOND).at(-1);

@@ -1,6 +1,7 @@
 // Reads a nightly run, and matches its invalid runs with the signatures of known bugs.
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { readJsonFile, readNightly } from '../../../dist/nightly/folder.js';
 
 /** The result has the first find of each row, and the invalid runs that match none. */
@@ -81,6 +82,10 @@ function crashesOf({ type, f, value, index }) {
 }
 
 function readText(...path) {
+  const compressed = `${join(...path)}.gz`;
+  if (existsSync(compressed)) {
+    return gunzipSync(readFileSync(compressed)).toString();
+  }
   return existsSync(join(...path)) ? readFileSync(join(...path), 'utf8') : '';
 }
 
