@@ -54,6 +54,7 @@ function run(args) {
 function open(address, use) {
   return withPage({ viewport, bypassCSP: true }, async (page) => {
     await page.goto(address);
+    await page.locator('body[aria-busy]').waitFor({ state: 'detached' });
     await use(page);
   });
 }

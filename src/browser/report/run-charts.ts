@@ -29,7 +29,7 @@ import { formatLatency, formatMoment, formatRate } from '../time-format.ts';
 import { data } from './data.ts';
 import { enablePointer } from './drag.ts';
 import { overlay } from './overlay.ts';
-import { onSelect, roundTime, select } from './selection.ts';
+import { roundTime, select } from './selection.ts';
 import { onZoom } from './view.ts';
 
 interface Dot {
@@ -78,7 +78,10 @@ export async function drawRunCharts(): Promise<void> {
       caption.textContent = `, in intervals of ${formatLatency(length * 1000)}`;
     }
     // The buckets just outside the range let the lines reach its edges.
-    const buckets = bucketsOf([Math.max(0, from - length), Math.min(data.end, to + length)], length);
+    const buckets = bucketsOf(
+      [Math.max(0, from - length), Math.min(data.end, (Math.ceil(to / length) + 1) * length)],
+      length,
+    );
     for (const [id, spec] of specs) {
       const chart = charts[id]!;
       Object.assign(chart.options.scales?.['x'] ?? {}, { min: from, max: to });
@@ -87,10 +90,18 @@ export async function drawRunCharts(): Promise<void> {
       }
       chart.update('none');
     }
-  });
+  }, drawCursors);
 }
 
-/** The shape tells the operation, as in the legend. The outcome shows in the size and the dashes. */
+function drawCursors(): void {
+  for (const chart of Object.values(charts)) {
+    chart.draw();
+  }
+}
+
+/**
+ * The shape tells the operation, as in the legend. The outcome shows in the size and the dashes.
+ */
 const shapes = ['circle', 'triangle', 'rect', 'rectRot', 'crossRot'] as const;
 const dashes = { ok: [], fail: [6, 3], info: [2, 3], p50: [], p95: [7, 3], p99: [4, 6], max: [1.5, 3.5] };
 
@@ -172,6 +183,10 @@ function quantilesChart(operations: Operations): TimeChart {
 }
 
 function usageChart(usage: ChartData['usage'], field: 'memoryBytes' | 'dataBytes'): TimeChart {
+  // Chart.js would fit the axis to the samples in the range, and a narrow range has none.
+  const suggestedMax = usage
+    .flatMap(({ samples }) => samples)
+    .reduce((max, sample) => Math.max(max, sample[field] ?? 0), 0);
   return {
     type: 'line',
     series: usage.map(({ node }, rank) => ({
@@ -179,7 +194,11 @@ function usageChart(usage: ChartData['usage'], field: 'memoryBytes' | 'dataBytes
       style: { label: node, colour: seriesColour(rank), data: [], pointRadius: 0.5, borderWidth: 1.5 },
     })),
     dots: () => usage.map(({ samples }) => samples.map((sample) => ({ x: sample.time, y: sample[field] }))),
-    y: { beginAtZero: true, ticks: { maxTicksLimit: 6, callback: (bytes) => formatBytes(Number(bytes)) } },
+    y: {
+      beginAtZero: true,
+      suggestedMax,
+      ticks: { maxTicksLimit: 6, callback: (bytes) => formatBytes(Number(bytes)) },
+    },
     tooltip: lineTooltip(formatBytes),
   };
 }
@@ -232,7 +251,6 @@ function drawOverTime(id: string, spec: TimeChart, plugins: NonNullable<ChartSpe
   const chart = charts[id]!;
   enableSelecting(chart);
   enableLegend(chart, spec);
-  onSelect(() => chart.draw());
 }
 
 function enableLegend(chart: PageChart, { series }: TimeChart): void {

@@ -34,12 +34,17 @@ export function enableTimeline(): void {
   onZoom(drawAxis);
 }
 
-/** Calls `listener` now, and whenever the visible range or the window's width changes. */
-export function onZoom(listener: (range: Range) => void): void {
+/**
+ * Calls `listener` now, and whenever the visible range or the window's width changes. Other changes
+ * of the selection call `otherwise`.
+ */
+export function onZoom(listener: (range: Range) => void, otherwise?: () => void): void {
   let drawn = '';
   const update = (): void => {
     const view = `${visibleRange()} ${innerWidth}`;
-    if (view !== drawn) {
+    if (view === drawn) {
+      otherwise?.();
+    } else {
       drawn = view;
       listener(visibleRange());
     }
@@ -173,8 +178,10 @@ const tickSpacingPx = 56;
 function drawAxis([from, to]: Range): void {
   const ticks = linearTicks(from, to, axis.clientWidth / tickSpacingPx);
   const x = (tick: number): number => (100 * (tick - from)) / (to - from);
-  const labels = ticks.map(
-    (tick) => html`<text x="${x(tick)}%" y="12" class="axis-label" text-anchor="middle">${tick}</text>`,
-  );
+  // A long label at the left edge would run into the name of the unit.
+  const fits = (tick: number): boolean => (x(tick) / 100) * axis.clientWidth >= (String(tick).length - 2) * 3.5;
+  const labels = ticks
+    .filter(fits)
+    .map((tick) => html`<text x="${x(tick)}%" y="12" class="axis-label" text-anchor="middle">${tick}</text>`);
   axis.innerHTML = html`${labels}`.text;
 }

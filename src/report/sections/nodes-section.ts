@@ -52,7 +52,7 @@ const symbolLabels = {
   'role candidate': 'candidate',
   'role pre-candidate': 'pre-candidate',
   'role follower': 'follower',
-  'role mixed': 'several roles: zoom in',
+  'role mixed': 'role changes too fast to draw',
   silent: 'unresponsive',
   'mark snapshot': 'snapshot taken',
   'mark installed': 'snapshot installed',

@@ -5,6 +5,7 @@
 // axis.
 
 import { binarySearch } from '../../base/binary-search.ts';
+import { groupBy } from '../../base/multimap.ts';
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
 /**
@@ -12,7 +13,8 @@ import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.t
  * start of the run.
  */
 export interface RoleSegment extends TimeRange {
-  readonly role: RoleChange['role'];
+  /** `mixed` stands for a storm of changes. */
+  readonly role: RoleChange['role'] | 'mixed';
   readonly term: number | null;
 }
 
@@ -30,6 +32,8 @@ export interface CommitStep {
 const sliceCount = 30_000;
 /** A membership change this close to an installed snapshot is part of it. */
 const sameStepNs = 50e6;
+/** So many role changes in so short a time are merged, because they would only bloat the page. */
+const storm = { changes: 20, withinNs: 500e6 };
 
 /**
  * Splits a node's trace into periods with a constant role. The last period ends when the run or the
@@ -56,7 +60,14 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
       segments.push(segment);
     }
   }
-  return segments;
+
+  return [...groupBy(segments, ({ fromNs }) => Math.floor(fromNs / storm.withinNs)).values()].flatMap((group) => {
+    // The last period stays, because it may be long.
+    const last = group.at(-1)!;
+    return group.length < storm.changes
+      ? group
+      : [{ role: 'mixed', term: null, fromNs: group[0]!.fromNs, toNs: last.fromNs }, last];
+  });
 }
 
 /** Returns those of the sorted, disjoint `ranges` that overlap a period. */

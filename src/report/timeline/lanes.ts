@@ -162,7 +162,7 @@ function describeLane(node: string, trace: NodeTrace, segments: readonly RoleSeg
 function roleBar(node: string, segment: RoleSegment, silentRanges: readonly TimeRange[]): Bar {
   const { role, term } = segment;
   if (term === null) {
-    return bar(segment, `role ${role}`, `${node} ${role}`);
+    return bar(segment, `role ${role}`, `${node} ${role === 'mixed' ? 'changing roles rapidly' : role}`);
   }
   // The label must end before the node falls silent, because text is illegible on the hatching.
   const [silence] = overlapping(silentRanges, segment);

@@ -97,8 +97,8 @@ export function anomalyId(index: number): string {
 
 export function buildTimeline(run: AnalyzedHistory): Timeline {
   const lastNs = lastTime(run);
-  const bucketNs = Math.round(bucketFor(lastNs, 1e7));
-  const endNs = Math.max(1, Math.ceil(lastNs / bucketNs)) * bucketNs;
+  const stepNs = Math.min(nsPerSecond, Math.round(bucketFor(lastNs, 1e7)));
+  const endNs = Math.max(1, Math.ceil(lastNs / stepNs)) * stepNs;
   const marks = placeAnomalies(run);
   return {
     isUnitless: run.isUnitless,

@@ -8,7 +8,9 @@ import type { Bar, Points, Range, Track } from '../page-data.ts';
 const maxBuckets = 120;
 /** A bar is too short to draw on its own if the range has room for more than this many. */
 const maxBars = 600;
-/** Merged bars stop growing at this share of the range, so that their counts say when it was busy. */
+/**
+ * Merged bars stop growing at this share of the range, so that their counts say when it was busy.
+ */
 const maxMergedShare = 1 / 60;
 /** More points than this are thinned out, on a grid with a logarithmic vertical axis. */
 const maxPoints = 3000;
@@ -21,12 +23,19 @@ export function bucketFor(length: number, min: number): number {
   return ([1, 2, 5].find((factor) => factor * power >= rough) ?? 10) * power;
 }
 
-/** Buckets begin at multiples of their length, so moving the range does not change their values. */
+/**
+ * Buckets begin at multiples of their length, so moving the range does not change their values. The
+ * last one ends with the range, or its rate would seem to drop.
+ */
 export function bucketsOf([from, to]: Range, length: number): Range[] {
   const first = Math.floor(from / length);
   const edge = (index: number): number => Number(((first + index) * length).toPrecision(12));
-  const buckets = Array.from({ length: Math.ceil(to / length) - first }, (_, at): Range => [edge(at), edge(at + 1)]);
-  return buckets.filter(([start]) => start < to);
+  const buckets = Array.from(
+    { length: Math.ceil(to / length) - first },
+    (_, at): Range => [edge(at), Math.min(to, edge(at + 1))],
+  );
+  // Rounding errors may leave a sliver at the end.
+  return buckets.filter(([start, end]) => end - start > length / 1000);
 }
 
 /** Returns the positions at which a range begins and ends in sorted times. The end is exclusive. */
@@ -37,7 +46,7 @@ export function positionsIn(times: ArrayLike<number>, [from, to]: Range): [first
 
 /**
  * Returns the positions of the points to draw. Of points that would cover each other, only the
- * highest is kept. Unlike a random sample, that never loses an outlier.
+ * last is kept. Unlike a random sample, that never loses an outlier.
  */
 export function visiblePoints({ times, values }: Points, [from, to]: Range): number[] {
   const [first, end] = positionsIn(times, [from, to]);
@@ -46,9 +55,7 @@ export function visiblePoints({ times, values }: Points, [from, to]: Range): num
     const column = Math.floor(((times[at]! - from) / (to - from)) * grid.columns);
     const row = Math.floor(Math.log10(values[at]!) * grid.rowsPerDecade);
     const cell = end - first > maxPoints ? row * grid.columns + column : at;
-    if (values[at]! >= values[cells.get(cell) ?? at]!) {
-      cells.set(cell, at);
-    }
+    cells.set(cell, at);
   }
   return [...cells.values()];
 }

@@ -9,7 +9,7 @@ import { TraceCollector } from '../../../src/raft-rules/trace-summary.ts';
 import { commitSteps, laneMarks, roleSegments, silentPeriods } from '../../../src/report/timeline/lane-segments.ts';
 import { readTraces } from '../../../src/report/timeline/node-traces.ts';
 import { NODES, SECOND, traceStart } from '../fixture-run.ts';
-import { nodeTraces, traceEvents } from '../fixture-traces.ts';
+import { flappingTrace, nodeTraces, traceEvents } from '../fixture-traces.ts';
 
 const summarize = present(raft.observer?.traces?.summarize, 'our own node writes traces');
 
@@ -153,5 +153,17 @@ describe('lanes', () => {
       ['installed', '90'],
       ['members', 'n1, n2 (voter in the new configuration only)'],
     ]);
+  });
+
+  it('draws constant role changes with few shapes and without gaps', () => {
+    const segments = roleSegments(flappingTrace('n1', 40_000), -traceStart(0), END);
+    expect(segments.length).toBeLessThan(200);
+    expect(segments[0]?.fromNs).toBe(0);
+    expect(segments.at(-1)?.toNs).toBe(END);
+    for (const [at, segment] of segments.entries()) {
+      if (at > 0) {
+        expect(segment.fromNs).toBe(segments[at - 1]?.toNs);
+      }
+    }
   });
 });
