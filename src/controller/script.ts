@@ -27,7 +27,7 @@ export interface Moment {
 
 /** The other acts of the harness until the end of the load. See phases/scripted-calls.ts. */
 export type HarnessCall =
-  | { readonly kind: 'verify-clients' | 'end-early' | 'end-load' }
+  | { readonly kind: 'verify-clients' | 'end-early' | 'stop-clients' | 'end-load' }
   | { readonly kind: 'status'; readonly node: string; readonly timeoutMs: number }
   | { readonly kind: 'restrict'; readonly limit: LoadLimit | null }
   | { readonly kind: 'settle'; readonly isCaughtUp: boolean };
@@ -82,7 +82,7 @@ const loadLimit = v.object({
   onlyReads: v.exactOptional(v.literal(true)),
 });
 const scriptedCall = v.variant('kind', [
-  v.object({ ...moment, kind: v.picklist(['verify-clients', 'end-early', 'end-load']) }),
+  v.object({ ...moment, kind: v.picklist(['verify-clients', 'end-early', 'stop-clients', 'end-load']) }),
   v.object({ ...moment, kind: v.literal('status'), node: v.string(), timeoutMs: durationMs }),
   v.object({ ...moment, kind: v.literal('restrict'), limit: v.nullable(loadLimit) }),
   v.object({ ...moment, kind: v.literal('settle'), isCaughtUp: v.boolean() }),

@@ -4,6 +4,7 @@
 // takes to serve clients again.
 
 import type { Range } from '../base/duration.ts';
+import type { CancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Operation } from '../history/operation.ts';
@@ -29,6 +30,8 @@ export interface FaultDeps {
    * caller has seen all nodes follow one leader.
    */
   readonly staysStuck?: (isCaughtUp: boolean) => Promise<boolean>;
+  /** Passes time that the system is owed, even if the nemesis is stopped. */
+  readonly grace?: Pick<CancellableSleep, 'sleep'>;
   /** Wraps the injection and the healing of each fault, while a script is recorded. */
   readonly withinFault?: <Result>(work: () => Result) => Result;
 }

@@ -16,7 +16,8 @@ export interface LiveAnomaly extends Anomaly {
 /** Returns the anomaly that an operation records, such as a crash or a stuck node, if any. */
 export function liveAnomalyOf(operation: Operation): LiveAnomaly | undefined {
   const anomaly = operation.process === 'nemesis' ? recordedBy(operation) : undefined;
-  return anomaly && { timeNs: operation.time ?? 0, ...anomaly };
+  const tracedNs = isEventEnd(operation, 'broken-rule') ? operation.value.timeNs : undefined;
+  return anomaly && { timeNs: tracedNs ?? operation.time ?? 0, ...anomaly };
 }
 
 function recordedBy(event: Operation): Anomaly | undefined {

@@ -141,9 +141,10 @@ const slowActionNs = 1e9;
  * action, such as a snapshot, has a record too, even if no fault was injected during it. If all
  * those counted, frequent actions would cut every healthy window short. So an action counts only if
  * it took long, which suggests that it blocked its node, and no fault on that node explains why.
+ * One that is still running may yet take long.
  */
 function mayExcuse(
-  { action, startTime, injectedTime = startTime }: FaultRecord,
+  { action, startTime, injectedTime = Infinity }: FaultRecord,
   all: IntervalIndex<FaultRecord>,
 ): boolean {
   if (action === undefined || action.fault !== undefined) {

@@ -4,6 +4,7 @@
 //
 // - Missing data may only be late, until the final reads.
 // - A client that holds a lock may turn out to have died (see `CheckerContext.isPrefix`).
+// - A request that failed, but took effect, may be repeated.
 // - An outage may turn out to be a stall of the host, or a client's failure to connect.
 // - A user's checker may assume that the history is complete, so it is not called.
 
@@ -13,7 +14,7 @@ import { checkCorruptResults } from '../../checker/corrupt-results.ts';
 import type { LiveAnomaly } from '../../checker/health/live-anomalies.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
-import { beginEvent } from '../../history/events.ts';
+import { beginEvent, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import { getWorkload } from '../../workload/workloads.ts';
@@ -38,15 +39,19 @@ export function checkPrefix(spec: RunSpec, prefix: readonly Operation[]): LiveAn
 }
 
 function workloadAnomalies({ workload, system }: RunSpec, prefix: readonly Operation[]): Anomaly[] {
-  // These events tell the checkers that the final reads are yet to come.
-  const history = [...prefix];
-  const time = prefix.at(-1)?.time ?? 0;
-  for (const name of ['recovery', 'convergence'] as const) {
-    beginEvent((event) => history.push({ ...event, index: history.length, time }), name);
-  }
+  const history = withEndOfLoad(prefix, prefix.at(-1)?.time ?? 0);
   const context = { budget: linearBudget(prefix.length), isPrefix: true };
   const checkers = workloadCheckers(getWorkload(workload.name), {}, system, context);
   return Object.values(checkers).flatMap((check) => checkSafely(() => check(history)).anomalies);
+}
+
+/** Adds the events that tell the checkers that the final reads are yet to come. */
+function withEndOfLoad(prefix: readonly Operation[], time: number): Operation[] {
+  const history = [...prefix];
+  for (const name of ['recovery', 'convergence'] as const) {
+    beginEvent((event) => history.push({ ...event, index: history.length, time }), name);
+  }
+  return history;
 }
 
 /** A search that needs more than linear work is left to the final check. */
@@ -56,16 +61,22 @@ function linearBudget(length: number): Budget {
   return withPollLimit(budget, 100 + length / 10);
 }
 
-/** Stalls of the host and exits of containers are recorded within this time. */
+/** Exits of containers are recorded within this time. */
 const maxEventDelayNs = 3e9;
 
 function certainOutages(spec: RunSpec, prefix: readonly Operation[]): readonly Anomaly[] {
-  const { anomalies } = checkRunProgress(spec, prefix, new MachineLoad(prefix, delayToleranceOf(spec)));
+  // A stall of the host also delays the measurement that will show it.
+  const measurement = prefix.findLast((operation) => isEvent(operation, 'machine-load'));
+  const certainUntilNs = Math.min(measurement?.time ?? Infinity, (prefix.at(-1)?.time ?? 0) - maxEventDelayNs);
+  const { anomalies } = checkRunProgress(
+    spec,
+    withEndOfLoad(prefix, certainUntilNs),
+    new MachineLoad(prefix, delayToleranceOf(spec)),
+  );
   if (anomalies.length === 0) {
     return [];
   }
   const traits = traitsOf(prefix);
-  const certainUntilNs = (prefix.at(-1)?.time ?? 0) - maxEventDelayNs;
   const uncertain = clientPairs(prefix)
     .filter(
       ({ invocation, completion }) => (completion?.time ?? Infinity) > certainUntilNs || traits.mayBlock(invocation),

@@ -52,7 +52,7 @@ export function followVerdict(run: Run, endLoad: () => void): () => void {
     timer ??= cluster.clock.setTimer(Math.max(0, timeNs / 1e6 + aftermathMs - elapsedMs()), () => {
       run.isDecided = true;
       run.noteCall({ kind: 'end-early' });
-      endEarly('decided', 'the verdict was certain; --keep-going runs on');
+      endEarly('decided', 'the verdict was certain; only the final reads followed (--keep-going runs on)');
     });
   };
   // The history drives this function, because a timer would be one more event in a simulation.
@@ -121,7 +121,7 @@ function checkInSubprocess(run: Run, onFound: (anomaly: LiveAnomaly) => void): P
 
   const send = (task: PrefixTask): Promise<PrefixResult> => {
     subprocess ??= new Subprocess({ detached: true, silent: true, execArgv: [] });
-    return subprocess.call(module, task);
+    return subprocess.child.connected ? subprocess.call(module, task) : Promise.reject('its checker had exited');
   };
   const check = async (unsent: Operation[]): Promise<void> => {
     loadingCpuUs ??= (await send({ operations: [] })).cpuUs;

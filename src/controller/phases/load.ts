@@ -3,7 +3,7 @@
 // the run: end it at the time limit, without healing the faults.
 
 import { asChaosError } from '../../base/errors.ts';
-import { sleep, toDelayMs } from '../../base/ports/clock.ts';
+import { cancellableSleep, sleep, toDelayMs } from '../../base/ports/clock.ts';
 import { EpisodeScheduler } from '../../nemesis/episodes/scheduler.ts';
 import { stepsOf } from '../../nemesis/episodes/steps.ts';
 import { replayFaults } from '../../nemesis/plan.ts';
@@ -41,7 +41,7 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
 
     context.onPhase('healing');
     nemeses.stop();
-    const timer = run.isDecided ? run.cluster.clock.setTimer(maxHealingLoadMs, () => void clients.stop()) : undefined;
+    const timer = run.isDecided ? run.cluster.clock.setTimer(maxHealingLoadMs, () => stopClients(run)) : undefined;
     await faultsDone;
     await run.cluster.healAll();
     timer?.cancel();
@@ -59,6 +59,11 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
 /** How long the clients of a decided run go on while faults heal, which may take much longer. */
 const maxHealingLoadMs = 4000;
 const successPollMs = 20;
+
+function stopClients(run: Run): void {
+  run.noteCall({ kind: 'stop-clients' });
+  void run.clients.stop();
+}
 
 /**
  * Extends a simulation's load by up to `timeLimitMs`, if too few operations have succeeded for a
@@ -84,6 +89,12 @@ async function extendLoad({ cluster, options, successes, interrupt, offsets }: R
 function createNemeses(run: Run): RunningNemesis {
   const { context, cluster, successes, writes } = run;
   const { failoverMs } = run.options.system;
+  const grace = cancellableSleep(cluster.clock);
+  const unsubscribe = run.interrupt.onRequest(grace.cancel);
+  run.onClose(async () => {
+    unsubscribe();
+    grace.cancel();
+  });
   const ports: FaultDeps = {
     cluster,
     userNemeses: context.definitions.userNemeses,
@@ -92,6 +103,7 @@ function createNemeses(run: Run): RunningNemesis {
     writes,
     staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
     load: run.clients,
+    grace: { sleep: (durationMs) => grace.sleep(run.crashes.isClusterDead && run.isDecided ? 0 : durationMs) },
   };
 
   const plan = context.scriptedFaults ?? run.options.script?.faults;

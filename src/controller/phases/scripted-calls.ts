@@ -65,6 +65,8 @@ async function perform(run: Run, call: ScriptedCall): Promise<void> {
     run.clients.restrict(call.limit);
   } else if (call.kind === 'end-early') {
     run.isDecided = true;
+  } else if (call.kind === 'stop-clients') {
+    void run.clients.stop();
   } else if (call.kind === 'settle') {
     await staysStuck(run, call.isCaughtUp);
   }

@@ -235,11 +235,12 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
 
 /**
  * Returns a time limit that suffices to reproduce an early anomaly, if the run's own is longer. A
- * simulation needs none: it repeats exactly, and so ends early again.
+ * simulation needs none: it repeats exactly, and so ends early again. A run that kept going may
+ * have failed in other ways later.
  */
 function shorterTimeLimit(request: StoredRunRequest, [first]: readonly LiveAnomaly[]): { timeLimitMs?: number } {
   const { options } = request;
-  if (first === undefined || options.backend === 'sim' || options.episodes !== undefined) {
+  if (first === undefined || options.backend === 'sim' || options.keepGoing || options.episodes !== undefined) {
     return {};
   }
   const timeLimitMs = longRunMs * Math.max(1, Math.ceil((2 * first.timeNs) / 1e6 / longRunMs));
@@ -263,7 +264,10 @@ async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: 
     interrupt,
     record: recorder.record,
     history: () => recorder.unredacted,
-    findShortage: shortageFinder(recorder.folder),
+    findShortage: shortageFinder(recorder.folder, {
+      tracedNodeCount: cluster.system.observer === undefined ? 0 : options.nodes.length,
+      usesTmpdir: mayHaveSecrets(options),
+    }),
     onPhase: (phase) => recorder.setPhase(phase),
     onWait: (subject) => recorder.setWait(subject),
     onStart: (start) => recorder.begin(start),

@@ -67,13 +67,13 @@ export class Settler {
 
   /**
    * A correct driver that triples its delay after each attempt may sleep for twice as long as the
-   * outage has lasted. Clients stay silent for that long, even beyond the time limit, so that no
-   * timeout of a check runs meanwhile. Then every node must acknowledge a write.
+   * outage has lasted. Clients stay silent for that long, even beyond the end of the load, so that
+   * no timeout of a check runs meanwhile. Then every node must acknowledge a write.
    */
   async #awaitReconnection(): Promise<void> {
-    const { cluster, wait, writes } = this.#deps;
+    const { cluster, wait, grace = wait, writes } = this.#deps;
     const { firstFaultMs } = this.#injector;
-    await wait.sleep(firstFaultMs === null ? 0 : Math.ceil(2 * (nowMs(cluster.clock) - firstFaultMs)));
+    await grace.sleep(firstFaultMs === null ? 0 : Math.ceil(2 * (nowMs(cluster.clock) - firstFaultMs)));
     this.#pace.setSilent(false);
     if (!(await this.#pace.until(() => writes.haveAllWritten(), writes.timeoutMs)) && !this.#pace.isOver) {
       this.#giveUp('a node acknowledged no write');

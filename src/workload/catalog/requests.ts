@@ -40,10 +40,14 @@ export const requests: Workload<KeyedRequestClient> = {
   optionalGuarantees: ['idempotent'],
   converges: true,
   checkers: {
-    'exactly-once': (history, { guarantee }) => {
+    'exactly-once': (history, { guarantee, optionalGuarantees, isPrefix }) => {
       const options = { linearizable: guarantee === 'linearizable', eventual: guarantee === 'eventual', labels };
       const checkGroups = independently((groupHistory) => checkSetFull(groupHistory, options));
-      return withStalledWork(checkGroups(history), history);
+      const result = withStalledWork(checkGroups(history), history);
+      // The effect of a failed request is accepted if a repetition of it does not fail.
+      return isPrefix && optionalGuarantees?.includes('idempotent')
+        ? { ...result, anomalies: result.anomalies.filter(({ kind }) => kind !== 'unexpected') }
+        : result;
     },
   },
 };

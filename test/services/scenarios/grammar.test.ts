@@ -68,6 +68,27 @@ describe('an outage', { tags: 'integration' }, () => {
     expect(results).toEqual({ valid: kinds.length === 0, kinds, hasRestarts: style === 'ok-exits' });
   });
 
+  it('is followed by the time for a backoff, even if the load ends early', async () => {
+    const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/starting.mjs'));
+    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style: 'ok-lazy' }, episodes: 1, rate: 2 }, 1);
+    const steps = [step(1000, 'terminate', 'focus'), step(70_000, 'return', 'focus')];
+    const plannedEpisodes: Episode[] = [{ focus: 'dependency', choice: 0, electionMs: 1000, steps }];
+    // One node reports a crash, which decides the run during the outage.
+    const prepare = (cluster: Cluster) => {
+      const crash = { node: 'n1', cause: 'itself', exitCode: 1, output: '' } as const;
+      cluster.onCrash = (listener) => void cluster.clock.setTimer(10_000, () => listener(crash));
+    };
+    const { results, operations } = await simulateRun(
+      { ...spec, plannedEpisodes },
+      { system: system.definition, prepare },
+    );
+
+    const { startTime, stopTime = Infinity } = results.faults[0]!;
+    const recoveryNs = operations.find(({ f }) => f === 'recovery')!.time!;
+    expect(stopTime).toBeLessThan(30e9);
+    expect(recoveryNs - stopTime).toBeGreaterThanOrEqual(2 * (stopTime - startTime));
+  });
+
   it.skipIf(!needsSimulatedRedis()).each([
     ['worker', 'ok-backoff', undefined],
     ['worker', 'bad-gives-up', 'not-resumed'],
