@@ -226,6 +226,10 @@ class Recovery {
       if (isRestored || (isRestored === false && (await restoreMembership(cluster, attemptMs)).ok)) {
         return this.#elapsedMs();
       }
+      // Healing has started a crashed node again, so its next exit may come only now.
+      if (this.#run.isDecided && crashes.exitedNodes.length > 0) {
+        return undefined;
+      }
     } while (!this.#deadline.isExpired());
     return null;
   }
