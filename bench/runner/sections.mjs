@@ -229,6 +229,23 @@ that of all its processes, and the peak memory is the resident size of the large
   },
 };
 
+const eightHours = {
+  title: 'Checking eight hours',
+  script: 'report/long-run.mjs',
+  tools: { '/usr/bin/time': 'GNU time' },
+  about: `**No peer in this run.** One simulated minute of \`run --nemesis partition\` is repeated for eight hours, with fresh messages and terms. \`check\` and then
+\`report\` each read that history, with Node.js's default heap. The run is valid, and has no traces or logs, which a real run's report also reads.`,
+  measure() {
+    const { operations, faults, reportMb, ...commands } = resultOf(this.script, ['8']);
+    const figures = Object.entries(commands).flatMap(([name, { cpuS, peakMb }]) => [
+      alone(`${name}: CPU time`, 's', cpuS),
+      alone(`${name}: peak memory`, 'MB', peakMb),
+    ]);
+    const size = `${operations.toLocaleString('en')} operations and ${faults.toLocaleString('en')} faults`;
+    return { figures, note: `The run has ${size}, and its page ${rounded(reportMb)} MB.` };
+  },
+};
+
 export const sections = [
   linearizability,
   raft,
@@ -239,6 +256,7 @@ export const sections = [
   totalOrder,
   report,
   longRuns,
+  eightHours,
 ];
 
 function versionIn(file, pattern) {

@@ -1,12 +1,11 @@
 // Measures what a whole simulated run costs at each of the given time limits. Needs GNU time.
 //
 //   node bench/simulator/long-runs.mjs [--json] SECONDS...
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { output, root } from '../runner/commands.mjs';
+import { measureCommand, output } from '../runner/commands.mjs';
 
 const { values, positionals } = parseArgs({ options: { json: { type: 'boolean' } }, allowPositionals: true });
 if (positionals.length === 0) {
@@ -19,20 +18,16 @@ process.stdout.write(`${JSON.stringify(runs, null, values.json ? 0 : 2)}\n`);
 function measure(seconds) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-bench-'));
   try {
-    const usageFile = join(folder, 'usage');
     const args = `run --backend sim --nemesis partition --seed 1 --time-limit ${seconds}`.split(' ');
-    const command = [process.execPath, join(root, 'dist/cli/main.js'), ...args, '--runs-dir', folder];
-    execFileSync('/usr/bin/time', ['-f', '%U %S %M', '-o', usageFile, ...command], { maxBuffer: 1e8, stdio: 'pipe' });
+    const usage = measureCommand([...args, '--runs-dir', folder], folder);
     const endS = JSON.parse(output('tail', ['-1', join(folder, 'latest/history.jsonl')])).time / 1e9;
     if (endS < seconds) {
       throw new Error(`the run of ${seconds} s ended after ${Math.round(endS)} s; free some memory or disk space`);
     }
 
-    const [userS, systemS, peakKib] = readFileSync(usageFile, 'utf8').split(' ').map(Number);
     return {
       seconds,
-      cpuS: userS + systemS,
-      peakMb: (1024 * peakKib) / 1e6,
+      ...usage,
       diskMb: Number.parseInt(output('du', ['-sb', folder]), 10) / 1e6,
       reportMb: statSync(join(folder, 'latest/report.html')).size / 1e6,
     };
