@@ -149,6 +149,21 @@ function findCrashCause(rows: readonly DiagramRow[], node: string): DiagramRow |
   return processRows.find(({ isDataLoss }) => isDataLoss) ?? nodeRows[crashIndex];
 }
 
+/** Drops the rows that no explanation would show, whichever rows follow. */
+export function withoutOldRows(rows: readonly DiagramRow[], focus: AnomalyFocus): DiagramRow[] {
+  const startNs = findStartNs(rows, focus);
+  return rows.filter(
+    (row) =>
+      row.timeNs >= startNs ||
+      row.isCited ||
+      row.election ||
+      row.write ||
+      row.fault !== undefined ||
+      row.kind === 'crash' ||
+      row.kind === 'start',
+  );
+}
+
 function countMessages(rows: readonly DiagramRow[]): number {
   return countRows(rows.filter(({ kind }) => ['message', 'late', 'lost'].includes(kind)));
 }

@@ -17,6 +17,7 @@ import type { TracedEvent, TraceExplainer } from '../../system/observer.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
+import { withoutOldRows } from './choose-rows.ts';
 import { maxValueLength, requestRow, responseRow } from './operations.ts';
 import { condenseRoutineRows } from './routine-rows.ts';
 import { violationRow } from './violation-row.ts';
@@ -36,7 +37,9 @@ const recentRows = 25_000;
  * trace events in chronological order.
  */
 export class ExplanationBuilder {
-  readonly #rows: DiagramRow[] = [];
+  #rows: DiagramRow[] = [];
+  /** Old rows are dropped at this length, or a late anomaly would keep all traces in memory. */
+  #maxRows = 50_000;
   readonly #focus: AnomalyFocus;
   readonly #traceExplainer: TraceExplainer | undefined;
   readonly #activeFaults = new Map<number, FaultRecord>();
@@ -63,6 +66,10 @@ export class ExplanationBuilder {
   addTraceEvent(timeNs: number, event: TracedEvent): void {
     this.#nowNs = timeNs;
     this.#traceExplainer?.addEvent(timeNs, event);
+    if (this.#rows.length > this.#maxRows) {
+      this.#rows = withoutOldRows(this.#rows, this.#focus);
+      this.#maxRows = Math.max(this.#maxRows, 2 * this.#rows.length);
+    }
   }
 
   /** Notes that lines are missing from a trace. A gap after the anomaly does not matter. */

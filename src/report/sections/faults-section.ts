@@ -48,7 +48,7 @@ function omissionNote({ bands, listedFaults }: Timeline): Content {
   return (
     listedFaults.length < bands.length &&
     html`<p class="note">This page lists ${listedFaults.length} of ${formatCount(bands.length)} faults: the first of the run and of each finding,
-and those during which clients waited longest. Zoom in on the timeline to see the others.</p>`
+and those during which clients waited longest, hard cases aside. Zoom in on the timeline to see the others.</p>`
   );
 }
 

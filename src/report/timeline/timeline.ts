@@ -156,11 +156,14 @@ export function listedAnomalies({ findings }: Results): readonly (readonly numbe
  * those are the first of each finding and of the run, and those during which clients waited
  * longest.
  */
-export function listedFaults({ faults, findings }: Results): number[] {
+export function listedFaults({ faults, findings, hardCases = [] }: Results): number[] {
   const all = [...faults.keys()];
   const suspects = findings.map((finding) => [...finding.faults, ...(finding.nearby?.faults ?? [])]);
   const first = [...suspects, all].flatMap((indices) => indices.slice(0, maxListedFaults / 10));
-  const worst = all.toSorted((a, b) => (faults[b]!.longestPauseNs ?? 0) - (faults[a]!.longestPauseNs ?? 0));
+  // Hard cases stall clients on purpose, and would crowd out the slow failovers.
+  const scripted = new Set(hardCases.flatMap((hardCase) => hardCase.faults));
+  const pausesNs = faults.map(({ longestPauseNs = 0 }, index) => (scripted.has(index) ? 0 : longestPauseNs));
+  const worst = all.toSorted((a, b) => pausesNs[b]! - pausesNs[a]!);
   const chosen = new Set([...new Set([...first, ...worst])].slice(0, maxListedFaults));
   return all.filter((index) => chosen.has(index));
 }
