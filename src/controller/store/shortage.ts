@@ -15,6 +15,11 @@ const minMemoryReserveBytes = 256e6;
 const diskReserveBytes = 1e9;
 /** Before compression, a node's trace has up to this multiple of the history's size. */
 const traceFactor = 3;
+/**
+ * V8 lets garbage grow to three times the live data. Once the load has added this much to the heap,
+ * it is told to collect sooner. Shorter runs are spared the CPU time that this costs.
+ */
+const largeGrowthBytes = 64e6;
 /** Measuring takes system calls, so it is done only at every nth call. */
 const callsPerMeasurement = 128;
 
@@ -43,8 +48,13 @@ function startMeasuring(folder: string, { tracedNodeCount, usesTmpdir }: Collect
   const limitBytes = heapLimitBytes();
   const maxLiveBytes = start.heap + (limitBytes - start.heap) / (1 + reserveFactor);
   let collectAtBytes = maxLiveBytes;
+  let isLarge = false;
 
   return () => {
+    if (!isLarge && usedHeapBytes() - start.heap > largeGrowthBytes) {
+      isLarge = true;
+      setFlagsFromString('--heap-growing-percent=40');
+    }
     // Only a collection tells live data from garbage.
     if (usedHeapBytes() > collectAtBytes) {
       collectGarbage();

@@ -22,6 +22,12 @@ import {
 } from '../invariants.ts';
 import { StateLog } from '../state-log.ts';
 
+/**
+ * A comparison with the disk reads the whole log. So beyond this index, one that is due waits until
+ * the log has grown by a tenth since the last one, or by this many entries.
+ */
+const shortLogEntries = 10_000;
+
 /** One step of a node's protocol: its state before and after, its input and its output. */
 export interface ObservedStep {
   readonly before: State;
@@ -52,6 +58,7 @@ export class StepMonitor {
   #durableIndex = 0;
   #isFirstStep = true;
   #isDiskCheckDue = true;
+  #nextDiskCheckIndex = 0;
   /**
    * While this count is positive, each snapshot decrements it and triggers a comparison of the log
    * on disk with the log in memory. It is set after a truncation, because the next snapshots may
@@ -197,10 +204,12 @@ export class StepMonitor {
    * truncation, a snapshot from the leader, or one of the first snapshots after a truncation.
    */
   #checkDisk({ after }: ObservedStep): void {
-    if (!this.#isDiskCheckDue || after.unsynced.length > 0) {
+    const { last } = after.log;
+    if (!this.#isDiskCheckDue || after.unsynced.length > 0 || last < this.#nextDiskCheckIndex) {
       return;
     }
     this.#isDiskCheckDue = false;
+    this.#nextDiskCheckIndex = last > shortLogEntries ? last + Math.min(last / 10, shortLogEntries) : 0;
     const onDisk = this.#storedLog();
     if (onDisk !== null) {
       this.#check(checkLogOnDisk(this.#node, new StateLog(after), onDisk));

@@ -66,6 +66,10 @@ export class StoredFile {
     return this.#flushedCount + this.#unsynced.length;
   }
 
+  get flushedCount(): number {
+    return this.#flushedCount;
+  }
+
   /** Whether a power loss now could keep only a part of some write. */
   get hasTearableWrite(): boolean {
     return this.#unsynced.some((change) => splitIntoSectors(change).length > 1);
@@ -357,6 +361,12 @@ export class StoredDirectory {
   get(name: string): Inode | undefined {
     this.#loadImage();
     return this.#entries.get(name);
+  }
+
+  /** Returns what a path leads to by synced entries alone. */
+  findDurable([name = '', ...rest]: readonly string[]): Inode | undefined {
+    const inode = this.#durable.get(name);
+    return inode instanceof StoredDirectory && rest.length > 0 ? inode.findDurable(rest) : inode;
   }
 
   toImage(): DirectoryImage {

@@ -47,6 +47,8 @@ interface WrittenFile {
  * have a separate limit of half as much.
  */
 const maxRecordedBytes = 16e6;
+/** A file keeps the records of this many durable writes, which a later rename may still lose. */
+const keptDurableWrites = 1000;
 /** Estimates the memory that the record of a write takes. */
 const costOf = ({ data }: Pick<LostWrite, 'data'>): number => data.length + 200;
 
@@ -138,6 +140,9 @@ export class LossRecorder {
     file.isSynced = false;
     file.writes.push(write);
     this.#recordedBytes += costOf(write);
+    if (changeCount % keptDurableWrites === 0 && this.#root.findDurable(segmentsOf(file.path)) === inode) {
+      this.#forgetDurableWrites(file, inode.flushedCount - keptDurableWrites);
+    }
     if (this.#recordedBytes > maxRecordedBytes) {
       this.#forgetOldWrites();
     }
@@ -266,6 +271,12 @@ export class LossRecorder {
       );
     }
     this.#recordedBytes = maxRecordedBytes / 2;
+  }
+
+  #forgetDurableWrites(file: WrittenFile, upToCount: number): void {
+    const isDurable = (write: Write) => write.changeCount <= upToCount && write.failedSyncNs === undefined;
+    this.#recordedBytes -= file.writes.filter(isDurable).reduce((sum, write) => sum + costOf(write), 0);
+    file.writes = file.writes.filter((write) => !isDurable(write));
   }
 
   /** Whether the file at `path` currently contains the data of this write. */

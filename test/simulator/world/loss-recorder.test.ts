@@ -23,3 +23,26 @@ it('forgets old versions of a file that is often replaced, but not the old write
   expect(busy[0]?.timeNs).toBeGreaterThan(1000);
   expect(busy.length).toBeLessThan(2000);
 });
+
+it.each([
+  ['forgets the old synced writes of a file with a durable name', true, 1001],
+  ['remembers all synced writes of a file whose name can be lost', false, 3000],
+])('%s', (_, isNameSynced, remembered) => {
+  const [root, file] = [new StoredDirectory(), new StoredFile()];
+  const recorder = new LossRecorder(root, () => 0);
+  root.applyChange((entries) => entries.set('log', file));
+  root.markSynced(isNameSynced ? root.changeCount : 0);
+  for (let position = 0; position < 3000; position++) {
+    const change = { kind: 'write', position, bytes: Uint8Array.of(1) } as const;
+    file.applyChange(change);
+    recorder.addWrite(file, '/log', change);
+    file.markSynced(file.changeCount);
+  }
+  // A lost rename reveals all that the recorder knows of the file.
+  root.applyChange((entries) => entries.set('renamed', file).delete('log'));
+  recorder.endCall({ kind: 'rename', path: '/log', newPath: '/renamed', byteCount: 0 }, true);
+  recorder.beginCut();
+  root.losePower(new Set(), { lost: 0, torn: 0, changes: [] });
+  recorder.endCut([]);
+  expect(recorder.lostWrites()).toHaveLength(remembered);
+});
