@@ -538,7 +538,7 @@ export interface Cluster {
 }
 
 /** Smaller traces are stored as they are, so that an editor can open them. */
-export const minCompressedTraceBytes = 8 * 1024 ** 2;
+export const minCompressedTraceBytes = 8 * 1024 * 1024;
 
 /**
  * The prefix of the keys that a run uses. Nodes that existed before the run, such as those of a

@@ -15,7 +15,14 @@ const simulated = reachableFrom(
   ['controller/run.ts', 'cluster/sim/sim-cluster.ts', 'node/raft.ts', 'history/writer.ts'],
   // The checkers that decide whether final reads have converged are pure. That module only adds
   // time and memory limits for the others. The watchdog only gets heartbeats, and returns nothing.
-  [...withoutPorts, 'controller/check/workload-checkers.ts', 'base/subprocess/watchdog.ts'],
+  // Checks of a prefix replace those limits by counts, and only containers need their subprocess.
+  [
+    ...withoutPorts,
+    'controller/check/workload-checkers.ts',
+    'base/subprocess/watchdog.ts',
+    'controller/check/search-limits.ts',
+    'controller/check/prefix-process.ts',
+  ],
 );
 
 /** The files that use real time, randomness or I/O on purpose, with the reason. */
@@ -38,6 +45,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'controller/phases/scripted-calls.ts': 'tells callers apart with node:async_hooks, which schedules nothing',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
   'base/format.ts': 'writes numbers for people, once the run is over',
+  'cluster/sim/spool.ts': 'keeps text on disk, and returns the same text',
   'cluster/sim/collect.ts': 'writes the logs when the run is over',
 };
 

@@ -23,6 +23,12 @@ import type { RunSpec } from '../spec/run-spec.ts';
 import { checkRunProgress } from './check-run.ts';
 import { workloadCheckers } from './workload-checkers.ts';
 
+/** Checks a run's history so far, as often as its share of the CPU time allows. */
+export interface PrefixChecker {
+  checkIfDue(): void;
+  stop?(): void;
+}
+
 /** Returns the earliest certain anomaly, if any. The result does not depend on the machine. */
 export function checkPrefix(spec: RunSpec, prefix: readonly Operation[]): LiveAnomaly | undefined {
   const anomalies = [
@@ -84,26 +90,4 @@ function certainOutages(spec: RunSpec, prefix: readonly Operation[]): readonly A
     .map(({ invocation }) => invocation.index);
   const indexes = new Set(uncertain);
   return anomalies.filter(({ operations }) => !operations.some((index) => indexes.has(index)));
-}
-
-/** A subprocess gets the history in parts, and checks it when a part comes with the `spec`. */
-export interface PrefixTask {
-  readonly operations: readonly Operation[];
-  readonly spec?: RunSpec;
-}
-
-/** `cpuUs` is all the CPU time that the subprocess has used since its start. */
-export interface PrefixResult {
-  readonly anomaly: LiveAnomaly | undefined;
-  readonly cpuUs: number;
-}
-
-const received: Operation[] = [];
-
-/** The entry point of the subprocess. */
-export default async function receive({ operations, spec }: PrefixTask): Promise<PrefixResult> {
-  received.push(...operations);
-  const anomaly = spec && checkPrefix(spec, received);
-  const { user, system } = process.cpuUsage();
-  return { anomaly, cpuUs: user + system };
 }

@@ -4,12 +4,10 @@
 
 import { formatElapsed } from '../../base/format.ts';
 import type { Timer } from '../../base/ports/clock.ts';
-import { builtModule } from '../../base/real/built-module.ts';
-import { Subprocess } from '../../base/subprocess/subprocess.ts';
 import { type LiveAnomaly, liveAnomalyOf } from '../../checker/health/live-anomalies.ts';
 import { recordEvent } from '../../history/events.ts';
-import type { Operation } from '../../history/operation.ts';
-import { checkPrefix, type PrefixResult, type PrefixTask } from '../check/check-prefix.ts';
+import { checkPrefix, type PrefixChecker } from '../check/check-prefix.ts';
+import { checkInSubprocess } from '../check/prefix-process.ts';
 import type { Run } from '../run-state.ts';
 
 /** How long the faults go on after the first anomaly, so that its consequences can show. */
@@ -22,10 +20,6 @@ const minIntervalMs = 10_000;
  * history has grown by this factor, so that all checks cost at most four times the last one.
  */
 const growthFactor = 4 / 3;
-/** In containers, the checks may use this share of the controller's CPU time. */
-const maxCpuShare = 0.1;
-/** Sending this many operations to the subprocess blocks the clients for about a millisecond. */
-const operationsPerMessage = 500;
 
 /** Starts to follow the verdict, and returns a function that stops it. */
 export function followVerdict(run: Run, endLoad: () => void): () => void {
@@ -89,11 +83,6 @@ export function followVerdict(run: Run, endLoad: () => void): () => void {
   };
 }
 
-interface PrefixChecker {
-  checkIfDue(): void;
-  stop?(): void;
-}
-
 function checkInPlace({ options, history }: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
   let dueLength = 0;
   const checkIfDue = (): void => {
@@ -106,55 +95,4 @@ function checkInPlace({ options, history }: Run, onFound: (anomaly: LiveAnomaly)
     }
   };
   return { checkIfDue };
-}
-
-/** If the subprocess fails, as for lack of memory, the run goes on without these checks. */
-function checkInSubprocess(run: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
-  const { options, history } = run;
-  const module = new URL('../check/check-prefix.js', builtModule(import.meta.url));
-  const startUsage = process.cpuUsage();
-  let subprocess: Subprocess | undefined;
-  let state: 'idle' | 'checking' | 'stopped' = 'idle';
-  let sentCount = 0;
-  let loadingCpuUs: number | undefined;
-  let spentCpuUs = 0;
-
-  const send = (task: PrefixTask): Promise<PrefixResult> => {
-    subprocess ??= new Subprocess({ detached: true, silent: true, execArgv: [] });
-    return subprocess.child.connected ? subprocess.call(module, task) : Promise.reject('its checker had exited');
-  };
-  const check = async (unsent: Operation[]): Promise<void> => {
-    loadingCpuUs ??= (await send({ operations: [] })).cpuUs;
-    for (let start = 0; start < unsent.length; start += operationsPerMessage) {
-      await send({ operations: unsent.slice(start, start + operationsPerMessage) });
-    }
-    const { anomaly, cpuUs } = await send({ operations: [], spec: options });
-    spentCpuUs = cpuUs - loadingCpuUs;
-    if (state === 'checking') {
-      state = 'idle';
-      if (anomaly !== undefined) {
-        onFound(anomaly);
-      }
-    }
-  };
-  const onError = (error: unknown): void => {
-    if (state !== 'stopped') {
-      recordEvent(run.record, 'not-tried', [`the history was checked only at the end: ${String(error)}`]);
-    }
-  };
-
-  return {
-    checkIfDue: () => {
-      const { user, system } = process.cpuUsage(startUsage);
-      if (state === 'idle' && spentCpuUs <= maxCpuShare * (user + system)) {
-        state = 'checking';
-        check(history.slice(sentCount)).catch(onError);
-        sentCount = history.length;
-      }
-    },
-    stop: () => {
-      state = 'stopped';
-      subprocess?.child.kill('SIGKILL');
-    },
-  };
 }

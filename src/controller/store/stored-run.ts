@@ -328,9 +328,13 @@ function collectionFolder({ options }: StoredRunRequest, { folder, test }: Recor
 
 async function storeData(cluster: Cluster, collected: string, folder: string): Promise<void> {
   mkdirSync(collected, { recursive: true, mode: 0o700 });
-  await cluster
-    .collectData(join(collected, runFiles.nodes))
-    .finally(() => (collected === folder ? undefined : moveRedacted(collected, folder)));
+  try {
+    await cluster.collectData(join(collected, runFiles.nodes));
+  } finally {
+    if (collected !== folder) {
+      await moveRedacted(collected, folder);
+    }
+  }
 }
 
 function removeData(folder: string): void {
