@@ -53,7 +53,7 @@ function startMeasuring(folder: string, { tracedNodeCount, usesTmpdir }: Collect
   return () => {
     if (!isLarge && usedHeapBytes() - start.heap > largeGrowthBytes) {
       isLarge = true;
-      setFlagsFromString('--heap-growing-percent=40');
+      setFlagsFromString('--heap-growing-percent=25');
     }
     // Only a collection tells live data from garbage.
     if (usedHeapBytes() > collectAtBytes) {

@@ -47,8 +47,11 @@ interface WrittenFile {
  * have a separate limit of half as much.
  */
 const maxRecordedBytes = 16e6;
-/** A file keeps the records of this many durable writes, which a later rename may still lose. */
-const keptDurableWrites = 1000;
+/**
+ * A rename may still lose a durable write. So its record is kept for at least this many further
+ * writes to the disk, and for good if it is the last of its file.
+ */
+const keptDurableWrites = 2000;
 /** Estimates the memory that the record of a write takes. */
 const costOf = ({ data }: Pick<LostWrite, 'data'>): number => data.length + 200;
 
@@ -95,6 +98,8 @@ export class LossRecorder {
   /** The files that have had each path, oldest first. */
   readonly #files = new Map<string, WrittenFile[]>();
   #recordedBytes = 0;
+  #writeCount = 0;
+  #lastSweepNs = 0;
   #filesByInode = new WeakMap<Inode, WrittenFile>();
   readonly #writesByChange = new WeakMap<FileChange, Write>();
   /** The syncs in progress, each with the number of changes that it covers. */
@@ -140,8 +145,9 @@ export class LossRecorder {
     file.isSynced = false;
     file.writes.push(write);
     this.#recordedBytes += costOf(write);
-    if (changeCount % keptDurableWrites === 0 && this.#root.findDurable(segmentsOf(file.path)) === inode) {
-      this.#forgetDurableWrites(file, inode.flushedCount - keptDurableWrites);
+    if (++this.#writeCount % keptDurableWrites === 0) {
+      this.#forgetDurableWrites(this.#lastSweepNs);
+      this.#lastSweepNs = timeNs;
     }
     if (this.#recordedBytes > maxRecordedBytes) {
       this.#forgetOldWrites();
@@ -273,10 +279,18 @@ export class LossRecorder {
     this.#recordedBytes = maxRecordedBytes / 2;
   }
 
-  #forgetDurableWrites(file: WrittenFile, upToCount: number): void {
-    const isDurable = (write: Write) => write.changeCount <= upToCount && write.failedSyncNs === undefined;
-    this.#recordedBytes -= file.writes.filter(isDurable).reduce((sum, write) => sum + costOf(write), 0);
-    file.writes = file.writes.filter((write) => !isDurable(write));
+  #forgetDurableWrites(beforeNs: number): void {
+    for (const path of this.#files.keys()) {
+      const inode = this.#root.findDurable(segmentsOf(path));
+      const file = inode && this.#filesByInode.get(inode);
+      if (!(inode instanceof StoredFile) || file?.path !== path) {
+        continue;
+      }
+      const isDurable = ({ timeNs, changeCount, failedSyncNs }: Write): boolean =>
+        timeNs < beforeNs && changeCount < inode.flushedCount && failedSyncNs === undefined;
+      this.#recordedBytes -= file.writes.filter(isDurable).reduce((sum, write) => sum + costOf(write), 0);
+      file.writes = file.writes.filter((write) => !isDurable(write));
+    }
   }
 
   /** Whether the file at `path` currently contains the data of this write. */
