@@ -18,7 +18,7 @@ import { minUsableShare } from '../../checker/health/settle.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Excuse, Observation, SettleCheck, Settlement } from '../../history/settlement.ts';
 import type { Run } from '../run-state.ts';
-import { maxPauseMsAfter, maxTimeoutsWithProgress } from './timeouts.ts';
+import { maxDecidedWaitMs, maxPauseMsAfter, maxTimeoutsWithProgress } from './timeouts.ts';
 
 /** Something that must become true in a cluster without faults. It serves for one wait. */
 export interface Condition {
@@ -117,6 +117,7 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
   for (let count = 1; ; count++) {
     // Only a poll that begins after the deadline proves that the system missed it.
     const isLate = count >= minPolls && deadline.isExpired();
+    const isLastForDecided = run.isDecided && cluster.clock.nowNs() - startNs > maxDecidedWaitMs * 1e6;
     const poll = await condition.poll(deadline);
     if (poll.gaps.length === 0 || poll.isLast === true) {
       return poll;
@@ -138,6 +139,9 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
     // Slow polls alone can also use up the time, so this excuse needs real progress.
     if (hasProgressed && overallDeadline.isExpired()) {
       return { excuse: 'progressing', doubt: condition.doubtIfSlow, ...poll };
+    }
+    if (isLastForDecided) {
+      return { excuse: 'interrupted', ...poll };
     }
 
     if (poll.awaited !== undefined) {

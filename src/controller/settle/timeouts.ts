@@ -6,6 +6,9 @@ import type { RunSpec } from '../spec/run-spec.ts';
 /** While the cluster makes progress, a wait is extended up to this multiple of its timeout. */
 export const maxTimeoutsWithProgress = 5;
 
+/** A run whose verdict is certain gives up a longer wait, without blaming the system. */
+export const maxDecidedWaitMs = 30_000;
+
 const shortWaitMs = 120_000;
 
 /**
