@@ -38,10 +38,11 @@ async function* streamLogs(containers: readonly Docker.Container[], since: numbe
     const log = await promisify(modem.dial.bind(modem))(request);
     let rest: Buffer = Buffer.alloc(0);
     for await (const chunk of log as AsyncIterable<Buffer>) {
-      const output = splitStreams(Buffer.concat([rest, chunk]));
+      const output = splitStreams(Buffer.concat([rest, chunk]), { isComplete: false });
       rest = output.rest;
       yield output;
     }
+    yield splitStreams(rest);
   }
 }
 
@@ -136,17 +137,19 @@ async function readLogs(container: Docker.Container, options: { tail?: number; s
   return splitStreams(await container.logs({ stdout: true, stderr: true, follow: false, ...options }));
 }
 
-export function splitStreams(log: Buffer): Output {
+export function splitStreams(log: Buffer, { isComplete = true } = {}): Output {
   const streams: Omit<Output, 'rest'> = { stdout: [], stderr: [] };
   // The engine returns the log as a series of frames. Each frame consists of a stream byte (1 for
-  // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text.
+  // stdout, 2 for stderr), three unused bytes, a four-byte length, and the text. A container with a
+  // terminal, as with `tty: true` in Compose, has plain lines instead.
   const headerBytes = 8;
   let offset = 0;
-  while (offset + headerBytes <= log.length) {
+  while (offset < log.length) {
     const stream = log[offset] === 2 ? streams.stderr : streams.stdout;
-    const textStart = offset + headerBytes;
-    const textEnd = textStart + log.readUInt32BE(offset + 4);
-    if (textEnd > log.length) {
+    const isFrame = log[offset + 1] === 0 && offset + headerBytes <= log.length;
+    const textStart = isFrame ? offset + headerBytes : offset;
+    const textEnd = isFrame ? textStart + log.readUInt32BE(offset + 4) : log.indexOf('\n', offset) + 1 || Infinity;
+    if (!isComplete && Math.max(textEnd, offset + headerBytes) > log.length) {
       break;
     }
     stream.push(log.subarray(textStart, textEnd));
