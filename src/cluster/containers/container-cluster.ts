@@ -287,7 +287,10 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   async readTrace(node: string, start: number, maxBytes: number): Promise<Buffer | null> {
     const pod = this.podSet.pod(node);
-    const reply = pod?.lifecycle.alive ? pod.link.request('readTrace', { start, maxBytes }) : null;
+    const reply =
+      pod?.lifecycle.alive && this.#keptFiles(node) !== null
+        ? pod.link.request('readTrace', { start, maxBytes })
+        : null;
     return reply?.then((text) => (text === null ? null : Buffer.from(text, 'base64'))).catch(() => null) ?? null;
   }
 
