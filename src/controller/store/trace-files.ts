@@ -9,9 +9,11 @@ import type { TraceSource } from './merged-traces.ts';
 
 /**
  * The maximum number of bytes to read from each trace, which the built-in node writes in several
- * days. A stored run is untrusted, and a small compressed file can be almost endless.
+ * days.
  */
 const maxTraceBytes = 16 * 1024 ** 3;
+/** A stored run is untrusted, and gzip expands up to a thousandfold. Real traces stay far below. */
+const maxExpansion = 100;
 const maxLineChars = 1024 * 1024;
 
 export function isTraceFile(path: string): boolean {
@@ -24,10 +26,11 @@ export function findTrace(runFolder: string, node: string): string | null {
   return resolveFile(runFolder, path) ?? resolveFile(runFolder, `${path}.gz`);
 }
 
-export function traceFilesIn(runFolder: string): TraceSource {
+export function traceFilesIn(runFolder: string, maxBytes = maxTraceBytes): TraceSource {
+  const limitOf = (path: string) => Math.min(maxBytes, minCompressedTraceBytes + maxExpansion * statSync(path).size);
   return (node) => {
     const path = findTrace(runFolder, node);
-    return path === null ? null : splitLines(readTraceBytes(path));
+    return path === null ? null : splitLines(readTraceBytes(path), limitOf(path));
   };
 }
 

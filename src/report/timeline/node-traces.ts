@@ -2,7 +2,7 @@
 // own trace, or else from its responses to status requests.
 
 import { addToList } from '../../base/multimap.ts';
-import { findTrace, readTraceBytes, splitLines } from '../../controller/store/trace-files.ts';
+import { traceFilesIn } from '../../controller/store/trace-files.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -21,13 +21,13 @@ export async function readTraces(
 ): Promise<Map<string, NodeTrace>> {
   const traces = new Map<string, NodeTrace>();
   for (const node of nodes) {
-    const path = findTrace(folder, node);
-    if (path === null) {
+    const batches = traceFilesIn(folder, maxBytes)(node);
+    if (batches === null) {
       continue;
     }
 
     const summary = summarize(node);
-    for await (const lines of splitLines(readTraceBytes(path), maxBytes)) {
+    for await (const lines of batches) {
       if (lines === null) {
         summary.markTruncated();
       } else {
