@@ -43,8 +43,8 @@ export interface Inspector {
 
   /** Returns all lines that a node has printed. */
   output(node: string): Iterable<string>;
-  /** Returns the lines of a node's trace, in batches. */
-  trace(node: string): Iterable<readonly string[]>;
+  /** Returns a part of a node's trace, from character `start`. Only the last ends within a line. */
+  trace(node: string, start: number): string;
   /** Makes each program record in its trace what it is still waiting for. */
   endTraces(): void;
   /** Returns the 5xx responses of each node, with their times since `originNs`. */

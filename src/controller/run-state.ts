@@ -18,6 +18,7 @@ import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
 import { clientOpener } from '../workload/workloads.ts';
+import { simulatedTraceCheck } from './check/check-traces.ts';
 import { Bursts } from './clients/bursts.ts';
 import { Clients, type ClientsDeps } from './clients/clients.ts';
 import { CallMonitor } from './monitors/call-monitor.ts';
@@ -78,6 +79,8 @@ export class Run {
   isStuck = false;
   /** Called after each operation has been recorded. */
   onRecord: (() => void) | undefined;
+  /** Set when the history begins, if simulated programs write their own traces. */
+  checkTraces: ReturnType<typeof simulatedTraceCheck> | undefined;
 
   /** Crashes and rule violations during startup wait here. Null once the history has begun. */
   #earlyOperations: NewOperation[] | null = [];
@@ -204,6 +207,11 @@ export class Run {
   /** Begins the history with the events that happened during startup. */
   beginHistory(start: RunStart): void {
     this.#offsets = start;
+    if (this.cluster.inspector !== null && this.cluster.system.observer?.traceFile !== undefined) {
+      const test = { options: this.options, ...this.offsets };
+      const traced = { record: this.record, test, damagedNodes: () => this.damagedNodes };
+      this.checkTraces = simulatedTraceCheck(this.cluster, traced);
+    }
     this.context.onStart(start);
 
     const early = this.#earlyOperations ?? [];

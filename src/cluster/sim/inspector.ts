@@ -94,10 +94,8 @@ export class SimInspector implements Inspector {
     return this.#nodes.get(node).output.lines();
   }
 
-  *trace(node: string): Iterable<readonly string[]> {
-    for (const text of this.#nodes.get(node).updateTrace().texts()) {
-      yield text.match(/.+/g) ?? [];
-    }
+  trace(node: string, start: number): string {
+    return this.#nodes.get(node).updateTrace().read(start);
   }
 
   endTraces(): void {

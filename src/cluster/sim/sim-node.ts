@@ -32,13 +32,11 @@ import { originOfError } from '../stack-origin.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
-import { Spool } from './spool.ts';
+import { bufferedChars, Spool } from './spool.ts';
 
 /** The name of the simulated host on which the workload's clients run. */
 export const clientHost = 'clients';
 const traceFile = '/data/trace.jsonl';
-/** Roughly how much of a node's output and trace stays in memory. */
-const bufferedChars = 256 * 1024;
 
 /** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
@@ -123,7 +121,7 @@ export class SimNode {
    * The true time and the source code location of each line of `output`, as JSON. Empty if tracing
    * is off.
    */
-  readonly outputOrigins = new Spool(bufferedChars);
+  readonly outputOrigins = new Spool();
   readonly #trace: Spool;
   /** They get the lines of a trace that the program or its probe writes in every run. */
   readonly traceListeners = new Set<(line: string) => void>();
@@ -148,6 +146,7 @@ export class SimNode {
   #startNs = 0;
   /** Where the part of the program's own trace file begins that is not yet in `#trace`. */
   #traceStartBytes = 0;
+  readonly #traceDecoder = new TextDecoder();
   /** The bits that were flipped when the process started. It may have read them before healing. */
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
@@ -179,9 +178,8 @@ export class SimNode {
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
     // A run that is not stored, as in a swarm, spends no time on files.
-    const blockChars = observers.traceTime === null ? Number.POSITIVE_INFINITY : bufferedChars;
-    this.output = new Spool(blockChars);
-    this.#trace = new Spool(blockChars);
+    this.output = new Spool({ usesDisk: observers.traceTime !== null });
+    this.#trace = new Spool({ usesDisk: observers.traceTime !== null });
     host.disk.onCall((when, { kind, path, newPath, bytes }) => {
       this.events.emitCall(when, kind, newPath ?? path);
       if (this.traceListeners.size > 0 && when === 'after' && bytes !== undefined && `/${path}`.endsWith(traceFile)) {
@@ -264,7 +262,7 @@ export class SimNode {
     this.#processClock = ports.clock;
     this.#startNs = this.host.readClock().nowNs;
     this.isIdle = false;
-    this.#traceStartBytes = this.host.disk.content(traceFile)?.length ?? 0;
+    this.#traceStartBytes = this.host.disk.sizeOf(traceFile);
     this.#shutdownHandler = null;
     this.#pendingRestart = null;
     this.state = 'running';
@@ -391,12 +389,12 @@ export class SimNode {
    */
   updateTrace(): Spool {
     if (this.state !== 'dead' && this.#program.system.observer?.traceFile !== undefined) {
-      const added = this.host.disk.content(traceFile)?.subarray(this.#traceStartBytes) ?? new Uint8Array();
+      const added = this.host.disk.content(traceFile, this.#traceStartBytes) ?? new Uint8Array();
       this.#traceStartBytes += added.length;
       // The file may be larger than a string can be.
       for (let start = 0, end = 0; start < added.length; start = end) {
         end = added.indexOf('\n'.charCodeAt(0), start + bufferedChars) + 1 || added.length;
-        this.#trace.append(new TextDecoder().decode(added.subarray(start, end)));
+        this.#trace.append(this.#traceDecoder.decode(added.subarray(start, end), { stream: true }));
       }
     }
     return this.#trace;

@@ -3,9 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { threadId } from 'node:worker_threads';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { binarySearch } from '../../base/binary-search.ts';
 
 const pathPrefix = join(tmpdir(), `raft-chaos-spool-${process.pid}-${threadId}`);
 let fileCount = 0;
+
+/** Roughly how much of a node's output and trace stays in memory. */
+export const bufferedChars = 256 * 1024;
 
 /**
  * Text that grows throughout a run, and goes to disk in compressed blocks. It may contain secrets,
@@ -13,13 +17,16 @@ let fileCount = 0;
  */
 export class Spool {
   length = 0;
-  #blockChars: number;
+  readonly #blockChars: number;
+  #usesDisk: boolean;
   #pending = '';
   #file: number | null = null;
-  readonly #blockSizes: number[] = [];
+  #fileBytes = 0;
+  readonly #blocks: { readonly end: number; readonly compressed?: () => Buffer; readonly plain?: Buffer }[] = [];
 
-  /** With `blockChars` of infinity, everything stays in memory. */
-  constructor(blockChars: number) {
+  /** The blocks are the same in memory as on disk, so that storing a run cannot change it. */
+  constructor({ usesDisk = true, blockChars = bufferedChars } = {}) {
+    this.#usesDisk = usesDisk;
     this.#blockChars = blockChars;
   }
 
@@ -28,15 +35,24 @@ export class Spool {
     this.#pending += text;
     // Blocks end with a line, so that each can be read on its own.
     if (this.#pending.length >= this.#blockChars && text.endsWith('\n')) {
-      this.#writeBlock();
+      const plain = Buffer.from(this.#pending);
+      this.#blocks.push({ end: this.length, ...((this.#usesDisk && this.#store(plain)) || { plain }) });
+      this.#pending = '';
     }
   }
 
+  /** Returns the text from `start` to the end of that block. */
+  read(start: number): string {
+    const index = binarySearch(0, this.#blocks.length, (i) => this.#blocks[i]!.end > start);
+    const { plain, compressed } = this.#blocks[index] ?? {};
+    const text = String(compressed ? gunzipSync(compressed()) : (plain ?? this.#pending));
+    return text.slice(start - (this.#blocks[index - 1]?.end ?? 0));
+  }
+
   *texts(): Generator<string> {
-    for (const block of this.#storedBlocks()) {
-      yield gunzipSync(block).toString();
+    for (const { end } of [{ end: 0 }, ...this.#blocks]) {
+      yield this.read(end);
     }
-    yield this.#pending;
   }
 
   /** Yields what `split('\n')` would return for the whole text. */
@@ -52,7 +68,9 @@ export class Spool {
 
   /** Yields the parts of a gzip file. */
   *compressed(): Generator<Buffer> {
-    yield* this.#storedBlocks();
+    for (const { plain, compressed } of this.#blocks) {
+      yield compressed?.() ?? gzipSync(plain!);
+    }
     yield gzipSync(this.#pending);
   }
 
@@ -62,32 +80,31 @@ export class Spool {
       closeSync(this.#file);
     }
     this.#file = null;
-    this.#blockChars = Number.POSITIVE_INFINITY;
+    this.#usesDisk = false;
   }
 
-  #writeBlock(): void {
+  #store(plain: Buffer): { compressed: () => Buffer } | null {
     try {
       if (this.#file === null) {
         const path = `${pathPrefix}-${fileCount++}`;
         this.#file = openSync(path, 'wx+', 0o600);
         rmSync(path);
       }
-      const block = gzipSync(this.#pending, { level: 1 });
+      const block = gzipSync(plain, { level: 1 });
       writeFileSync(this.#file, block);
-      this.#blockSizes.push(block.length);
-      this.#pending = '';
+      const compressed = this.#load.bind(this, this.#fileBytes, block.length);
+      this.#fileBytes += block.length;
+      return { compressed };
     } catch {
       // The caller is the simulated program, which must not notice a full disk of the harness.
-      this.#blockChars = Number.POSITIVE_INFINITY;
+      this.#usesDisk = false;
+      return null;
     }
   }
 
-  *#storedBlocks(): Generator<Buffer> {
-    let position = 0;
-    for (const size of this.#blockSizes) {
-      const block = Buffer.alloc(size);
-      position += readSync(this.#file!, block, 0, size, position);
-      yield block;
-    }
+  #load(position: number, size: number): Buffer {
+    const block = Buffer.alloc(size);
+    readSync(this.#file!, block, 0, size, position);
+    return block;
   }
 }

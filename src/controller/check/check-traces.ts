@@ -1,6 +1,5 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
-import type { CheckedTraces } from '../../history/event-values.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { RecordOperation } from '../../history/operation.ts';
 import { mayChangeMembers, mayWipeNodes } from '../../nemesis/spec.ts';
@@ -14,48 +13,43 @@ import { MergedTraces, type TracedRun, type TraceSource } from '../store/merged-
  */
 const maxDistanceNs = 3600e9;
 
-/**
- * Checks the traces that the nodes wrote during a run, and records any rule violations in the
- * history, so that the run can be checked from the history alone.
- */
-export async function recordRuleViolations(
-  record: RecordOperation,
-  source: TraceSource,
-  test: TracedRun,
-  userObserver: SystemObserver | undefined,
-  damagedNodes: ReadonlySet<string> = new Set(),
-): Promise<void> {
-  const firstByRule = new Map<string, RuleViolation>();
-  const checked = await checkTraces(source, { test, damagedNodes }, userObserver, (violation) =>
-    getOrCreate(firstByRule, violation.rule, () => violation),
-  );
-  if (checked !== null) {
-    recordEvent(record, 'node-traces', checked);
-  }
-  for (const violation of firstByRule.values()) {
-    recordEvent(record, 'broken-rule', violation, { rule: violation.rule });
-  }
+export interface RecordedRun {
+  readonly record: RecordOperation;
+  readonly test: TracedRun;
+  /** They may change during the check. */
+  damagedNodes(): ReadonlySet<string>;
+}
+
+/** Returns a function that records the first violation of each rule. */
+export function violationRecorder(run: RecordedRun): (violation: RuleViolation) => void {
+  const rules = new Set<string>();
+  return (violation) => {
+    if (!rules.has(violation.rule)) {
+      rules.add(violation.rule);
+      recordEvent(run.record, 'broken-rule', violation, { rule: violation.rule });
+    }
+  };
 }
 
 /**
- * Checks the events of all nodes in time order. Resolves to what could be checked, or to null if
- * the system has no traces to check. `run.damagedNodes` may change meanwhile.
+ * Checks the events of all nodes in time order, if the system has traces. Records the violations,
+ * and how much could be checked, so that the run can be checked from its history alone.
  */
 export async function checkTraces(
   source: TraceSource,
-  run: { readonly test: TracedRun; readonly damagedNodes: ReadonlySet<string> },
+  run: RecordedRun,
   userObserver: SystemObserver | undefined,
-  onViolation: (violation: RuleViolation) => void,
-): Promise<CheckedTraces | null> {
+  onViolation = violationRecorder(run),
+): Promise<void> {
   const { test } = run;
   const observer = traceObserverOf(test.options, userObserver);
   if (observer?.check === undefined) {
-    return null;
+    return;
   }
   const traces = new MergedTraces(source, test, observer);
   const { nodes } = traces;
   if (nodes.length === 0 && userObserver?.traceFile === undefined) {
-    return null;
+    return;
   }
 
   /** For each node, how close any of its events is to the start of the run. */
@@ -65,7 +59,7 @@ export async function checkTraces(
   const monitor = observer.check((violation) => onViolation({ timeNs, ...violation }), {
     ...clusterFactsOf(test.options),
     get damagedNodes() {
-      return run.damagedNodes;
+      return run.damagedNodes();
     },
   });
   for (let next = await traces.next(); next !== null; next = await traces.next()) {
@@ -91,7 +85,48 @@ export async function checkTraces(
     return problem === null ? [] : [`/data/trace.jsonl of ${node} ${problem}`];
   });
   const coverage = missing && { missingEvents: Object.fromEntries(missing), problems };
-  return { nodes, lines, incomplete: [...monitor.incompleteNodes].sort(), ...coverage };
+  recordEvent(run.record, 'node-traces', {
+    nodes,
+    lines,
+    incomplete: [...monitor.incompleteNodes].sort(),
+    ...coverage,
+  });
+}
+
+/**
+ * Returns a function that checks what simulated programs have added to their traces. It uses no
+ * timer, so it changes no valid history. Its promise settles after the call with `isLast`.
+ */
+export function simulatedTraceCheck({ inspector, system }: Cluster, run: RecordedRun) {
+  let isOver = false;
+  let resume = (): void => {};
+  const nextCall = () =>
+    new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+  async function* follow(node: string): AsyncGenerator<readonly string[]> {
+    for (let start = 0; ; ) {
+      const text = inspector!.trace(node, start);
+      const length = isOver ? text.length : text.lastIndexOf('\n') + 1;
+      start += length;
+      if (length > 0) {
+        yield text.slice(0, length).match(/.+/g) ?? [];
+      } else if (isOver) {
+        return;
+      } else {
+        await nextCall();
+      }
+    }
+  }
+
+  const source = (node: string) => (run.test.options.nodes.includes(node) ? follow(node) : null);
+  // The chain begins here, so that it does not inherit the context of a simulated caller.
+  const result = nextCall().then(() => checkTraces(source, run, system.observer));
+  return ({ isLast }: { readonly isLast: boolean }): Promise<void> => {
+    isOver = isLast;
+    resume();
+    return result;
+  };
 }
 
 /** The nodes of a run, and what its nemeses may do to them. */

@@ -7,32 +7,23 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { CheckedTraces } from '../../history/event-values.ts';
-import { recordEvent } from '../../history/events.ts';
-import type { RecordOperation } from '../../history/operation.ts';
 import { machinesOf } from '../spec/run-spec.ts';
-import type { TracedRun } from '../store/merged-traces.ts';
 import { findTrace, readTraceBytes, splitLines, traceFilesIn } from '../store/trace-files.ts';
-import { checkTraces } from './check-traces.ts';
+import { checkTraces, type RecordedRun, violationRecorder } from './check-traces.ts';
 
 /** Checking this much takes a few milliseconds, for which the clients must wait. */
 const sliceBytes = 64 * 1024;
 /** Each read repeats this much of the last one, to detect that a fault has replaced the file. */
 const overlapBytes = 256;
 
-interface RecordedRun {
-  readonly record: RecordOperation;
-  readonly test: TracedRun;
-  readonly damagedNodes: ReadonlySet<string>;
-}
-
+/** Starts at once, so the history must have begun. */
 export class LiveTraceCheck {
   readonly #cluster: Pick<Cluster, 'system' | 'readTrace'>;
   readonly #run: RecordedRun;
   readonly #pollMs: number;
-  readonly #recordedRules = new Set<string>();
+  readonly #record: (violation: RuleViolation) => void;
   readonly #stopped = new AbortController();
-  #result: Promise<CheckedTraces | null> | null = null;
+  readonly #result: Promise<void>;
   #onCollected: (folder: string) => void = () => {};
   readonly #collected = new Promise<string>((resolve) => {
     this.#onCollected = resolve;
@@ -46,15 +37,15 @@ export class LiveTraceCheck {
     this.#cluster = cluster;
     this.#run = run;
     this.#pollMs = pollMs;
-  }
+    this.#record = violationRecorder(run);
 
-  /** Must be called once the history has begun. */
-  start(): void {
-    const { test } = this.#run;
-    const source = (node: string) => (test.options.nodes.includes(node) ? splitLines(this.#follow(node)) : null);
+    const source = (node: string) => (run.test.options.nodes.includes(node) ? splitLines(this.#follow(node)) : null);
+    const live: RecordedRun = { ...run, record: (operation) => this.#isAbandoned || run.record(operation) };
     const onViolation = (violation: RuleViolation) => this.#isAbandoned || this.#record(violation);
-    // If the observer throws, it will do so again in `finish`.
-    this.#result = checkTraces(source, this.#run, this.#cluster.system.observer, onViolation).catch(() => null);
+    this.#result = checkTraces(source, live, cluster.system.observer, onViolation).catch(() => {
+      // If the observer throws, it will do so again in `finish`.
+      this.#isAbandoned = true;
+    });
   }
 
   /** Checks the rest of the traces in `folder`, and records how much could be checked. */
@@ -65,27 +56,15 @@ export class LiveTraceCheck {
     this.stop();
     this.#onCollected(folder);
 
-    let checked = await this.#result;
-    if (checked === null || this.#isAbandoned) {
-      const { observer } = this.#cluster.system;
-      checked = await checkTraces(traceFilesIn(folder), this.#run, observer, (violation) => this.#record(violation));
-    }
-    if (checked !== null) {
-      recordEvent(this.#run.record, 'node-traces', checked);
+    await this.#result;
+    if (this.#isAbandoned) {
+      await checkTraces(traceFilesIn(folder), this.#run, this.#cluster.system.observer, this.#record);
     }
   }
 
   /** Stops reading from the nodes. Must be called before their traces are collected. */
   stop(): void {
     this.#stopped.abort();
-  }
-
-  #record(violation: RuleViolation): void {
-    const { rule } = violation;
-    if (!this.#recordedRules.has(rule)) {
-      this.#recordedRules.add(rule);
-      recordEvent(this.#run.record, 'broken-rule', violation, { rule });
-    }
   }
 
   /** Yields a node's trace as it grows, and then the rest of the collected file. */

@@ -83,9 +83,11 @@ export function followVerdict(run: Run, endLoad: () => void): () => void {
   };
 }
 
-function checkInPlace({ options, history }: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
+function checkInPlace({ options, history, checkTraces }: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
   let dueLength = 0;
   const checkIfDue = (): void => {
+    // The last call reports any error.
+    checkTraces?.({ isLast: false }).catch(() => {});
     if (history.length >= dueLength) {
       dueLength = growthFactor * history.length;
       const anomaly = checkPrefix(options, history);

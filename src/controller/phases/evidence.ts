@@ -4,12 +4,11 @@
 import { recordEvent } from '../../history/events.ts';
 import { skippedPreparations } from '../../system/dependencies.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
-import { recordRuleViolations } from '../check/check-traces.ts';
 import type { Run } from '../run-state.ts';
 
 /** Records what the run skipped, and what the output and traces of simulated nodes show. */
 export async function collectEvidence(run: Run): Promise<void> {
-  const { cluster, options, record } = run;
+  const { cluster, record } = run;
 
   // A `cut-off` run only serves to reproduce one failure, so it does not list what it left
   // untested.
@@ -30,14 +29,9 @@ export async function collectEvidence(run: Run): Promise<void> {
 
   recordFailingLogLines(run);
   // The inspector gives direct access to simulated nodes. It is null for containers.
-  const { inspector } = cluster;
-  inspector?.endTraces();
-
-  // A swarm stores no files, so simulated traces are read from the nodes.
-  const { observer } = cluster.system;
-  if (inspector !== null && observer?.traceFile !== undefined) {
-    const test = { options, ...run.offsets };
-    await recordRuleViolations(record, (node) => inspector.trace(node), test, observer, run.damagedNodes);
+  cluster.inspector?.endTraces();
+  if (run.checkTraces !== undefined) {
+    await run.checkTraces({ isLast: true });
   }
 }
 

@@ -200,7 +200,7 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
  */
 async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recorder: Recorder, runFailure: unknown) {
   const { folder } = recorder;
-  recorder.traceCheck.stop();
+  recorder.traceCheck?.stop();
   // If this machine lacks a feature that a fault needs, the caller retries the run instead of
   // reporting the error. A failure to remove the cluster therefore takes priority over that error,
   // or it would never be reported.
@@ -380,7 +380,7 @@ async function searchNodeFiles(
 ) {
   beginEvent(record, 'node-logs');
   endEvent(record, 'node-logs', searchNodeLogs(readNodeLogs(folder), system, damagedNodes, { supervisedNodes }));
-  await traceCheck.finish(folder);
+  await traceCheck?.finish(folder);
 }
 
 /** Tells the user where the partial run is, or removes its folder if nothing was recorded. */
@@ -439,7 +439,7 @@ class Recorder {
   /** The first anomaly of each kind that was found while the run went on. */
   readonly anomalies: LiveAnomaly[] = [];
   readonly folder: string;
-  readonly traceCheck: LiveTraceCheck;
+  traceCheck: LiveTraceCheck | undefined;
   readonly #cluster: Cluster;
   readonly #request: StoredRunRequest;
   readonly #counters = new RunCounters();
@@ -456,7 +456,6 @@ class Recorder {
     this.#cluster = cluster;
     this.folder = folder;
     this.#request = request;
-    this.traceCheck = new LiveTraceCheck(cluster, this);
     this.originNs = cluster.clock.nowNs();
 
     const { options, shrunkFrom } = request;
@@ -532,7 +531,8 @@ class Recorder {
     };
     this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs, operationRedactor(this.#request.options));
     if (this.#cluster.backend !== 'sim') {
-      this.traceCheck.start();
+      const run = { record: this.record, test: this.test, damagedNodes: () => this.damagedNodes };
+      this.traceCheck = new LiveTraceCheck(this.#cluster, run);
     }
   }
 

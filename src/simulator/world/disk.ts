@@ -84,7 +84,9 @@ export interface MemoryDisk {
    */
   flipBit(path: string, byteOffset: number, bit: number): boolean;
   /** The content of a file as a process sees it, or null if there is no such file. */
-  content(path: string): Uint8Array | null;
+  content(path: string, start?: number): Uint8Array | null;
+  /** 0 if there is no such file. */
+  sizeOf(path: string): number;
   /**
    * The sorted names in a directory as a process sees them; empty if there is no such directory.
    */
@@ -188,7 +190,8 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       return flipped;
     },
 
-    content: (path) => fileAt(root, path)?.content() ?? null,
+    content: (path, start) => fileAt(root, path)?.content(start) ?? null,
+    sizeOf: (path) => fileAt(root, path)?.size ?? 0,
     names: (path) => {
       const inode = find(root, splitPath(path));
       return inode instanceof StoredDirectory ? inode.list() : [];

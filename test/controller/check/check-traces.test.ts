@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, type TestOptions } from 'vitest';
 import { plural } from '../../../src/base/format.ts';
 import { checkProtocol, type ProtocolRule, type RuleViolation } from '../../../src/checker/protocol.ts';
-import { recordRuleViolations } from '../../../src/controller/check/check-traces.ts';
+import { checkTraces } from '../../../src/controller/check/check-traces.ts';
 import { RunCounters } from '../../../src/controller/run-counters.ts';
 import type { RunSpec } from '../../../src/controller/spec/run-spec.ts';
 import { traceFilesIn } from '../../../src/controller/store/trace-files.ts';
@@ -29,12 +29,11 @@ async function findViolations(options: RunSpec): Promise<Violations> {
   for (const operation of run.operations) {
     counters.count(operation);
   }
-  await recordRuleViolations(
-    (operation) => recorded.push(operation),
+  const record = (operation: NewOperation) => recorded.push(operation);
+  await checkTraces(
     traceFilesIn(run.folder),
-    run.test,
+    { record, test: run.test, damagedNodes: () => counters.damagedNodes },
     undefined,
-    counters.damagedNodes,
   );
   rmSync(run.folder, { recursive: true });
   const traced = recorded.map((operation, index) => ({ index, ...operation }));

@@ -2,6 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LiveTraceCheck } from '../../../src/controller/check/live-traces.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { eventsOf, lastEvent } from '../../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
 import { raft } from '../../../src/node/raft.ts';
@@ -30,7 +32,7 @@ async function check(live: Traces, collected = live) {
   const run = {
     record: (operation: NewOperation) => void history.push({ index: history.length, ...operation }),
     test: { options: specOf({ backend: 'sim', nodeCount: 2 }, 1), traceOffsetsNs: { n1: 0, n2: 0 } },
-    damagedNodes: new Set<string>(),
+    damagedNodes: () => new Set<string>(),
   };
   const sizes = new Map<string, number>();
   let onEnd = () => {};
@@ -45,7 +47,6 @@ async function check(live: Traces, collected = live) {
   const traceCheck = new LiveTraceCheck({ system: raft, readTrace }, run, 0);
   await new Promise<void>((resolve) => {
     onEnd = resolve;
-    traceCheck.start();
   });
   traceCheck.stop();
   const early = rules();
@@ -85,3 +86,19 @@ it.each([
   const n1 = trace(recovered, role('follower', 1), append(1), commit, ...idle, append(index), ...idle);
   expect(await check({ n1, n2: trace(...idle, ...idle, ...idle) })).toMatchObject({ early: all, all });
 });
+
+it("ends a long simulation whose program's trace shows a violation", { tags: 'integration' }, () =>
+  withDirectory(async (folder) => {
+    const { plant } = await import(join(import.meta.dirname, '../../../scripts/mutants/subjects/textbook.mjs'));
+    const from = 'this.#pendingWrites.set(this.#storage.lastIndex, done);';
+    const to = `${from} return this.#commitTo(this.#storage.lastIndex);`;
+    const system = await loadSystem(plant(folder, [{ name: 'edited', file: 'raft.js', from, to }]));
+    const request = { system, systemOptions: { mistake: 'edited' }, nodeCount: 3, rate: 5, timeLimitMs: 120_000 };
+    const spec = specOf({ backend: 'sim', nemeses: [], ...request }, 1);
+
+    const { results, operations } = await simulateRun(spec, { system: system.definition });
+    expect(results.anomalies[0]?.kind).toBe('commit-majority');
+    expect(eventsOf(operations, 'broken-rule')[0]!.time).toBeLessThan(15e9);
+    expect(lastEvent(operations, 'node-traces')!.time).toBeLessThan(60e9);
+  }),
+);

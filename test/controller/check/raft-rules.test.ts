@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { checkProtocol, uncheckedRules } from '../../../src/checker/protocol.ts';
-import { recordRuleViolations } from '../../../src/controller/check/check-traces.ts';
+import { checkTraces } from '../../../src/controller/check/check-traces.ts';
 import { StatusRules } from '../../../src/controller/monitors/status-rules.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { systemOf } from '../../../src/controller/spec/definitions.ts';
@@ -126,10 +126,13 @@ describe('traces of other systems', () => {
   async function check(traces: Record<string, readonly (object | string)[]>) {
     const history: Operation[] = [];
     const format = (line: object | string) => (typeof line === 'string' ? line : JSON.stringify({ time: 1, ...line }));
-    await recordRuleViolations(
-      (operation) => history.push({ index: history.length, ...operation }),
+    await checkTraces(
       (node) => [(traces[node] ?? []).map(format)],
-      { options, traceOffsetsNs: { n1: 0, n2: 0 } },
+      {
+        record: (operation) => history.push({ index: history.length, ...operation }),
+        test: { options, traceOffsetsNs: { n1: 0, n2: 0 } },
+        damagedNodes: () => new Set(),
+      },
       raftTraces(),
     );
     return { ...checkProtocol(history), warnings: uncheckedRules(history) };

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { noteSettings, withSecrets } from '../../../src/base/secrets/secrets.ts';
 import { Spool } from '../../../src/cluster/sim/spool.ts';
@@ -33,10 +33,18 @@ it('compresses a large trace, and marks a gap if that file is cut off', () =>
     expect(await linesIn(folder)).toContain(null);
   }));
 
+it('stops reading a gzip bomb, and marks a gap', () =>
+  withDirectory(async (folder) => {
+    store(folder, 'trace.jsonl.gz', Buffer.concat(Array(100).fill(gzipSync(`${'x'.repeat(1e6)}\n`))));
+    const lines = await linesIn(folder);
+    expect(lines.length).toBeLessThan(30);
+    expect(lines.at(-1)).toBeNull();
+  }));
+
 it('redacts a trace that the simulator has compressed', () =>
   withDirectory(async (folder) => {
     const secret = 'correct-horse-battery';
-    const spool = new Spool(10);
+    const spool = new Spool({ blockChars: 10 });
     const parts = ['{"é":"correct-', 'horse-battery"}\n', '{"b":"second"}\n', '{}'];
     for (const part of parts) {
       spool.append(part);
