@@ -207,7 +207,7 @@ export async function probeRun(simulate) {
   const inspect = ({ nodes, inspector, clock }, originNs) => {
     const originMs = clock.wallMs() - (clock.nowNs() - originNs) / 1e6;
     events = nodes
-      .flatMap((node) => inspector.output(node).match(/(?<=^probe ).*/gm))
+      .flatMap((node) => [...inspector.output(node)].flatMap((line) => line.match(/(?<=^probe ).*/) ?? []))
       .map((line) => JSON.parse(line))
       .map((event) => ({ ...event, time: (event.wallMs - originMs) * 1e6 }))
       .sort((a, b) => a.time - b.time);
