@@ -15,6 +15,11 @@ const maxCommits = 50_000;
 const maxGaps = 100_000;
 /** A milestone is a snapshot that the node took or installed, or a membership change. */
 const maxMilestones = 100_000;
+/**
+ * A message as the Raft library traces it. Four of five lines are messages, which are only counted,
+ * and parsing them would take half of the time of a long run's report.
+ */
+const messageLine = /^\{"time":(\d+),"node":"[\w.-]+","boot":(\d+),"event":"(send|receive)","id":[^{]+\}$/;
 
 /** Reads a node's trace line by line and keeps only the data needed for the report. */
 export class TraceCollector {
@@ -42,6 +47,14 @@ export class TraceCollector {
    * leave a partial line.
    */
   addLine(line: string): void {
+    const message = messageLine.exec(line);
+    if (message !== null) {
+      this.#lines++;
+      this.#trackActivity(Number(message[1]), Number(message[2]));
+      this.#messages[message[3] === 'send' ? 'send' : 'receive']++;
+      return;
+    }
+
     const event = parseTraceLine(line, this.#node);
     if (event === null || event.event === 'invalid') {
       this.#malformedLines++;
