@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { formatDuration } from '../../src/base/format.ts';
 import type { Results } from '../../src/checker/verdict.ts';
 import type { DeliveriesValue, Operation } from '../../src/history/operation.ts';
-import type { PageData } from '../../src/report/page-data.ts';
+import type { ReportData } from '../../src/report/page-data.ts';
 import { runInProcess, withDirectory } from './command-line.ts';
 
 const format = (count: number): string => count.toLocaleString('en-US');
@@ -98,7 +98,7 @@ it('all outputs of a run have the figures of its history, and every partition th
     const lossy = [...new Set(lost.map(({ time = 0 }) => partitionAt(time)))];
     expect(lossy.length).toBeGreaterThan(2);
     expect(results.findings[0]?.faults).toEqual(expect.arrayContaining(lossy));
-    const { end, ticks }: PageData = JSON.parse(/id="page-data">(.*?)<\/script>/.exec(report)![1]!);
+    const { end, ticks }: ReportData = JSON.parse(/id="page-data">(.*?)<\/script>/.exec(report)![1]!);
     for (const { time = 0 } of lost) {
       const distances = ticks.map((tick) => Math.abs(tick.time - time / 1e9));
       expect(Math.min(...distances)).toBeLessThan(end / 200);
