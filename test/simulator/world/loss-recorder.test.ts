@@ -25,14 +25,14 @@ it('forgets old versions of a file that is often replaced, but not the old write
 });
 
 it.each([
-  ['forgets the old synced writes of a file with a durable name', true, 1001],
-  ['remembers all synced writes of a file whose name can be lost', false, 3000],
+  ['forgets the old synced writes of a file with a durable name', true, 3001],
+  ['remembers all synced writes of a file whose name can be lost', false, 5000],
 ])('%s', (_, isNameSynced, remembered) => {
   const [root, file] = [new StoredDirectory(), new StoredFile()];
-  const recorder = new LossRecorder(root, () => 0);
+  const recorder = new LossRecorder(root, () => file.changeCount);
   root.applyChange((entries) => entries.set('log', file));
   root.markSynced(isNameSynced ? root.changeCount : 0);
-  for (let position = 0; position < 3000; position++) {
+  for (let position = 0; position < 5000; position++) {
     const change = { kind: 'write', position, bytes: Uint8Array.of(1) } as const;
     file.applyChange(change);
     recorder.addWrite(file, '/log', change);
