@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { configure } from '../../src/cli/commands/run.ts';
 import { optionCases } from './option-cases.ts';
 import { describeSettings } from './scenario.ts';
-import { slowInSimulator, tables } from './tables.ts';
+import { isQuickInSimulator, tables } from './tables.ts';
 
 it('has a case for every option of `raft-chaos run`', () => {
   const command = new Command();
@@ -13,4 +13,4 @@ it('has a case for every option of `raft-chaos run`', () => {
   expect(Object.keys(optionCases).sort()).toEqual(command.options.map(({ long }) => long).sort());
 });
 
-describeSettings('sim', tables, (setting) => (slowInSimulator.includes(setting) ? { tags: 'slow' } : {}));
+describeSettings('sim', tables, (setting) => (isQuickInSimulator(setting) ? {} : { tags: 'slow' }));

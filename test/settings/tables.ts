@@ -1,8 +1,10 @@
 import { actionCases, definitionCases, dependencyCases, readyCases } from './definition-cases.ts';
 import { latencyCases, optionCases, raftOptionCases } from './option-cases.ts';
 
-/** These run several swarms each. */
-export const slowInSimulator = ['definition survives', 'option --keep-going', 'option --shrink'];
+/** CI has time only for the options of `run` that need no swarm. */
+export function isQuickInSimulator(setting: string): boolean {
+  return setting.startsWith('option --') && !['option --keep-going', 'option --shrink'].includes(setting);
+}
 
 /** These share two runs. All cases together take many minutes. */
 const quickInDocker = ['name', 'command', 'environment', 'port', 'nodes', 'status', 'version', 'keepFiles'];

@@ -106,7 +106,7 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  it('finds the same failures with and without shards, and records them in the ledger', async () => {
+  it('finds the same failures with and without shards, and records them in the ledger', { tags: 'slow' }, async () => {
     const [first, second] = await Promise.all([
       run(argsOf('first', 'nightly', '--shard', '1/2')),
       run(argsOf('second', 'nightly', '--shard', '2/2')),

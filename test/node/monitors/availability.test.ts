@@ -51,7 +51,7 @@ describe('a bug that affects only availability is found in one run', () => {
   testBugs(bugs.slice(1), { tags: 'slow' });
 });
 
-describe('the unmodified library returns no error', () => {
+describe('the unmodified library returns no error', { tags: 'slow' }, () => {
   const run = async (overrides: Partial<TestRequest>) => {
     const options = { backend: 'sim', timeLimitMs: 5000, rate: 200, ...overrides } as const;
     return await simulateRun(specOf({ ...options, latencyUs: { link: [1000, 5000], ...overrides.latencyUs } }, 1));
