@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { isProtocolRule } from '../../src/checker/protocol.ts';

@@ -118,7 +118,7 @@ describe('the simulation and the containers run the same program', () => {
   });
 });
 
-describe('a run with real time, randomness and I/O trapped', { tags: 'integration' }, () => {
+describe('a run with real time, randomness and I/O trapped', { tags: 'slow' }, () => {
   interface Trapped {
     readonly seed: number;
     readonly nemeses: readonly string[];

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag integration
+// @module-tag slow
 
 import { describe, expect, it } from 'vitest';
 import { defineSystem, runChaos } from '../../../src/index.ts';

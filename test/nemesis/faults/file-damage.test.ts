@@ -12,7 +12,7 @@ it('matches globs against whole parts at the end of a path', () => {
   expect(paths.filter((path) => pathPattern('*.wal+snap/db').test(path))).toEqual(paths.slice(0, 2));
 });
 
-it('does each kind of damage, and all nemeses hit the same minority', { tags: 'integration' }, async () => {
+it('does each kind of damage, and all nemeses hit the same minority', { tags: 'slow' }, async () => {
   const nemeses = ['bitflip', 'truncate', 'rollback'].map(
     (type, at) => `disk:files=*.log:fault=${type}:at=${at + 1}:for=0.5`,
   );
@@ -21,7 +21,7 @@ it('does each kind of damage, and all nemeses hit the same minority', { tags: 'i
   expect(evidence).toMatch(/flipped bit.*truncated.*older copy/s);
 });
 
-it('lets a damaged node refuse to start, and reports it', { tags: 'integration' }, async () => {
+it('lets a damaged node refuse to start, and reports it', { tags: 'slow' }, async () => {
   const { valid, warnings, evidence } = await runMirrors('damaged', 'ok-fail-stop', `${flips}:nodes=n2`);
   expect([valid, evidence]).toEqual([true, expect.stringContaining('n2: repaired')]);
   expect(warnings?.map(({ sentence }) => sentence)).toContainEqual(
@@ -29,11 +29,11 @@ it('lets a damaged node refuse to start, and reports it', { tags: 'integration' 
   );
 });
 
-it('finds data that the damage has invented', { tags: 'integration' }, async () => {
+it('finds data that the damage has invented', { tags: 'slow' }, async () => {
   expect((await runMirrors('damaged', 'bad-no-checksum', flips)).valid).toBe(false);
 });
 
-it('is not valid if no file matches', { tags: 'integration' }, async () => {
+it('is not valid if no file matches', { tags: 'slow' }, async () => {
   expect((await runMirrors('damaged', 'ok-plain', 'disk:files=*.wal')).valid).toBe('unknown');
 });
 
@@ -51,7 +51,7 @@ it('damages files within any ten consecutive seeds of a default swarm', async ()
   expect(kinds.join(' ')).not.toMatch(/(kill ){10}/);
 });
 
-it('reports that a swarm was too short to damage files', { tags: 'integration' }, () =>
+it('reports that a swarm was too short to damage files', { tags: 'slow' }, () =>
   withDirectory(async (directory) => {
     const request = { backend: 'sim', system: await loadSystem(moduleOf('damaged')), timeLimitMs: 20_000 } as const;
     const onlyKills = (seed: number) => drawnSpecOf(request, seed).nemeses[0]?.name === 'kill';
