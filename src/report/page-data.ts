@@ -113,7 +113,7 @@ export interface Track {
   readonly y: number;
   readonly height: number;
   readonly bars: readonly Bar[];
-  /** What merged bars are called, such as `faults`, and their style if their own styles differ. */
+  /** The name of merged bars, such as `faults`, and their style if their own styles differ. */
   readonly noun: string;
   readonly mixedStyle?: string;
 }

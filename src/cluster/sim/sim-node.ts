@@ -144,7 +144,7 @@ export class SimNode {
   #serverLog: ServerLog | null = null;
   #clockRate = 1;
   #startNs = 0;
-  /** Where the part of the program's own trace file begins that is not yet in `#trace`. */
+  /** The offset up to which the program's own trace file has been copied to `#trace`. */
   #traceStartBytes = 0;
   readonly #traceDecoder = new TextDecoder();
   /** The bits that were flipped when the process started. It may have read them before healing. */
