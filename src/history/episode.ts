@@ -20,6 +20,7 @@ export const faultSteps = [
   'pause',
   'replace',
   'slow-links',
+  'limit-bandwidth',
   'slow-disk',
   'reset-connections',
   'refuse',
@@ -36,13 +37,15 @@ export type FaultStepKind = (typeof faultSteps)[number];
  * The steps that every system can take:
  *
  * - `write`: clients send some writes at the full rate.
+ * - `flood`: they send many, or as many as an absent leader takes before it can notice a cut.
+ * - `match-log`: they write until the leader's log is about as long as that of the focus.
  * - `fill-log`: they write until the leader has taken a snapshot by itself.
  * - `silence`: they send nothing, until a later step needs writes.
  * - `return`: the focus returns. With any other target, the nodes that have been away longest do.
  * - `settle`: everything heals, and the cluster must settle without writes. An episode always ends
  *   like this, so the step only serves to wait first, or to go on afterwards.
  */
-const plainSteps = ['write', 'fill-log', 'silence', 'return', 'settle'] as const;
+const plainSteps = ['write', 'flood', 'match-log', 'fill-log', 'silence', 'return', 'settle'] as const;
 
 const fraction = v.pipe(v.number(), v.minValue(0), v.ltValue(1));
 const durationMs = v.pipe(v.number(), v.minValue(0), v.maxValue(3_600_000));
@@ -55,6 +58,10 @@ const stepWait = v.variant('for', [
   v.object({ for: v.literal('time'), delayMs: durationMs }),
   /** A leader commits, or cannot be expected to. */
   v.object({ for: v.literal('progress') }),
+  /** The operator's requests get their responses. */
+  v.object({ for: v.literal('response') }),
+  /** The leader sends the focus this much in large packets. Only a slowed link counts them. */
+  v.object({ for: v.literal('data'), bytes: nth }),
   /**
    * The focus takes its nth unusual step, such as a change of role, and then some time passes. With
    * `topic`, only such steps count.
@@ -75,9 +82,9 @@ const step = v.object({
   /**
    * `other` is a node that is neither the focus nor the leader. `followers` is the largest minority
    * of such nodes, and `leader-side` is one that includes the leader. `all` omits absent nodes.
-   * `one` is any present node.
+   * `one` is any present node, and `absent` is an absent one other than the focus.
    */
-  target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'one', 'all', 'workers']),
+  target: v.picklist(['focus', 'leader', 'other', 'followers', 'leader-side', 'one', 'absent', 'all', 'workers']),
   /** Chooses among equal nodes, and among the system's actions. */
   choice: fraction,
   /** Scales a delay, or a number of writes. */

@@ -1,6 +1,6 @@
 // Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
 // variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
-// tested first.
+// tested first. Two runs of episodes follow each of the others, because episodes search the widest.
 //
 // Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
 // cycle. Seed 1 selects the *standard* scenario, the default one.
@@ -29,6 +29,26 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
   return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
 }
 
+const episodeRunsPerVariant = 2;
+
+/** Returns the variants in the order of their runs. Those of episodes occur many times. */
+export function buildQueue(
+  request: RunRequest,
+  workloads: readonly string[],
+  recentRuns: (variant: VariantName) => number,
+): readonly Variant[] {
+  const specs = scenarioSpecs(request);
+  const variantsOf = (hasEpisodes: boolean) =>
+    orderVariants(request, specs.filter(({ episodes }) => (episodes !== undefined) === hasEpisodes), workloads, recentRuns);
+  const [episodes, others] = [variantsOf(true), variantsOf(false)];
+  if (episodes.length === 0 || others.length === 0) {
+    return [...episodes, ...others];
+  }
+  let turn = 0;
+  const nextEpisodes = () => episodes[turn++ % episodes.length]!;
+  return others.flatMap((variant) => [variant, ...Array.from({ length: episodeRunsPerVariant }, nextEpisodes)]);
+}
+
 /**
  * Orders all variants greedily. The next variant is the one that covers the most kinds of faults,
  * scenarios and workloads that the queue still lacks, so that even a short nightly run tests
@@ -39,13 +59,13 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
  * the standard scenario, and then to the other scenarios in the reverse of the order in which they
  * are defined, because the last ones differ most from the standard one.
  */
-export function buildQueue(
+function orderVariants(
   request: RunRequest,
+  specs: readonly RunSpec[],
   workloads: readonly string[],
   recentRuns: (variant: VariantName) => number,
 ): readonly Variant[] {
   const step = scenarioPeriodOf(request, 'single');
-  const specs = scenarioSpecs(request);
   const candidates = [...specs.slice(0, 1), ...specs.slice(1).reverse()].flatMap((spec) =>
     workloads.map((workload) => {
       const variant = variantOf(spec, workload, step);

@@ -129,6 +129,7 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
       draw: (...args) => rulesOf(options.system.kind).drawEpisode(...args, cluster),
       random,
       timeLimitMs,
+      rate: options.rate,
       electionMs: electionTimeoutMs?.[1],
     });
   }

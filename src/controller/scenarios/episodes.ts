@@ -1,5 +1,6 @@
 // Plans runs of episodes (nemesis/episodes/).
 
+import { mayResize, otherNodeCount } from './repairs.ts';
 import { assumedElectionMs } from '../../nemesis/episodes/scheduler.ts';
 import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
@@ -14,6 +15,8 @@ export const episodesPerRun = 10;
 const episodesPerQuickRun = 3;
 /** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
 export const maxEpisodeMs = 60_000;
+const seriesTimeLimitMs = 150_000;
+const quickEpisodeMs = 7500;
 
 export function allowsEpisodes(context: ScenarioContext): boolean {
   const hasTime = (context.given.timeLimitMs ?? maxEpisodeMs) >= maxEpisodeMs / 3;
@@ -21,7 +24,7 @@ export function allowsEpisodes(context: ScenarioContext): boolean {
 }
 
 /**
- * A single run uses all allowed faults. A seed of a swarm omits some, so that the rest meet often.
+ * A single run uses all allowed faults. A seed of a swarm or a series omits some, so that the rest meet often.
  */
 export function episodes(run: ScenarioRun): Plan {
   const { system, options, random, given } = run;
@@ -29,17 +32,22 @@ export function episodes(run: ScenarioRun): Plan {
   const electionMs = system.tuning?.timing?.(options).electionTimeoutMs[1];
   const count = given.episodes ?? (electionMs === undefined ? episodesPerRun : episodesPerQuickRun);
   const length = { episodes: count, timeLimitMs: count * maxEpisodeMs };
-  if (run.mode === 'single') {
-    return { nemeses: all, ...length };
+  if (run.mode === 'single' && given.episodes !== undefined) {
+    return { nemeses: all, ...length, ...(run.backend === 'docker' && realLoad(run)) };
   }
 
   const [absence] = random.shuffle(all.filter((spec) => allowsAbsence(spec, system)));
+  const nemeses = all.filter((spec) => spec === absence || random.fraction() < 0.9);
+  if (run.mode === 'single') {
+    return { nemeses, ...seriesSettings(run), ...realLoad(run) };
+  }
+
   const latencyUs = (shareOfTimeout: number) => {
     const maxUs = Math.ceil(shareOfTimeout * (electionMs ?? assumedElectionMs) * 1000);
     return [Math.ceil(maxUs / 10), maxUs] as const;
   };
   return {
-    nemeses: all.filter((spec) => spec === absence || random.fraction() < 0.9),
+    nemeses,
     ...length,
     rate: electionMs === undefined ? random.pick([25, 50]) : Math.ceil(random.pick([16_000, 32_000]) / electionMs),
     concurrency: { perNode: random.pick([3, 4]) },
@@ -49,6 +57,22 @@ export function episodes(run: ScenarioRun): Plan {
       read: [5, 50],
     },
   };
+}
+
+/** Starting and judging a real cluster costs as much as several episodes, so it plays many. */
+function seriesSettings(run: ScenarioRun): Omit<Plan, 'nemeses'> {
+  const { timeLimitMs = seriesTimeLimitMs } = run.given;
+  const hasOtherSize = mayResize(run) && run.random.fraction() < 0.15;
+  return { timeLimitMs, episodes: Math.ceil(timeLimitMs / quickEpisodeMs), ...(hasOtherSize && { nodeCount: otherNodeCount(run) }) };
+}
+
+/**
+ * An isolated leader gets only one uncommitted entry from each client, which then blocks. So there
+ * are many clients, but only the checker of broadcasts can handle very many.
+ */
+function realLoad({ system }: ScenarioRun): Omit<Plan, 'nemeses'> {
+  const onlyBroadcasts = Object.keys(system.clients).every((kind) => kind === 'broadcast');
+  return onlyBroadcasts ? { concurrency: { count: 90 }, rate: 400 } : { concurrency: { count: 24 }, rate: 200 };
 }
 
 function nemesesOf(context: ScenarioContext): readonly NemesisSpec[] {

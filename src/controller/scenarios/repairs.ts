@@ -54,7 +54,7 @@ function loadOf({ system }: ScenarioRun, names: readonly string[]): Omit<Plan, '
     : { concurrency: { count: 24 }, rate: 200 };
 }
 
-function otherNodeCount({ nodeCount }: ScenarioContext): number {
+export function otherNodeCount({ nodeCount }: ScenarioContext): number {
   return nodeCount < 5 ? 5 : 3;
 }
 

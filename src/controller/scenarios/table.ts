@@ -69,6 +69,7 @@ export const episodeScenario: Scenario = {
  */
 export const seriesScenarios: readonly Scenario[] = [
   fallbacks.single,
+  { ...episodeScenario, needs: [allowsEpisodes], weight: 1 },
   {
     name: 'full-speed',
     summary: 'many busy clients and short-lived keys, without faults',

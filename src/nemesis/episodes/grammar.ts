@@ -8,31 +8,18 @@
 // The order matters, and so does the waiting for events: the same steps reach far fewer bugs if
 // they are shuffled, or timed by the clock alone.
 //
+// A later step often cures what an earlier one has broken: a restart clears a stuck flag, and a
+// change of members overwrites a stale one. So a *sparse* episode has at most one complication in
+// each part. Simulations play so many episodes that they also get such ones by chance.
+//
 // If a bug is missed, widen this grammar by something that any system could do. Do not add a script
 // for that bug. In the lists below, an entry is repeated to make it more likely.
 
 import type { Random } from '../../base/random.ts';
-import type { Episode, EventTopic, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
-import { isAbsence, isFaultStep } from './steps.ts';
+import type { Episode, EventTopic, Step, StepWait } from '../../history/episode.ts';
+import { crashes, type Kinds, StepDrawer, type Targets, times, type Vocabulary } from './step-drawer.ts';
+import { isAbsence } from './steps.ts';
 
-/** The steps and events that the episodes of a run may use. */
-export interface Vocabulary {
-  readonly kinds: readonly FaultStepKind[];
-  readonly electionMs: number;
-  /** Whether single steps of the protocol are seen, and not only changes of a node's status. */
-  readonly seesProtocol: boolean;
-  /** Whether a node can be stopped at a file operation or a line of output. */
-  readonly hasBreakpoints: boolean;
-}
-
-type Kinds = readonly Step['kind'][];
-type Targets = readonly Step['target'][];
-
-function times<const Item>(count: number, ...items: readonly Item[]): readonly Item[] {
-  return Array.from({ length: count }, () => items).flat();
-}
-
-const crashes: Kinds = ['kill', 'kill', 'cut-power', 'cut-power', 'cut-power', 'terminate'];
 const partialCuts: Kinds = ['cut-inbound', 'cut-outbound', 'cut-from-leader'];
 /** A node that is only cut off goes on working, so it returns with the most outdated state. */
 const absences: Kinds = [...times(18, 'isolate'), ...crashes, ...times(3, 'pause')];
@@ -45,9 +32,15 @@ const mostlyFocus: Targets = ['focus', 'focus', 'focus', ...anyNode];
 const mostlyOthers: Targets = ['other', 'other', 'other', 'focus'];
 
 const progress: StepWait = { for: 'progress' };
+const response: StepWait = { for: 'response' };
 
 export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
+  const isSparse = random.fork('sparse').fraction() < (vocabulary.isRealTime ? 0.65 : 0.1);
+  return { electionMs: vocabulary.electionMs, ...(isSparse ? sparseEpisode(draw) : crowdedEpisode(draw, random)) };
+}
+
+function crowdedEpisode(draw: StepDrawer, random: Random): Omit<Episode, 'electionMs'> {
   // The focus returns to a leader that brings it up to date, or to a cluster that needs its vote.
   const findsLeader = random.fraction() < 0.7;
   const leaving = leave(draw, findsLeader ? anyNode : mostlyOthers);
@@ -58,7 +51,6 @@ export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   return {
     focus: random.pick(['leader', 'leader', 'follower']),
     choice: draw.fraction(),
-    electionMs: vocabulary.electionMs,
     steps: [...leaving, ...changing, ...returning, ...dependOnFocus(draw)],
   };
 }
@@ -164,7 +156,7 @@ function strike(draw: StepDrawer, topic: EventTopic): Step[] {
 function dependOnFocus(draw: StepDrawer): Step[] {
   const write = () => draw.step(['write'], ['all'], progress);
   const lead = () => [...draw.step(absences, ['leader-side']), ...draw.step(['return'], ['followers']), ...write()];
-  const restart = () => draw.step(crashes, [...times(5, 'focus'), 'all']).map((step) => ({ ...step, forMs: 0 }));
+  const restart = () => restartAtOnce(draw, [...times(5, 'focus'), 'all']);
   return [
     ...draw.maybe(0.35, () => [
       ...draw.maybe(0.3, restart),
@@ -177,95 +169,113 @@ function dependOnFocus(draw: StepDrawer): Step[] {
   ];
 }
 
-/** Draws lists of steps. A list is empty if the vocabulary has none of the kinds asked for. */
-export class StepDrawer {
-  readonly #random: Random;
-  readonly #vocabulary: Vocabulary;
+function sparseEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
+  const leaving = draw.pick([leaveWithWrites, leaveWithRequest, leaveAfterFailure, leaveIdle])(draw);
+  const hasLongLog = leaving.some(({ kind }) => kind === 'flood');
+  const writes = draw.pick<Step['kind']>(hasLongLog ? [...times(3, 'match-log'), 'write'] : ['write', 'flood']);
+  const needsSnapshot = writes !== 'write';
+  return {
+    // A deposed leader has unfinished work, and no entries await it in an old connection.
+    focus: draw.pick([...times(7, 'leader'), 'follower']),
+    choice: draw.fraction(),
+    steps: [
+      ...leaving,
+      ...draw.step([writes], ['all'], progress),
+      ...draw.step(['silence'], ['all']),
+      ...(needsSnapshot ? compact(draw) : []),
+      ...draw.firstOf(
+        draw.maybe(writes === 'flood' ? 0.5 : 0.15, () => returnAndInterrupt(draw)),
+        draw.step(['return'], ['focus'], progress),
+      ),
+      ...draw.step(['settle'], ['all']),
+      ...draw.maybe(0.75, () => leadAgain(draw)),
+      ...draw.maybe(0.65, () => restartAtOnce(draw, [...times(5, 'focus'), 'all'])),
+    ],
+  };
+}
 
-  constructor(random: Random, vocabulary: Vocabulary) {
-    this.#random = random;
-    this.#vocabulary = vocabulary;
-  }
+function leaveIdle(draw: StepDrawer): Step[] {
+  return draw.step([...absences, ...crashes, ...partialCuts, ...times(6, 'replace')], ['focus']);
+}
 
-  has(kind: Step['kind']): boolean {
-    return !isFaultStep(kind) || this.#vocabulary.kinds.includes(kind);
-  }
+/** Only a node that is cut off can go on with its work. */
+function cutOff(draw: StepDrawer, target: Step['target'], wait?: StepWait): Step[] {
+  return draw.firstOf(draw.step(['isolate'], [target], wait), draw.step([...absences, ...partialCuts, 'replace'], [target], wait));
+}
 
-  step(kinds: Kinds, targets: Targets, wait?: StepWait): Step[] {
-    const available = kinds.filter((kind) => this.has(kind));
-    if (available.length === 0) {
-      return [];
-    }
-    const kind = this.pick(available);
-    const target = kind === 'action' && wait?.for !== 'event' && this.fraction() < 0.5 ? 'all' : this.pick(targets);
-    return [{ ...(wait && { wait }), kind, target, choice: this.fraction(), size: this.fraction() }];
-  }
+function leaveWithWrites(draw: StepDrawer): Step[] {
+  return [...cutOff(draw, 'focus'), ...draw.step(['flood'], ['all'])];
+}
 
-  /** Crashes the focus in the middle of its own work, such as storing a snapshot. */
-  crashInside(): Step[] {
-    const when = this.pick(['before', 'after'] as const);
-    const wait: StepWait = { for: 'io', when, nth: this.#skewed(8), isUnusual: this.fraction() < 0.7 };
-    return this.#vocabulary.hasBreakpoints ? this.step(['kill', 'cut-power', 'cut-power'], ['focus'], wait) : [];
-  }
+function leaveWithRequest(draw: StepDrawer): Step[] {
+  return [
+    ...cutOff(draw, 'focus'),
+    ...draw.maybe(0.8, () => draw.step(['write'], ['all'])),
+    ...draw.step([...memberChanges, ...memberChanges, 'transfer', 'action'], mostlyOthers),
+  ];
+}
 
-  /** Makes crashes and resets end soon, and half of the cuts and pauses. */
-  briefly(steps: readonly Step[]): Step[] {
-    return steps.map((step) => {
-      const { kind } = step;
-      if (crashes.includes(kind) || kind === 'reset-connections') {
-        return { ...step, forMs: this.#shortMs(0.5) };
-      }
-      return isAbsence(kind) && this.fraction() < 0.5 ? { ...step, forMs: this.#shortMs(3) } : step;
-    });
+/** The focus leaves while an operator repeats a request about a node that is absent already. */
+function leaveAfterFailure(draw: StepDrawer): Step[] {
+  const request = draw.step(['transfer', 'transfer', 'transfer', 'toggle-member'], ['absent'], response);
+  const absence = draw.step(['isolate', 'isolate', 'isolate', 'pause', 'kill'], ['other']);
+  if (request.length === 0 || absence.length === 0) {
+    return leaveIdle(draw);
   }
+  return [
+    ...absence,
+    ...draw.step(['write'], ['all']),
+    ...draw.some(2, 3, () => request),
+    ...cutOff(draw, 'focus'),
+    ...draw.step(['return'], ['absent']),
+  ];
+}
 
-  moment(): StepWait {
-    return { for: 'time', delayMs: this.#shortMs(1) };
-  }
+/**
+ * Some systems compact only up to their previous snapshot. Others keep entries in memory, until
+ * they restart.
+ */
+function compact(draw: StepDrawer): Step[] {
+  const action = () => draw.step(['action'], ['all'], response);
+  const write = () => draw.step(['write'], ['all'], response).map((step) => ({ ...step, size: 0 }));
+  return [
+    ...action(),
+    ...draw.maybe(0.5, () => [...write(), ...draw.step(['silence'], ['all']), ...action()]),
+    ...draw.maybe(0.3, () => restartAtOnce(draw, ['leader', 'leader', 'all'], response)),
+  ];
+}
 
-  longTime(): StepWait {
-    return { for: 'time', delayMs: Math.ceil((4 + 2 * this.fraction()) * this.#vocabulary.electionMs) };
-  }
+/** One fault strikes while the focus receives what it has missed, or while it stores that. */
+function returnAndInterrupt(draw: StepDrawer): Step[] {
+  const limit = draw.maybe(0.7, () => draw.step(['limit-bandwidth'], ['focus'], progress));
+  const interruptions: Kinds = ['kill', 'kill', 'cut-power', 'pause', 'isolate', ...times(2, 'reset-connections')];
+  const interruption =
+    limit.length > 0
+      ? draw.briefly(draw.step(interruptions, [...times(5, 'focus'), 'leader'], draw.data()))
+      : draw.firstOf(draw.maybe(0.3, () => draw.step(['action'], ['focus'], draw.event('catch-up'))), strike(draw, 'catch-up'));
+  return [
+    ...limit,
+    ...draw.step(['return'], ['focus'], progress),
+    ...interruption,
+    // The link stays slow for a while, so that a retry can overlap with the first attempt.
+    ...draw.step(['settle'], ['all'], limit.length > 0 ? draw.data() : progress),
+  ];
+}
 
-  /** A status changes less often than the protocol takes a step. Time covers what lies between. */
-  event(likelyTopic?: EventTopic): StepWait {
-    const topic = likelyTopic !== undefined && this.fraction() < 0.75 ? { topic: likelyTopic } : {};
-    return this.#vocabulary.seesProtocol
-      ? { for: 'event', ...topic, nth: this.#skewed(4), delayMs: this.pick([0, 0, this.#shortMs(0.1)]) }
-      : this.pick([this.moment(), ...times(2, { for: 'event', nth: this.#skewed(2), delayMs: this.#shortMs(0.3) })]);
-  }
+/** Without a transfer, the focus is elected as in `dependOnFocus`. */
+function leadAgain(draw: StepDrawer): Step[] {
+  const write = (wait: StepWait) => draw.step(['write'], ['all'], wait);
+  const steps = draw.has('transfer')
+    ? [...draw.step(['transfer'], ['focus']), ...write(response)]
+    : [
+        ...draw.step(absences, ['followers']),
+        ...write(progress),
+        ...draw.step(absences, ['leader-side']),
+        ...draw.step(['return'], ['followers']),
+      ];
+  return [...steps, ...write(progress), ...draw.step(['settle'], ['all'])];
+}
 
-  some(min: number, max: number, draw: () => Step[]): Step[] {
-    return Array.from({ length: this.#random.integer(min, max) }, draw).flat();
-  }
-
-  maybe(chance: number, draw: () => Step[]): Step[] {
-    return this.fraction() < chance ? draw() : [];
-  }
-
-  firstOf(preferred: Step[], otherwise: Step[]): Step[] {
-    return preferred.length > 0 ? preferred : otherwise;
-  }
-
-  pick<Item>(items: readonly Item[]): Item {
-    return this.#random.pick(items);
-  }
-
-  /** Two digits keep a stored episode readable. */
-  fraction(): number {
-    return this.#random.integer(0, 99) / 100;
-  }
-
-  /** Returns a number from 1 to `max`, and favours the low ones. */
-  #skewed(max: number): number {
-    return Math.min(this.#random.integer(1, max), this.#random.integer(1, max));
-  }
-
-  /**
-   * Returns up to this many election timeouts, and in half of the cases under an eighth of that.
-   */
-  #shortMs(maxElections: number): number {
-    const root = this.#random.fraction();
-    return Math.ceil(maxElections * this.#vocabulary.electionMs * root * root * root);
-  }
+function restartAtOnce(draw: StepDrawer, targets: Targets, wait?: StepWait): Step[] {
+  return draw.step(crashes, targets, wait).map((step) => ({ ...step, forMs: 0 }));
 }

@@ -6,9 +6,6 @@ import type { LoadControl } from '../nemesis.ts';
 import type { FaultDeps, WriteMonitor } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 
-/** Outside the steps that write, clients send only this share of the run's rate. */
-export const idleLoadShare = 1 / 8;
-
 /** The timeouts of the waits, in election timeouts. */
 const timeouts = {
   injection: 0.1,
@@ -29,6 +26,8 @@ const pollsPerElection = { first: 32, last: 3 };
 export interface PlayerDeps extends FaultDeps {
   readonly writes: WriteMonitor;
   readonly load: LoadControl;
+  /** Outside the steps that write, clients send only this share of the run's rate. */
+  readonly idleLoadShare: number;
   readonly wait: Waits;
   /** The patterns of the file operations and lines of output that clients' requests cause. */
   readonly routine: readonly string[];
@@ -67,7 +66,7 @@ export class Pace {
     this.setSilent(false);
     this.#deps.load.throttle(1);
     const result = await wait();
-    this.#deps.load.throttle(idleLoadShare);
+    this.#deps.load.throttle(this.#deps.idleLoadShare);
     return result;
   }
 

@@ -19,6 +19,8 @@ import { isAbsence, isFaultStep } from './steps.ts';
 
 const maxWritesPerStep = 8;
 const maxRequestsPerStep = 20;
+/** A flood should outrun the entries that a system keeps behind its snapshot. */
+const floodWrites = { min: 80, max: 240 };
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
@@ -136,6 +138,11 @@ export class EpisodePlayer {
       case 'progress':
         await this.#awaitProgress();
         return null;
+      case 'response':
+        await this.#pace.until(() => !this.#faults.isBusy, this.#pace.timeoutMs('event'));
+        return null;
+      case 'data':
+        return (await this.#awaitData(wait.bytes)) ? `once ${node} was sent ${wait.bytes / 1000} kB` : null;
       case 'event': {
         void this.#faults.track(this.#roles.findLeader());
         const { electionMs } = this.#episode;
@@ -158,6 +165,19 @@ export class EpisodePlayer {
     }
   }
 
+  async #awaitData(bytes: number): Promise<boolean> {
+    const { network } = this.#deps.cluster;
+    const { leader: from, focus: to } = this.#roles;
+    if (network === null || from === null || from === to) {
+      return false;
+    }
+    const countBytes = async () => (await network.traffic({ from, to })).bulkBytes;
+    const goal = (await countBytes()) + bytes;
+    const timeoutMs = this.#pace.timeoutMs(this.#eventTimeout);
+    this.#eventTimeout = 'nextEvent';
+    return (await this.#deps.wait.poll(timeoutMs, async () => (await countBytes()) >= goal || null)) !== null;
+  }
+
   /** Resolves to what was done, or to null if the step was impossible. */
   async #take(step: Step): Promise<string | null> {
     const { kind } = step;
@@ -167,6 +187,10 @@ export class EpisodePlayer {
     switch (kind) {
       case 'write':
         return this.#write(step);
+      case 'flood':
+        return this.#flood(step);
+      case 'match-log':
+        return this.#matchLog(step);
       case 'fill-log':
         return this.#fillLog();
       case 'silence':
@@ -190,7 +214,37 @@ export class EpisodePlayer {
     if (countWrites() === 0 && wait?.for === 'progress') {
       await this.#demandWrite();
     }
-    return countWrites() === 0 ? 'clients try to write' : `clients make ${plural(countWrites(), 'write')}`;
+    return describeWrites(countWrites());
+  }
+
+  async #flood({ size }: Step): Promise<string> {
+    const { leader, present, hasMajority } = this.#roles;
+    const countWrites = this.#pace.writeCounter();
+    const goal = floodWrites.min + size * (floodWrites.max - floodWrites.min);
+    const timeoutMs = this.#pace.timeoutMs(hasMajority && present.some((node) => node === leader) ? 'fillLog' : 'request');
+    await this.#pace.atFullRate(() => this.#pace.until(() => countWrites() >= goal, timeoutMs));
+    return describeWrites(countWrites());
+  }
+
+  /** A snapshot then ends just inside or beyond the uncommitted entries of the focus. */
+  async #matchLog(step: Step): Promise<string> {
+    const { cluster, load } = this.#deps;
+    const [leader, focus] = await Promise.all([this.#roles.findLeader(), cluster.view.peek(this.#roles.focus)]);
+    if (leader?.lastIndex === undefined || focus?.lastIndex === undefined || focus.lastIndex <= leader.lastIndex) {
+      return this.#flood(step);
+    }
+
+    const countWrites = this.#pace.writeCounter();
+    const goal = leader.lastIndex + (0.7 + 0.4 * step.size) * (focus.lastIndex - leader.lastIndex);
+    const approach = async (): Promise<true | null> => {
+      const missing = goal - ((await cluster.view.peek(leader.node))?.lastIndex ?? goal);
+      // Reads may append entries too, so only half of the missing writes are allowed at a time.
+      load.restrict({ nodes: [leader.node], maxWrites: Math.max(0, Math.ceil(missing / 2)) });
+      return missing <= 0 || null;
+    };
+    await this.#pace.atFullRate(() => this.#deps.wait.poll(this.#pace.timeoutMs('fillLog'), approach));
+    load.restrict(null);
+    return describeWrites(countWrites());
   }
 
   async #fillLog(): Promise<string | null> {
@@ -205,7 +259,7 @@ export class EpisodePlayer {
         (leader.commitIndex ?? leader.snapshotIndex);
     const isFull = () => countWrites() >= maxWritesPerSnapshot || hasSnapshot();
     await this.#pace.atFullRate(() => this.#pace.until(isFull, this.#pace.timeoutMs('fillLog')));
-    return `clients make ${plural(countWrites(), 'write')}`;
+    return describeWrites(countWrites());
   }
 
   /**
@@ -240,4 +294,8 @@ export class EpisodePlayer {
     }
     return this.#pace.awaitWrite();
   }
+}
+
+function describeWrites(count: number): string {
+  return count === 0 ? 'clients try to write' : `clients make ${plural(count, 'write')}`;
 }

@@ -70,6 +70,7 @@ export class Roles {
       followers: others.slice(0, minority),
       'leader-side': [...leaders.filter((node) => node !== focus), ...others].slice(0, minority),
       one: nodes.filter((node) => node === choose(this.present, choice)),
+      absent: nodes.filter((node) => node !== focus && !this.present.includes(node)).slice(0, 1),
       all: this.present,
       workers: workersOf(this.#cluster.system),
     }[target];

@@ -11,8 +11,8 @@ import { recentFailovers } from '../paced/cluster-watch.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
-import type { Vocabulary } from './grammar.ts';
-import { idleLoadShare, type PlayerDeps } from './pace.ts';
+import type { Vocabulary } from './step-drawer.ts';
+import type { PlayerDeps } from './pace.ts';
 import { EpisodePlayer } from './player.ts';
 
 /** The election timeout that is assumed until a failover has been measured, and its lower bound. */
@@ -22,6 +22,9 @@ const minElectionMs = 300;
 const routineWrites = 4;
 const routineTimeoutMs = 2000;
 const maxRoutinePatterns = 30;
+const maxIdleLoadShare = 1 / 8;
+/** More requests a second would take CPU time from the other clusters on the machine. */
+const maxRealIdleRate = 10;
 
 interface EpisodeSettings {
   /** How many episodes to draw, or the episodes themselves. */
@@ -31,6 +34,8 @@ interface EpisodeSettings {
   readonly draw: (random: Random, vocabulary: Vocabulary, nth: number) => Episode;
   readonly random: Random;
   readonly timeLimitMs: number;
+  /** The run's full rate, in operations per second. */
+  readonly rate: number;
   /** The longest election timeout, if the system states it. */
   readonly electionMs: number | undefined;
 }
@@ -47,6 +52,7 @@ export class EpisodeScheduler implements RunningNemesis {
       ...ports,
       writes: present(ports.writes, 'episodes require a write monitor'),
       load: present(ports.load, 'episodes require control of the load'),
+      idleLoadShare: Math.min(maxIdleLoadShare, ports.cluster.backend === 'sim' ? 1 : maxRealIdleRate / settings.rate),
       wait: new Waits(ports.cluster, ports.cluster.clock.nowNs() + settings.timeLimitMs * 1e6),
       onFailover: (durationMs) => this.#failoversMs.push(durationMs),
     };
@@ -55,7 +61,7 @@ export class EpisodeScheduler implements RunningNemesis {
   async run(): Promise<void> {
     const { load, record, wait } = this.#deps;
     const deps = { ...this.#deps, routine: await this.#learnRoutine() };
-    load.throttle(idleLoadShare);
+    load.throttle(deps.idleLoadShare);
     for (let number = 1; !wait.isStopped && wait.remainingMs() > 0; number++) {
       const episode = this.#episodeAt(number);
       if (episode === undefined) {
@@ -84,7 +90,7 @@ export class EpisodeScheduler implements RunningNemesis {
     const events = { seesProtocol: seesProtocol(cluster), hasBreakpoints: cluster.breakpoints !== null };
     return number > episodes
       ? undefined
-      : draw(random.fork(`episode ${number}`), { kinds, electionMs, ...events }, number);
+      : draw(random.fork(`episode ${number}`), { kinds, electionMs, isRealTime: cluster.backend !== 'sim', ...events }, number);
   }
 
   /** A split vote makes a failover take several timeouts, so this is the lower median. */

@@ -69,6 +69,7 @@ export const faultStepTable: Readonly<Record<FaultStepKind, FaultStep>> = {
   },
 
   'slow-links': onNodes('network', 'slow', { fault: 'delay' }, delayOf),
+  'limit-bandwidth': onNodes('network', 'slow', { fault: 'bandwidth' }, bandwidthOf),
   'slow-disk': onNodes('disk', 'slow', { fault: 'slow' }, delayOf),
   'reset-connections': onNodes('network', 'slow', { fault: 'drop-responses' }, () => ({ percent: 100 })),
   // A proxy in front of a stopped server resets each handshake.
@@ -159,6 +160,11 @@ function counterpartOf({ cluster, step, nodes: [node], leader }: StepContext): s
 /** Delays range from a hundredth to a quarter of an election timeout. They rarely cause one. */
 function delayOf({ step: { size }, electionMs }: StepContext): FaultTarget {
   return { delayMs: Math.ceil(electionMs * (0.01 + 0.25 * size * size)) };
+}
+
+/** A link carries 4 to 32 kB in an election timeout, so even a small snapshot takes a while. */
+function bandwidthOf({ step: { size }, electionMs }: StepContext): FaultTarget {
+  return { kilobytes: Math.ceil((4000 + 28_000 * size * size) / electionMs) };
 }
 
 function changeOfMembers(shape: 'remove' | 'demote', votersOf: (context: StepContext) => readonly string[]): FaultStep {

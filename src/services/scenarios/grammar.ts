@@ -12,7 +12,7 @@
 import type { Random } from '../../base/random.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Episode, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
-import { StepDrawer, type Vocabulary } from '../../nemesis/episodes/grammar.ts';
+import { StepDrawer, type Vocabulary } from '../../nemesis/episodes/step-drawer.ts';
 import type { Dependency } from '../../system/definition.ts';
 import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
 

@@ -1,9 +1,10 @@
+import type { Vocabulary } from '../../../src/nemesis/episodes/step-drawer.ts';
 import fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type Episode, episodeSchema } from '../../../src/history/episode.ts';
-import { drawEpisode, type Vocabulary } from '../../../src/nemesis/episodes/grammar.ts';
+import { drawEpisode } from '../../../src/nemesis/episodes/grammar.ts';
 import { isAbsence, isFaultStep, stepsByKind } from '../../../src/nemesis/episodes/steps.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
 
@@ -13,6 +14,7 @@ const vocabularies = fc.record({
   kinds: fc.subarray([...stepsByKind.replicated]).filter((kinds) => kinds.some(isAbsence)),
   electionMs: fc.integer({ min: 1, max: 60_000 }),
   seesProtocol: fc.boolean(),
+  isRealTime: fc.boolean(),
   hasBreakpoints: fc.boolean(),
 });
 
