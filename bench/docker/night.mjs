@@ -1,10 +1,11 @@
 // Measures how much a command tries in Docker, and who uses the CPU. It needs an idle Linux machine
-// with a local engine. Elections and snapshots are counted in the nodes' traces.
+// with a local engine. Elections and snapshots are counted in the logs of hashicorp/raft.
 //
 //   node bench/docker/night.mjs CHECKOUT FOLDER [ARGUMENTS...]
 //
 // CHECKOUT is a built clone, which may be at an older commit. FOLDER is a new folder for the runs.
 // By default, the command is a nightly run of ten minutes on hashicorp/raft.
+import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -20,8 +21,8 @@ const sum = (numbers) => numbers.reduce((total, each) => total + Number(each), 0
 
 /** The files with a container's CPU time, and their units per second, for each cgroup layout. */
 const usageFiles = (id) => [
-  [`/sys/fs/cgroup/cpuacct/docker/${id}/cpuacct.usage`, 1e9],
-  [`/sys/fs/cgroup/docker/${id}/cpu.stat`, 1e6],
+  [`/sys/fs/cgroup/cpuacct/${id}/cpuacct.usage`, 1e9],
+  [`/sys/fs/cgroup/${id}/cpu.stat`, 1e6],
   [`/sys/fs/cgroup/system.slice/docker-${id}.scope/cpu.stat`, 1e6],
 ];
 
@@ -60,6 +61,7 @@ async function measureCpu() {
       await sleep(400);
     }
   }
+  assert(cpuS.nodes > 0, "the containers' cgroups were not found: add their path to `usageFiles`");
   const times = readFileSync('/proc/self/stat', 'utf8').split(' ').slice(13, 17);
   const controller = sum(times.slice(2)) / ticksPerSecond;
   const engineAndKernel = machineCpuS() - beforeS - sum(times) / ticksPerSecond - cpuS.agents - cpuS.nodes;
@@ -68,19 +70,18 @@ async function measureCpu() {
 
 function countRun(runFolder) {
   const { valid, faults = [] } = JSON.parse(readFileSync(join(runFolder, 'results.json'), 'utf8'));
-  const { nodes, traceOf } = loadRun(runFolder);
-  const trace = nodes.flatMap(traceOf);
+  const { nodes, logOf } = loadRun(runFolder);
+  const countInLogs = (text) => nodes.map(logOf).join('').split(text).length - 1;
   const effective = faults.filter((fault) => fault.effective);
   const requests = effective.filter(({ nemesis }) => ['action', 'transfer', 'membership'].includes(nemesis));
-  const wins = trace.filter(({ event, role }) => event === 'role' && role === 'leader');
   return {
     runs: 1,
     invalid: valid === false,
     unknown: typeof valid !== 'boolean',
     effectiveFaults: effective.length,
     withoutOperatorRequests: effective.length - requests.length,
-    elections: new Set(wins.map(({ term }) => term)).size,
-    installedSnapshots: trace.filter(({ event, installed }) => event === 'snapshot' && installed).length,
+    elections: countInLogs('entering leader state'),
+    installedSnapshots: countInLogs('Installed remote snapshot'),
   };
 }
 

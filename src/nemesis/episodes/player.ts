@@ -20,7 +20,7 @@ import { isAbsence, isFaultStep } from './steps.ts';
 const maxWritesPerStep = 8;
 const maxRequestsPerStep = 20;
 /** A flood should outrun the entries that a system keeps behind its snapshot. */
-const floodWrites = { min: 80, max: 240 };
+const floodWrites = { min: 80, max: 200 };
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
