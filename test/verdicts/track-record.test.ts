@@ -14,11 +14,13 @@ function match(changedFiles: Record<string, unknown>) {
   const startedAt = '2027-01-01T00:00:00Z';
   const run = { valid: false, folder: 'run', seed: 1, command: 'raft-chaos run --seed 1' };
   const outcome = summarizeBatch(run, storedManifest.tests[0]!, '.');
+  // As in a swarm, a second run that failed alike was not stored.
+  const runs = outcome.runs.flatMap((stored) => [stored, { ...stored, folder: null }]);
   const files = {
     'ledger.json': { nights: [{ id: 'a' }] },
     'a/manifest.json': manifest,
     'a/nightly.json': { startedAt, endedAt: startedAt, tests: [] },
-    'a/batches.jsonl': { ...outcome, test: 'a', index: 0, startedAt: '2027-01-01T00:05:00Z', seconds: 61 },
+    'a/batches.jsonl': { ...outcome, runs, test: 'a', index: 0, startedAt: '2027-01-01T00:05:00Z', seconds: 61 },
     'a/run/results.json': { anomalies: [{ kind: 'not-converged', sentence: 'n1 is behind.', nodes: ['n1'] }] },
     'a/run/nodes/n1/stderr.log': '',
     ...changedFiles,

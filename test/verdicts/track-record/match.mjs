@@ -11,7 +11,9 @@ export function matchNightly(nightlyDir, { version, rows }) {
   const minutesUntil = (time) => (Date.parse(time) - Date.parse(startedAt)) / 60_000;
   const invalidRuns = batches.flatMap((batch) => {
     const minute = Math.ceil(minutesUntil(batch.startedAt) + batch.seconds / 60);
-    return batch.runs.filter((run) => run.valid === false).map((run) => ({ ...run, ...batch.variant, minute }));
+    // Every invalid run in Docker has a folder. A swarm stores only a few runs of each signature.
+    const stored = batch.runs.filter((run) => run.valid === false && run.folder !== null);
+    return stored.map((run) => ({ ...run, ...batch.variant, minute }));
   });
 
   const finds = {};
