@@ -122,7 +122,7 @@ async function executeInProcess<Task, Event>(
  * Whether an API call can be sent to another process. It cannot if it contains functions, as an
  * inline system definition does.
  */
-function isCloneable(task: unknown): boolean {
+export function isCloneable(task: unknown): boolean {
   try {
     structuredClone(task);
     return true;

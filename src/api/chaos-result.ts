@@ -1,6 +1,6 @@
 // Condenses the result of a single run, a series or a swarm into the one shape that `runChaos`
-// returns, so that a test need not know which of them it got. A *series* is several runs, one after
-// another. A result's `status` is the exit status that the CLI would have, which is that of the
+// returns, so that a test need not know which of them it got. A *series* is several runs in
+// containers. A result's `status` is the exit status that the CLI would have, which is that of the
 // worst run.
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';

@@ -21,6 +21,13 @@ export const runsDirOption = {
   runsDir: { name: 'runsDir', type: stringType('directory'), description: 'where runs are stored', default: 'runs' },
 } as const satisfies OptionTable;
 
+export const parallelOption = {
+  name: 'parallel',
+  type: integerType(1, 1000),
+  description: 'the number of clusters that run at the same time',
+  defaultDescription: 'as many as the measured CPU and memory allow',
+} as const;
+
 /** The options for a series of runs with consecutive seeds. */
 export const seriesOptions = {
   seeds: {
@@ -30,6 +37,7 @@ export const seriesOptions = {
       'the number of runs; each run takes the next seed and the next scenario, and in the simulator its seed also randomizes the options that you omit',
     default: 1,
   },
+  parallel: { ...parallelOption, backend: 'docker' },
   shrinkMs: {
     name: 'shrink',
     type: durationType(0),

@@ -1,7 +1,8 @@
 // `raft-chaos run` and `runChaos`. One seed gives a single run. In Docker, several seeds give a
-// *series*, whose runs execute in turn and are all stored. In the simulator, they give a swarm
+// *series*, whose runs are all stored (series.ts). In the simulator, they give a swarm
 // (swarm.ts).
 
+import { url as debuggerUrl } from 'node:inspector';
 import { type ChaosError, UsageError } from '../base/errors.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
 import { formatList } from '../checker/verdict.ts';
@@ -20,14 +21,18 @@ import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import { withPool } from '../search/pool.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
+import { existingNodesOf } from '../system/image.ts';
+import { isCloneable } from './call.ts';
+import { poolSizeOf } from './cluster-pool.ts';
 import { type ChaosOptions, runCommandOptions, seriesOptions } from './options.ts';
 import { type Context, loggerOf } from './progress.ts';
 import { type ReportedRunRequest, runAndReport } from './reported-run.ts';
 import type { RunResult } from './run-result.ts';
+import { runInSubprocess, runSeries, type SeedCall } from './series.ts';
 import { mergeStatuses } from './status.ts';
 import { runSwarm, type SwarmResult } from './swarm.ts';
 
-/** The results of runs that were executed one after another. */
+/** The results of runs in containers, in the order of their seeds. */
 export interface SeriesResult {
   readonly kind: 'series';
   /** The exit status for all runs together. */
@@ -72,28 +77,72 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
     loggerOf(context, 'warning')('an even number of nodes tolerates no more failures than one node fewer');
   }
 
+  const keepGoing = caller.runsAllSeeds ?? values.keepGoing === true;
   if (isSwarm(request.backend, count)) {
-    const keepGoing = caller.runsAllSeeds ?? values.keepGoing === true;
     const swarm = { request, ...seeds, keepGoing, shrinkMs, runsDirectory, configured: caller.configured };
     return withPool(request, (pool) => runSwarm({ ...swarm, pool }, context));
   }
 
   refuseShrinking(values, seeds, context);
-  // The features for fault injection that this machine turns out to lack. The runs of a series
-  // share the list, so that each missing feature costs only one failed start.
-  const missing: MissingFeature[] = [];
-  const runSeed = async (seed: number): Promise<RunResult> => {
-    const spec = resolveSpec(request, seed, missing);
-    // Announce the scenario only for a single run. In a series, the message would appear before the
-    // verdict of the previous run, and each verdict names its scenario anyway.
-    if (count === 1 && period > 1 && spec.scenario !== undefined) {
-      loggerOf(context)(`scenario ${describeScenario(spec.scenario)}. --seeds ${period} runs all scenarios`);
+  const settings = { runsDirectory, keepCluster, ...caller };
+  if (count === 1) {
+    const { scenario } = resolveSpec(request, seeds.firstSeed);
+    if (period > 1 && scenario !== undefined) {
+      loggerOf(context)(`scenario ${describeScenario(scenario)}. --seeds ${period} runs all scenarios`);
     }
-    const replan = (error: ChaosError) => planWithout(error, { request, seed, missing }, context);
-    const run = { options: spec, replan, ...definitionsOf(request), runsDirectory, keepCluster, ...caller };
-    return (await runAndReport(run, context)).result;
-  };
-  return count === 1 ? runSeed(seeds.firstSeed) : runSeries(runSeed, seeds, context);
+    return runSeed({ request, seed: seeds.firstSeed, missing: [] }, settings, context);
+  }
+
+  const missing: MissingFeature[] = [];
+  const call = { name: 'seed', options, configured: caller.configured, missing } as const;
+  const poolSize = poolSizeOf({
+    parallel: values.parallel,
+    hasExistingNodes: existingNodesOf(request.system.definition) !== null,
+    isOnKubernetes: values.kubernetes !== undefined,
+    obstacle: keepCluster ? '--keep' : whatNeedsThisProcess(call),
+  });
+  const run = (seed: number, own: Context): Promise<RunResult> =>
+    poolSize === 1 ? runSeed({ request, seed, missing }, settings, own) : runInSubprocess({ ...call, seed }, own);
+  const runs = await runSeries({ ...seeds, poolSize, keepGoing, run }, context);
+  return { kind: 'series', status: mergeStatuses(runs.map(({ status }) => status)), runs };
+}
+
+function whatNeedsThisProcess(call: object): string | undefined {
+  if (debuggerUrl() !== undefined) {
+    return 'a debugger';
+  }
+  return isCloneable(call) ? undefined : 'inline definitions';
+}
+
+/** Executes one run of a series that another process has validated. */
+export async function executeSeed(
+  { options, configured, seed, missing }: SeedCall,
+  context: Context,
+): Promise<RunResult> {
+  const values = parseOptions(runCommandOptions, options);
+  const { runsDir: runsDirectory } = withDefaults(seriesOptions, values);
+  const request = { ...(await loadRequest(values)), backend: 'docker', isSeries: true } as const;
+  return runSeed({ request, seed, missing }, { runsDirectory, configured }, context);
+}
+
+interface SeedPlan {
+  readonly request: RunRequest;
+  readonly seed: number;
+  /**
+   * The features for fault injection that this machine turns out to lack. The runs of a series
+   * share the list, so that later ones need no failed start.
+   */
+  readonly missing: MissingFeature[];
+}
+
+async function runSeed(
+  plan: SeedPlan,
+  settings: Caller & Pick<ReportedRunRequest, 'runsDirectory' | 'keepCluster'>,
+  context: Context,
+): Promise<RunResult> {
+  const options = resolveSpec(plan.request, plan.seed, plan.missing);
+  const replan = (error: ChaosError) => planWithout(error, plan, context);
+  return (await runAndReport({ options, replan, ...definitionsOf(plan.request), ...settings }, context)).result;
 }
 
 /**
@@ -101,11 +150,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
  * If the user did not ask for those faults, adds the feature to `missing` and returns a spec
  * without them. Otherwise returns null, and the caller reports the error.
  */
-function planWithout(
-  error: ChaosError,
-  { request, seed, missing }: { request: RunRequest; seed: number; missing: MissingFeature[] },
-  context: Context,
-): RunSpec | null {
+function planWithout(error: ChaosError, { request, seed, missing }: SeedPlan, context: Context): RunSpec | null {
   const found = missingFeatureOf(error);
   if (found === null || missing.some(({ feature }) => feature === found.feature) || context.interrupt.requested) {
     return null;
@@ -168,24 +213,6 @@ function refuseShrinking({ shrinkMs = 0, backend }: RunValues, seeds: SeedRange,
     throw new UsageError('bad-option', message, { remedy });
   }
   loggerOf(context, 'warning')(message);
-}
-
-async function runSeries(
-  runSeed: (seed: number) => Promise<RunResult>,
-  { firstSeed, count }: SeedRange,
-  context: Context,
-): Promise<SeriesResult> {
-  const runs: RunResult[] = [];
-  do {
-    const result = await runSeed((firstSeed + runs.length) % 2 ** 32);
-    runs.push(result);
-    // A detached run has left its nodes running (`--keep`) for the user to inspect, so stop here.
-    if (result.kind === 'checked' && result.detached !== undefined) {
-      break;
-    }
-    loggerOf(context)(`${runs.length} of ${count} runs done`);
-  } while (runs.length < count && !context.interrupt.requested);
-  return { kind: 'series', status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
 
 /**

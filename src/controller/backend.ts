@@ -1,6 +1,7 @@
 // Chooses and creates the cluster that a run uses. Each backend is imported only when it is needed,
 // so that a simulation does not pay for loading Docker's libraries.
 
+import { release, totalmem } from 'node:os';
 import { asChaosError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { clock } from '../nemesis/faults/clock.ts';
@@ -19,6 +20,22 @@ export async function findEngineProblem(): Promise<string | null> {
     return null;
   } catch (error) {
     return asChaosError(error, 'Docker').message;
+  }
+}
+
+/**
+ * Limits the clusters on an engine that this process cannot measure, because it is remote or in a
+ * virtual machine. Each then gets two cores and 4 GB. An engine on this machine needs no limit.
+ */
+export async function engineCapacity(): Promise<number> {
+  try {
+    const { connectEngine } = await import('../cluster/docker/engine.ts');
+    const { address, kernel, cores, memoryBytes } = await connectEngine();
+    const isHere = !/^(tcp|ssh|https?):/.test(address) && kernel === release() && memoryBytes === totalmem();
+    return isHere ? Number.POSITIVE_INFINITY : Math.max(1, Math.round(Math.min(cores / 2, memoryBytes / 2 ** 32)));
+  } catch {
+    // The runs report what is wrong with the engine.
+    return 1;
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import type { ApiEvent } from '../api/progress.ts';
 import { type ErrorJson, errorToJson } from '../api/status.ts';
 import type { ApiCall } from '../api/worker.ts';
 import { asChaosError } from '../base/errors.ts';
@@ -15,6 +16,7 @@ interface BatchProcess {
   readonly interrupt: Interrupt;
   /** The time after which the runs are interrupted. */
   readonly timeoutMs?: number;
+  readonly emit?: (event: ApiEvent) => void;
 }
 
 /**
@@ -28,7 +30,7 @@ export function executeBatch(options: BatchOptions, settings: BatchProcess): Pro
 /** Executes a call in another process. Never rejects. */
 export async function callInSubprocess<Result>(
   call: ApiCall,
-  { interrupt: outer, timeoutMs }: BatchProcess,
+  { interrupt: outer, timeoutMs, emit = () => undefined }: BatchProcess,
 ): Promise<Result | { readonly error: ErrorJson }> {
   // The subprocess has its own process group, so that Ctrl-C reaches only this process, which then
   // forwards it.
@@ -40,9 +42,9 @@ export async function callInSubprocess<Result>(
   const unsubscribe = [outer.onRequest(() => interrupt.request()), outer.onForce(() => interrupt.force())];
 
   try {
-    return await subprocess.call<Result>(pathToFileURL(join(builtFolder, 'api/worker.js')), call, {
+    return await subprocess.call<Result, ApiEvent>(pathToFileURL(join(builtFolder, 'api/worker.js')), call, {
       interrupt,
-      emit: () => undefined,
+      emit,
     });
   } catch (thrown) {
     return { error: errorToJson(asChaosError(thrown, 'the runs')) };

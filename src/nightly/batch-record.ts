@@ -44,8 +44,6 @@ export interface BatchRecord {
   readonly recoveryMs: readonly number[];
   /** For each kind of fault, how many operations ran during it, and how many succeeded. */
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
-  /** Whether machine overload affected any run. */
-  readonly wasOverloaded: boolean;
   /**
    * Whether the batch was interrupted. If so, its runs are repeated when the nightly run is
    * resumed.
@@ -104,7 +102,6 @@ const emptyOutcome: Outcome = {
   inconclusive: [],
   recoveryMs: [],
   duringFaults: {},
-  wasOverloaded: false,
   wasInterrupted: false,
 };
 
@@ -125,7 +122,6 @@ function summarizeRun(
   nightlyFolder: string,
 ): Outcome {
   const { valid = 'unknown', stats, checkers = {}, scenario, faults = [], hardCases } = result;
-  const wasOverloaded = isOverloaded(result);
   const { seed = 0, command = '', summary = '', signatures = [], folder } = result;
   const facts = { valid, workload: workload ?? '' };
   const situations = situationsOf({ ...facts, scenario, faults, hardCases, rareStates: [] });
@@ -151,7 +147,7 @@ function summarizeRun(
   const warnings = caveats.length > 0 ? caveats : undefined;
   if (valid === 'unknown') {
     const runs = [run].filter(isListed);
-    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], warnings, wasOverloaded };
+    return { ...emptyOutcome, runs, inconclusive: [inconclusiveReasonOf(result)], warnings };
   }
 
   const recoveryMs = recoveredAfterMs(checkers);
@@ -165,7 +161,6 @@ function summarizeRun(
     warnings,
     recoveryMs: recoveryMs === null ? [] : [recoveryMs],
     duringFaults: stats?.duringFaults ?? {},
-    wasOverloaded,
   };
 }
 
@@ -234,11 +229,11 @@ function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] 
   if (faults.length > 0 && !faults.some(({ effective }) => effective) && hasPassedChecks({ checkers })) {
     return { code: noEffectCode, sentence: summary, remedy: null, runs: 1 };
   }
-  if (!isOverloaded(result)) {
+  if (!stats?.machineTooBusyNs) {
     return { code: 'no-verdict', sentence: summary, remedy: null, runs: 1 };
   }
   // Round up to whole seconds. The exact value is in the run's report.
-  const seconds = Math.ceil((stats?.machineTooBusyNs ?? 0) / 1e9);
+  const seconds = Math.ceil(stats.machineTooBusyNs / 1e9);
   return {
     code: 'busy-machine',
     sentence: `The machine was overloaded for ${seconds} s during a run.`,
@@ -250,10 +245,6 @@ function inconclusiveReasonOf(result: RunJson): Outcome['inconclusive'][number] 
 /** Whether an inconclusive run gets its own entry in `BatchRecord.runs`. */
 function isListed({ folder, signatures }: Pick<RunSummary, 'folder' | 'signatures'>): boolean {
   return folder !== null || signatures.length > 0;
-}
-
-function isOverloaded({ stats }: RunJson): boolean {
-  return (stats?.machineTooBusyNs ?? 0) > 0;
 }
 
 /** Replaces the paths of a run's folder and of its shrunk runs. */

@@ -2,7 +2,7 @@
 // spread the runs over a Kubernetes Job.
 
 import * as v from 'valibot';
-import { runCommandOptions } from '../api/options.ts';
+import { parallelOption, runCommandOptions } from '../api/options.ts';
 import {
   booleanType,
   durationType,
@@ -92,12 +92,7 @@ export const nightlyOnlyOptions = {
     description: 'the number of runs of each test',
     defaultDescription: 'as many as the budget allows',
   },
-  parallel: {
-    name: 'parallel',
-    type: integerType(1, 1000),
-    description: 'the number of clusters that run at the same time',
-    defaultDescription: 'adapts to the load on the machine',
-  },
+  parallel: parallelOption,
   shard: {
     name: 'shard',
     type: shardType,

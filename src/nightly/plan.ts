@@ -19,6 +19,7 @@ import { expectedLoadMs } from '../controller/spec/run-spec.ts';
 import { formatNemeses } from '../nemesis/spec.ts';
 import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/backends.ts';
+import { existingNodesOf } from '../system/image.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
 import { plannedSituations, swarmSituations } from './coverage.ts';
 import { findFirstSeed } from './first-seed.ts';
@@ -167,6 +168,7 @@ export async function createTestCase(
     options: { ...options, backend },
     timeLimitMs: expectedLoadMs(example) + (example.quietTimeMs ?? 0),
     recentRuns: countRecentRuns(pastRuns, name),
+    hasExistingNodes: backend === 'docker' && existingNodesOf(request.system.definition) !== null,
   };
   if (seed !== undefined) {
     return test;

@@ -10,6 +10,7 @@
 // after a crash, or be split into shards that run on several machines and are merged.
 
 import { isDeepStrictEqual } from 'node:util';
+import { poolSizeOf } from '../api/cluster-pool.ts';
 import { loggerOf } from '../api/progress.ts';
 import { requireNamedCode } from '../api/stored-code.ts';
 import { requireConfirmedValues } from '../api/stored-values.ts';
@@ -39,7 +40,7 @@ import { checkWritable } from './ledger.ts';
 import { createManifest } from './manifest.ts';
 import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 import type { NightlyContext } from './progress.ts';
-import { BatchScheduler } from './scheduler.ts';
+import { BatchScheduler, type TestCase } from './scheduler.ts';
 import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
 
 /**
@@ -69,6 +70,7 @@ export async function runNightly(
     revealOptions(withheldOptionsOf(unfinished.manifest.tests));
   }
   const manifest = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
+  const poolSize = poolSizeFor(manifest.tests, values.parallel);
   checkWritable(nightlyDir);
   const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
 
@@ -91,7 +93,7 @@ export async function runNightly(
     };
     checkpoint(nightly.batches);
 
-    const batches = await executeBatches(nightly, values.parallel ?? null, context, checkpoint);
+    const batches = await executeBatches(nightly, poolSize, context, checkpoint);
     const wasInterrupted = context.interrupt.requested;
     const result = finalizeNightly({ ...nightly, batches }, { wasInterrupted }, values);
     if (!wasInterrupted) {
@@ -101,6 +103,14 @@ export async function runNightly(
   } finally {
     unlock();
   }
+}
+
+function poolSizeFor(tests: readonly TestCase[], parallel: number | undefined): number | null {
+  return poolSizeOf({
+    parallel,
+    hasExistingNodes: tests.some(({ hasExistingNodes }) => hasExistingNodes),
+    isOnKubernetes: tests.some(({ options }) => options.kubernetes !== undefined),
+  });
 }
 
 /** Throws a UsageError if a stored test has a module or free text that the user's options lack. */
@@ -183,8 +193,9 @@ export async function executeBatches(
     folder: nightly.folder,
     deadlineMs,
     parallel,
+    hasSimulations: tests.some(({ backend }) => backend === 'sim'),
     interrupt,
-    execute: (options, timeoutMs) => executeBatch(options, { interrupt, timeoutMs }),
+    execute: (options, timeoutMs, emit) => executeBatch(options, { interrupt, timeoutMs, emit }),
     investigate: (batch) => {
       // Store a failure before shrinking it, in case this process is killed in the meantime.
       if (batch.invalid > 0) {

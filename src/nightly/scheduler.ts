@@ -32,6 +32,8 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'variants' | 'rec
   readonly firstSeed?: number | undefined;
   /** The workloads, faults and other coverage targets that the test's runs should reach. */
   readonly planned?: readonly Situation[];
+  /** Whether its nodes are Compose services or pods, which only one run can use at a time. */
+  readonly hasExistingNodes?: boolean;
   /** How often the test was run in recent nights. */
   readonly recentRuns?: number;
   /** Set if the test is a retest, whose only run repeats this seed of a known failure. */
@@ -87,7 +89,7 @@ export const firstSimBatchSize = 20;
 /** The time in which a batch of simulations can start its processes and finish some runs. */
 const minSimBatchMs = 5000;
 /** The time that a cluster is expected to need for starting and stopping. */
-const clusterOverheadMs = 15_000;
+export const clusterOverheadMs = 15_000;
 /** All regression tests together may use this share of the budget. */
 const regressionShare = 0.1;
 /**
@@ -99,7 +101,27 @@ const firstRegressionShare = 1 / 3;
  * A test is abandoned after this many consecutive runs that had no verdict, for example because the
  * machine was overloaded.
  */
-export const maxInconclusiveStreak = 3;
+const maxInconclusiveStreak = 3;
+
+/**
+ * Whether to give up on a test, given its batches in the order in which they ended. Batches that
+ * overlap count once, because one stall hits them all. A run whose faults had no effect has worked,
+ * because the next scenario has other faults.
+ */
+export function isAbandoned(batches: readonly BatchRecord[]): boolean {
+  const lastWorking = batches.findLastIndex(
+    ({ valid, invalid, inconclusive }) => valid + invalid > 0 || inconclusive.some(({ code }) => code === noEffectCode),
+  );
+  let streak = 0;
+  let endMs = 0;
+  for (const { startedAt, seconds } of batches.slice(lastWorking + 1)) {
+    if (Date.parse(startedAt) >= endMs) {
+      streak++;
+      endMs = Date.parse(startedAt) + Math.round(seconds * 1000);
+    }
+  }
+  return streak >= maxInconclusiveStreak;
+}
 
 /** Returns the time that a batch needs. Simulations may take longer, but can stop at any time. */
 export function estimateDurationMs({ test, variant }: Pick<Batch, 'test' | 'variant'>): number {
@@ -112,7 +134,7 @@ interface TestProgress {
   readonly firstIndex: number;
   /** The duration of each started batch, by index. It is an estimate until the batch ends. */
   readonly durationsMs: Map<number, number>;
-  inconclusiveStreak: number;
+  readonly records: BatchRecord[];
 }
 
 /** Hands out one shard's batches. */
@@ -141,7 +163,7 @@ export class BatchScheduler {
       // Assign each test's first batch to the shards in turn. Otherwise shard 1 would get all tests
       // that have only one batch.
       const firstIndex = (shard.number - 1 - (position % shard.count) + shard.count) % shard.count;
-      return { test, firstIndex, durationsMs: new Map(), inconclusiveStreak: 0 };
+      return { test, firstIndex, durationsMs: new Map(), records: [] };
     });
     const shuffled = seededRandom(seed).fork('order of tests').shuffle(progress);
     this.#tests = shuffled.toSorted(
@@ -167,7 +189,7 @@ export class BatchScheduler {
     );
     const allowedMs = isFirstRegressionTest ? firstRegressionShare * this.#budgetMs : regressionMsLeft;
     const [batch] = this.#tests
-      .filter(({ test, inconclusiveStreak }) => test.backend === backend && inconclusiveStreak < maxInconclusiveStreak)
+      .filter(({ test, records }) => test.backend === backend && !isAbandoned(records))
       .filter(({ test }) => !test.isRegressionTest || estimateDurationMs({ test }) <= allowedMs)
       .filter(({ test }) => test.furtherSeeds === undefined || !this.#unfixed.has(test.failure))
       .flatMap((progress) => this.#waitingBatches(progress).find(fits) ?? [])
@@ -180,7 +202,8 @@ export class BatchScheduler {
   }
 
   /** Records the results of a batch that has ended, possibly before the nightly run was resumed. */
-  recordResult({ test, index, seconds, valid, invalid, inconclusive, runs }: BatchRecord): void {
+  recordResult(record: BatchRecord): void {
+    const { test, index, seconds, runs } = record;
     const progress = this.#progressOf(test);
     progress.durationsMs.set(index, seconds * 1000);
     // `subsumed` lists the other failures that a failure has probably caused. They count too.
@@ -188,10 +211,7 @@ export class BatchScheduler {
     if (signatures.some(({ id }) => progress.test.failure?.endsWith(`: ${id}`))) {
       this.#unfixed.add(progress.test.failure);
     }
-    // A run whose faults had no effect does not count towards abandoning the test, because the next
-    // scenario has other faults.
-    const hasWorked = valid + invalid > 0 || inconclusive.some(({ code }) => code === noEffectCode);
-    progress.inconclusiveStreak = hasWorked ? 0 : progress.inconclusiveStreak + 1;
+    progress.records.push(record);
   }
 
   #progressOf(name: string): TestProgress {

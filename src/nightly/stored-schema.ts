@@ -101,6 +101,7 @@ const test = v.object({
   timeLimitMs: duration,
   seed: v.exactOptional(count),
   planned: v.exactOptional(v.array(situation)),
+  hasExistingNodes: v.exactOptional(v.boolean()),
   isRegressionTest: v.exactOptional(v.boolean()),
   failure: v.exactOptional(string),
   configured: v.exactOptional(strings),
@@ -164,7 +165,6 @@ const batch = v.object({
   passed: v.exactOptional(v.array(v.object({ workload: string, faults: strings, runs: count }))),
   recoveryMs: v.array(v.number()),
   duringFaults: v.record(string, v.object({ ok: count, all: count })),
-  wasOverloaded: v.boolean(),
   wasInterrupted: v.boolean(),
 } satisfies Fields<BatchRecord>);
 

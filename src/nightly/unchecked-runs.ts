@@ -7,7 +7,7 @@ import { runOptions } from '../controller/spec/run-options.ts';
 import { type BatchRecord, failedStartCode, noEffectCode } from './batch-record.ts';
 import { systemOf } from './failures.ts';
 import type { Ledger } from './ledger.ts';
-import { maxInconclusiveStreak, type TestCase } from './scheduler.ts';
+import { isAbandoned, type TestCase } from './scheduler.ts';
 
 /**
  * A run is inconclusive if its faults had no effect. This function removes such runs from each
@@ -40,11 +40,8 @@ export function excuseRuns(
  */
 export function describeAbandoned({ name }: TestCase, allBatches: readonly BatchRecord[]): readonly string[] {
   const batches = allBatches.filter(({ test, wasInterrupted }) => test === name && !wasInterrupted);
-  // The scheduler gives up after this many inconclusive batches in a row.
-  const last = batches.slice(-maxInconclusiveStreak);
-  const hasStopped = last.every((batch) => !isChecked(batch) && countWithoutEffect(batch) === 0);
-  const reason = last.at(-1)?.inconclusive[0];
-  return reason && hasStopped && batches.some(isChecked) ? [`A test was abandoned: ${reason.sentence}`] : [];
+  const reason = batches.at(-1)?.inconclusive[0];
+  return reason && isAbandoned(batches) && batches.some(isChecked) ? [`A test was abandoned: ${reason.sentence}`] : [];
 }
 
 /**

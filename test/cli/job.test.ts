@@ -90,7 +90,7 @@ describe("a shard's log", () => {
     const { input } = await dryRun('run --seeds 400');
     const manifest = { ...input, ...describeStart(), seed: 1, shard: { number, count: 2 }, isFinished: true as const };
     const outcome = { valid: 200, invalid: 0, runs: [], inconclusive: [], recoveryMs: [], duringFaults: {} };
-    const timing = { startedAt: manifest.startedAt, seconds: 1, wasOverloaded: false, wasInterrupted: false };
+    const timing = { startedAt: manifest.startedAt, seconds: 1, wasInterrupted: false };
     return { folder, manifest, batches: [{ test, index: number - 1, ...outcome, ...timing, ...change }] };
   }
 

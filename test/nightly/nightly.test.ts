@@ -29,7 +29,6 @@ function recordOf({ test: { name }, index, runs }: Batch): BatchRecord {
     inconclusive: [],
     recoveryMs: [],
     duringFaults: {},
-    wasOverloaded: false,
     wasInterrupted: false,
   };
 }
@@ -98,14 +97,15 @@ describe('the batch scheduler', () => {
     expect(allBatches(new BatchScheduler(fixed, 7, 1, singleShard, 200_000))).toEqual(['fixed-0 0: 1 from 5']);
   });
 
-  it('abandons tests that cannot run', () => {
+  it.each([1, 6])('abandons a test after three rounds of %i runs without a verdict', (parallel) => {
     const broken = new BatchScheduler([test('a')], 7, 100, singleShard);
     const batches: Batch[] = [];
     for (let batch = broken.next('docker', () => true); batch !== null; batch = broken.next('docker', () => true)) {
+      const startedAt = new Date(40_000 * Math.floor(batches.length / parallel)).toISOString();
       batches.push(batch);
-      broken.recordResult({ ...recordOf(batch), valid: 0 });
+      broken.recordResult({ ...recordOf(batch), startedAt, valid: 0 });
     }
-    expect(batches).toHaveLength(3);
+    expect(batches).toHaveLength(2 * parallel + 1);
   });
 });
 
@@ -130,7 +130,7 @@ function batch(
   const index = 0;
   const startedAt = metadata.startedAt;
   const seconds = 40;
-  const others = { inconclusive: [], recoveryMs: [], duringFaults: {}, wasOverloaded: false, wasInterrupted: false };
+  const others = { inconclusive: [], recoveryMs: [], duringFaults: {}, wasInterrupted: false };
   return { test: name, index, startedAt, seconds, valid, invalid: runs.length, runs, ...others, ...change };
 }
 
@@ -153,7 +153,6 @@ describe('a run on a machine that was too busy', () => {
     expect(summarizeBatch(document, test('a'), 'nightly-runs/3')).toMatchObject({
       valid: 0,
       invalid: 0,
-      wasOverloaded: true,
       inconclusive: [{ code: 'busy-machine', sentence: expect.stringContaining(' 32 s ') }],
       runs: [{ valid: 'unknown', summary, folder: 'runs/a' }],
     });
@@ -310,8 +309,9 @@ describe('triage', () => {
   it('is unknown if a test stops working, however often it has passed', () => {
     const error = { code: 'no-engine', message: 'Docker is gone' };
     const broken = batch('a', 0, [], summarizeBatch({ error }, test('a'), ''));
-    expect(nightlyWith([batch('a', 9, []), broken, broken]).valid).toBe(true);
-    expect(nightlyWith([batch('a', 9, []), broken, broken, broken])).toMatchObject({
+    const inTurn = [1, 2, 3].map((hour) => ({ ...broken, startedAt: `2026-12-19T0${hour}:00:00.000Z` }));
+    expect(nightlyWith([batch('a', 9, []), ...inTurn.slice(1)]).valid).toBe(true);
+    expect(nightlyWith([batch('a', 9, []), ...inTurn])).toMatchObject({
       valid: 'unknown',
       summary: expect.stringMatching(/^[^.]*Docker is gone/),
     });

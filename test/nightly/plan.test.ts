@@ -61,6 +61,7 @@ it.each([
     folder: 'nightly',
     deadlineMs: Date.now() + leftS * 1000,
     parallel: 1,
+    hasSimulations: false,
     interrupt: new Interrupt(),
     execute: async (options) => {
       limits.push(options.timeLimit);

@@ -183,6 +183,11 @@ export const optionCases: Readonly<Record<string, Case>> = {
     sim: async ({ probe }) => expect((await probe('', '--seeds 2')).json['completed']).toBe(2),
     docker: async ({ probe }) => expect((await probe('', '--seeds 2')).json['runs']).toHaveLength(2),
   },
+  // test/api/cluster-pool.test.ts has its effect.
+  '--parallel': {
+    sim: ({ raft }) => expectUsageError(raft('--parallel 2 --seeds 2'), '--parallel'),
+    docker: ({ raft }) => expectUsageError(raft('--parallel 2 --seeds 2 --keep'), '--parallel'),
+  },
   '--keep-going': {
     sim: async ({ probe }) => {
       expect((await probe(failing, '--seeds 12 --shrink 0 --keep-going')).json['completed']).toBe(12);

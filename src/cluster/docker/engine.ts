@@ -18,6 +18,8 @@ export interface Engine {
   readonly version: string;
   readonly apiVersion: string;
   readonly kernel: string;
+  readonly cores: number;
+  readonly memoryBytes: number;
   /** The engine's address, in DOCKER_HOST format. */
   readonly address: string;
   /**
@@ -33,6 +35,8 @@ export interface Engine {
 }
 
 interface EngineInfo {
+  readonly NCPU?: number;
+  readonly MemTotal?: number;
   readonly CgroupDriver?: string;
   readonly SecurityOptions?: readonly string[] | null;
 }
@@ -74,12 +78,15 @@ export async function connectEngine(): Promise<Engine> {
       });
     }
     const { Version, ApiVersion, KernelVersion } = version;
+    const { NCPU: cores = 1, MemTotal: memoryBytes = 0 } = info as EngineInfo;
     const cgroup = chooseCgroup(info as EngineInfo);
     return {
       docker,
       version: Version,
       apiVersion: ApiVersion,
       kernel: KernelVersion ?? 'unknown',
+      cores,
+      memoryBytes,
       address,
       cgroup,
       hasFreezer: hasFreezer(info as EngineInfo),

@@ -323,8 +323,7 @@ export const plainOptions = {
     name: 'keepGoing',
     group: 'Runs',
     type: booleanType,
-    description:
-      'go on after a failure: a run until its time limit, and a swarm until its last seed; in Docker, all seeds always run',
+    description: 'go on after a failure: a run until its time limit, and --seeds until the last seed',
   },
   quietTimeMs: {
     name: 'quietTime',

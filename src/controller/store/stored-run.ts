@@ -14,11 +14,12 @@ import { listSubdirectories } from '../../base/real/folder-files.ts';
 import { updateLatest } from '../../base/real/latest-run.ts';
 import { redact, redactData } from '../../base/secrets/secrets.ts';
 import { type LiveAnomaly, liveAnomalyOf } from '../../checker/health/live-anomalies.ts';
+import { stalledFraction } from '../../checker/health/machine.ts';
 import type { Results } from '../../checker/verdict.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
 import { missingFeatureOf } from '../../cluster/features.ts';
 import type { DriverErrorValue } from '../../history/event-values.ts';
-import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { beginEvent, endEvent, isEventEnd, recordEvent } from '../../history/events.ts';
 import { FileSink } from '../../history/file-sink.ts';
 import type { Operation, RecordOperation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
@@ -35,6 +36,7 @@ import { LiveTraceCheck } from '../check/live-traces.ts';
 import { driveRun } from '../drive.ts';
 import { interruptedError, withHarnessFailure } from '../harness-failure.ts';
 import { type EndedIncident, IncidentFeed } from '../incident-feed.ts';
+import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { longRunMs } from '../monitors/verdict-monitor.ts';
 import { mayHaveSecrets, operationRedactor, redactResults, withRunSecrets } from '../redaction.ts';
 import { executeRun } from '../run.ts';
@@ -95,6 +97,8 @@ export interface RunProgress {
   /** The current episode, if the run has episodes. Its time limit is then only an upper bound. */
   readonly episode?: { readonly number: number; readonly total: number } | undefined;
   readonly counts: OperationCounts;
+  /** The share of the last second that the run lost to an overloaded machine. */
+  readonly stalledShare?: number;
   /** A human-readable description of the active faults. Empty if there are none. */
   readonly fault: string;
   /** The message of the most recent client error. Empty if there was none. */
@@ -447,6 +451,7 @@ class Recorder {
   readonly #hash = createHash('sha256');
   #writer: HistoryWriter | null = null;
   #driverErrorCount = 0;
+  #stalledShare = 0;
   #isClosed = false;
   #phase: Phase = 'starting the cluster';
   #waitingFor = '';
@@ -547,7 +552,11 @@ class Recorder {
     this.#counters.count(operation);
     try {
       this.#writer.append(operation);
-      this.#announce(liveAnomalyOf(this.#writer.written.at(-1)!));
+      const written = this.#writer.written.at(-1)!;
+      this.#announce(liveAnomalyOf(written));
+      if (isEventEnd(written, 'machine-load')) {
+        this.#stalledShare = stalledFraction(written.value, delayToleranceOf(this.#request.options));
+      }
     } catch (error) {
       this.failure = error;
       this.#request.interrupt.request();
@@ -639,6 +648,7 @@ class Recorder {
           ? undefined
           : { number: Math.max(1, this.#counters.episodes), total: options.episodes },
       counts: this.#counters.counts,
+      stalledShare: this.#stalledShare,
       fault: redact(this.#counters.faults.join('; ')),
       lastError: redact(this.#counters.lastError),
       incidents: reportsIncidents ? this.#incidents.take(this.operations ?? [], { isComplete }) : [],

@@ -1,0 +1,127 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { poolSizeOf, runInPool } from '../../src/api/cluster-pool.ts';
+import type { ApiEvent } from '../../src/api/progress.ts';
+import type { RunResult } from '../../src/api/run-result.ts';
+import { runSeries } from '../../src/api/series.ts';
+import { Interrupt } from '../../src/base/interrupt.ts';
+import { usageMeter } from '../../src/base/real/machine-usage.ts';
+
+beforeEach(() => void vi.useFakeTimers({ now: 0 }));
+afterEach(() => void vi.useRealTimers());
+
+const sleep = (seconds: number) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
+
+/** One cluster's shares of the machine. */
+const light = {
+  cpu: (_second: number) => 0.14,
+  memory: 0.01,
+  stalledShare: (_clusters: number): number => 0,
+  firstStart: { seconds: 5, cpu: 0.3 },
+  capacity: Number.POSITIVE_INFINITY,
+  size: null as number | null,
+};
+
+/** Returns the number of clusters in each second of five minutes. */
+async function sizesOf(changes: Partial<typeof light>): Promise<readonly number[]> {
+  const { cpu, memory, stalledShare, firstStart, capacity, size } = { ...light, ...changes };
+  const clusters = new Set<{ cpu: number }>();
+  const sizes: number[] = [];
+  const measure = () => {
+    sizes.push(clusters.size);
+    const total = [...clusters].reduce((sum, cluster) => sum + cluster.cpu, 0);
+    return { cpu: Math.min(1, total), memory: memory * clusters.size };
+  };
+  const run = async (emit: (event: ApiEvent) => void) => {
+    const cluster = { ...(Date.now() === 0 ? firstStart : light.firstStart) };
+    clusters.add(cluster);
+    emit({ type: 'phase', phase: 'starting the cluster' } as ApiEvent);
+    await sleep(cluster.seconds);
+    for (let second = 0; second < 120; second++) {
+      cluster.cpu = cpu(second);
+      emit({ type: 'phase', phase: 'running', stalledShare: stalledShare(clusters.size) } as ApiEvent);
+      await sleep(1);
+    }
+    clusters.delete(cluster);
+  };
+  const machine = { measure, capacity: async () => capacity };
+  await Promise.all([
+    runInPool(size, (emit) => (Date.now() < 300_000 ? run(emit) : null), machine),
+    vi.runAllTimersAsync(),
+  ]);
+  return sizes.slice(0, 300);
+}
+
+describe('the pool', () => {
+  it('fills the machine within a minute', async () => {
+    const sizes = await sizesOf({});
+    expect([sizes[60], Math.max(...sizes)]).toEqual([6, 6]);
+  });
+
+  it.each([0, 1])('waits for an image, and ignores the CPU usage of %i meanwhile', async (cpu) => {
+    const sizes = await sizesOf({ firstStart: { seconds: 100, cpu } });
+    expect([sizes[100], sizes[160], Math.max(...sizes)]).toEqual([1, 6, 6]);
+  });
+
+  it.each<[string, Partial<typeof light>, number]>([
+    ['runs at full speed', { cpu: () => 0.8 }, 1],
+    ['memory', { memory: 0.25 }, 2],
+    ['a remote engine', { cpu: () => 0, capacity: 3 }, 3],
+    ['--parallel alone', { cpu: () => 0.8, size: 4 }, 4],
+  ])('is limited by %s', async (_, changes, size) => {
+    expect(Math.max(...(await sizesOf(changes)))).toBe(size);
+  });
+
+  it('leaves room for bursts of the same mean', async () => {
+    expect((await sizesOf({ cpu: (second) => (second % 20 < 4 ? 0.7 : 0) })).at(-1)).toBeLessThan(6);
+  });
+
+  it('shrinks when runs stall', async () => {
+    const sizes = await sizesOf({ stalledShare: (clusters) => (Date.now() > 60_000 && clusters > 2 ? 0.5 : 0) });
+    expect(sizes.at(-1)).toBeLessThan(5);
+  });
+
+  it('has one cluster where more are impossible or cannot be measured', () => {
+    const local = { hasExistingNodes: false, isOnKubernetes: false };
+    expect(poolSizeOf({ ...local, isOnKubernetes: true })).toBe(1);
+    expect(poolSizeOf({ ...local, isOnKubernetes: true, parallel: 3 })).toBe(3);
+    expect(poolSizeOf({ ...local, hasExistingNodes: true })).toBe(1);
+    expect(() => poolSizeOf({ ...local, hasExistingNodes: true, parallel: 2 })).toThrow('--parallel');
+  });
+
+  it("measures against a container's limits", () => {
+    const files: Record<string, string> = {
+      'cpu.max': '50000 100000',
+      'cpu.stat': 'usage_usec 1000',
+      'memory.max': '400',
+      'memory.stat': 'anon 100\nfile 300',
+    };
+    const measure = usageMeter((path) => files[path.replace('/sys/fs/cgroup/', '')] ?? '');
+    vi.advanceTimersByTime(1000);
+    files['cpu.stat'] = 'usage_usec 401000';
+    expect(measure()).toEqual({ cpu: 0.8, memory: 0.25 });
+  });
+});
+
+it.each([
+  { keepGoing: false, seeds: [1, 2] },
+  { keepGoing: true, seeds: [1, 2, 3, 4] },
+])('a series reports in the order of seeds, although the second fails first: %j', async ({ keepGoing, seeds }) => {
+  const reported: number[] = [];
+  const results = runSeries(
+    {
+      firstSeed: 1,
+      count: 4,
+      poolSize: 2,
+      keepGoing,
+      run: async (seed, { emit }) => {
+        await sleep(seed === 1 ? 60 : 10);
+        const result = { seed, valid: seed !== 2 } as RunResult;
+        emit({ type: 'run', result });
+        return result;
+      },
+    },
+    { interrupt: new Interrupt(), emit: (event) => event.type === 'run' && reported.push(event.result.seed) },
+  );
+  await vi.runAllTimersAsync();
+  expect([reported, (await results).map(({ seed }) => seed)]).toEqual([seeds, seeds]);
+});
