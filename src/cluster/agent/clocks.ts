@@ -206,7 +206,7 @@ export class NodeClocks {
    * separate process (see `ClockReader` below), and called there.
    */
   async #readTime(): Promise<NodeTime | null> {
-    const pid = (await this.#processes.inspect())?.pid;
+    const pid = this.#processes.inspect()?.pid;
     const functions = pid === undefined ? null : copyVdso(pid);
     if (functions === null) {
       return null;

@@ -13,10 +13,10 @@ export function processHandlers(processes: NodeProcesses): AgentHandlers<'signal
   const takeUsage = usageSampler(() => processes.pids().map((pid) => `/proc/${pid}`));
   return {
     signal: ({ signal }) => processes.signal(signal),
-    observe: async ({ address, port, waitMs }) => {
-      const [process, connection] = await Promise.all([processes.inspect(), tryConnection(address, port, waitMs)]);
-      return { process, connection };
-    },
+    observe: async ({ address, port, waitMs }) => ({
+      process: processes.inspect(),
+      connection: await tryConnection(address, port, waitMs),
+    }),
     load: async () => ({ ...load.takeSample(), usage: takeUsage() }),
   };
 }

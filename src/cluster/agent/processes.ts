@@ -3,8 +3,7 @@
 //
 // The kernel's states are R (running), S (sleeping), D (uninterruptible sleep), T (stopped by a
 // signal), t (stopped by a tracer), and Z and X (dead). A process that the cgroup freezer has
-// paused has no state of its own. It is recognized by its wait channel: the kernel function that it
-// sleeps in.
+// paused has no state of its own. Only its cgroup says that it is frozen.
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,7 +25,7 @@ export interface NodeProcesses {
    * Returns the state of the main process in the node's container, or null if there is no such
    * process.
    */
-  inspect(): Promise<ProcessStatus | null>;
+  inspect(): ProcessStatus | null;
   /** The `/proc` directories of all the node's threads, such as `/proc/12/task/13`. */
   threads(): string[];
   /**
@@ -57,11 +56,6 @@ const pollMs = 2;
  * reacts only once the I/O completes.
  */
 const signalTimeoutMs = 8_000;
-/**
- * How long to watch a process to determine whether it is frozen, in milliseconds. A running node is
- * scheduled many times in this interval, if only to send heartbeats.
- */
-const activitySampleMs = 150;
 
 interface ProcessAccess {
   /** Where the proc file system is mounted. */
@@ -101,8 +95,7 @@ async function signalAll({ proc, send, stoppedState }: ProcessAccess, signal: No
     }
 
     const unaffected = processes.filter(
-      (process) =>
-        !hasTakenEffect(process, signal, stoppedState) && !isFrozen(process.state, readWaitChannel(proc, process.pid)),
+      (process) => !hasTakenEffect(process, signal, stoppedState) && !isFrozen(`${proc}/${process.pid}`, process.state),
     );
     if (unsignalled.length === 0 && unaffected.length === 0) {
       return signalled.size;
@@ -113,26 +106,15 @@ async function signalAll({ proc, send, stoppedState }: ProcessAccess, signal: No
   }
 }
 
-async function inspectMainProcess({ proc, stoppedState }: ProcessAccess): Promise<ProcessStatus | null> {
-  const first = readMainProcess(proc, stoppedState);
-  if (first === null || first.isCertain) {
-    return first?.status ?? null;
+function inspectMainProcess({ proc, stoppedState }: ProcessAccess): ProcessStatus | null {
+  const main = mainProcess(liveProcesses(proc));
+  if (main === null) {
+    return null;
   }
-
-  // Look again after a delay, because without a wait channel a frozen process looks like a sleeping
-  // one. The kernel omits the channel while a process is still on a run queue, as can happen just
-  // after a freeze on a busy machine. Some kernels always omit it. In that case the process counts
-  // as frozen if it was not scheduled during the delay.
-  const { pid, detail } = first.status;
-  const switchesBefore = contextSwitches(proc, pid);
-  await sleep(activitySampleMs);
-  const second = readMainProcess(proc, stoppedState);
-  if (second === null || second.isCertain) {
-    return second?.status ?? null;
-  }
-  return contextSwitches(proc, pid) === switchesBefore
-    ? { pid, paused: true, detail: `frozen: ${detail}, not scheduled for ${activitySampleMs} ms` }
-    : second.status;
+  const { pid, state } = main;
+  return isFrozen(`${proc}/${pid}`, state)
+    ? { pid, paused: true, detail: `frozen: ${stateName(state)}` }
+    : { pid, paused: state === stoppedState, detail: stateName(state) };
 }
 
 function listThreads(proc: string): string[] {
@@ -182,30 +164,6 @@ async function whileStopped<T>(
 }
 
 /**
- * Returns the status of the main process, or null if there is no such process. `isCertain` is false
- * if the process could be either asleep or frozen.
- */
-function readMainProcess(
-  proc: string,
-  stoppedState: StoppedState,
-): { status: ProcessStatus; isCertain: boolean } | null {
-  const main = mainProcess(liveProcesses(proc));
-  if (main === null) {
-    return null;
-  }
-  const { pid, state } = main;
-  const detail = stateName(state);
-
-  // Read the process's wait channel only once, because it may change between two reads.
-  const waitChannel = readWaitChannel(proc, pid);
-  if (isFrozen(state, waitChannel)) {
-    return { status: { pid, paused: true, detail: `frozen: ${detail} in ${waitChannel}` }, isCertain: true };
-  }
-  const paused = state === stoppedState;
-  return { status: { pid, paused, detail }, isCertain: paused || state === 'R' || waitChannel !== null };
-}
-
-/**
  * Returns the threads in a `/proc/PID/task` directory that may still run after SIGSTOP, meaning
  * those that are not stopped, frozen or dead. A thread in uninterruptible sleep is left out too,
  * because it will stop before its next instruction. Waiting for it could take forever: after
@@ -217,7 +175,7 @@ function runnableThreads(threads: string): NodeProcess[] {
     if (stat === null || 'DTtXZ'.includes(stat.state)) {
       return [];
     }
-    return isFrozen(stat.state, readWaitChannel(threads, Number(name))) ? [] : [{ pid: Number(name), ...stat }];
+    return isFrozen(`${threads}/${name}`, stat.state) ? [] : [{ pid: Number(name), ...stat }];
   });
 }
 
@@ -273,51 +231,25 @@ function hasTakenEffect({ state }: NodeProcess, signal: NodeSignal, stoppedState
 }
 
 /**
- * Returns whether the cgroup freezer has parked a process, given its state and its wait channel.
- *
- * cgroup v2 parks it in `do_freezer_trap` (state S). cgroup v1 parks it in `__refrigerator` (state
- * D), or in `do_signal_stop` if it was already stopped. Since Linux 6.1, v1 can also freeze a
- * process mid-sleep, which appears as state D in a function that normally has state S.
+ * Returns whether the cgroup freezer has paused a process or thread, given its `/proc` directory.
+ * A container has its own cgroup mounted, which the agent reads through the process's root.
  */
-function isFrozen(state: string, waitChannel: string | null): boolean {
-  if ((state !== 'D' && state !== 'S') || waitChannel === null) {
-    return false;
+function isFrozen(directory: string, state: string): boolean {
+  const cgroup = `${directory}/root/sys/fs/cgroup`;
+  // The first file is that of cgroup v1, and the second that of v2.
+  const reported = readOrEmpty(`${cgroup}/freezer/freezer.state`) || readOrEmpty(`${cgroup}/cgroup.events`);
+  if (reported !== '') {
+    return /^(FROZEN|frozen 1)$/m.test(reported);
   }
-  const isFrozenMidSleep = state === 'D' && interruptibleSleepPrefixes.some((prefix) => waitChannel.startsWith(prefix));
-  return freezerFunctions.test(waitChannel) || isFrozenMidSleep;
-}
-
-const freezerFunctions = /^(__refrigerator|do_signal_stop|do_freezer_trap|get_signal)\b/;
-const interruptibleSleepPrefixes = [
-  'futex_',
-  '__futex_',
-  'hrtimer_nanosleep',
-  'do_nanosleep',
-  'ep_poll',
-  'do_epoll_wait',
-  'do_poll',
-  'do_select',
-  'do_sigtimedwait',
-];
-
-/**
- * Returns the kernel function that a process is blocked in, or null if the kernel does not expose
- * it.
- */
-function readWaitChannel(proc: string, pid: number): string | null {
-  const waitChannel = readOrEmpty(`${proc}/${pid}/wchan`).trim();
-  return waitChannel === '' || waitChannel === '0' ? null : waitChannel;
+  return frozenSleeps.test(`${state} ${readOrEmpty(`${directory}/wchan`)}`);
 }
 
 /**
- * Returns the context switch counts of a process's threads, as a string that can be compared with a
- * later sample.
+ * The states and kernel functions in which only a frozen process sleeps. They are the only evidence
+ * if its cgroup is not at the usual path: after `chroot`, or with v2 in the host's cgroup
+ * namespace. The list cannot be complete, because since Linux 6.1, v1 freezes many sleeps in place.
  */
-function contextSwitches(proc: string, pid: number): string {
-  return listOrEmpty(`${proc}/${pid}/task`)
-    .map((thread) => readOrEmpty(`${proc}/${pid}/task/${thread}/status`).match(/ctxt_switches:\s*\d+/g))
-    .join();
-}
+const frozenSleeps = /^S (do_freezer_trap|get_signal)|^D \w*(refrigerator|signal_stop|futex|nanosleep|sigtimedwait)/;
 
 /**
  * Lists a directory. Returns an empty list if it does not exist, because the process may have

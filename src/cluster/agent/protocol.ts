@@ -251,7 +251,7 @@ export interface ProcessStatus {
   readonly paused: boolean;
   /**
    * The state as reported by the kernel, such as `S (sleeping)`, `T (stopped)` or
-   * `frozen: D (disk sleep) in __refrigerator`.
+   * `frozen: D (disk sleep)`.
    */
   readonly detail: string;
 }

@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { parseStat } from '../../../src/cluster/agent/process-stat.ts';
 import { nodeProcesses } from '../../../src/cluster/agent/processes.ts';
@@ -34,24 +34,21 @@ describe('process discovery by the agent', () => {
       rmSync(join(directory, 'ns', kind), { force: true });
       symlinkSync(`${kind}:[${name}]`, join(directory, 'ns', kind));
     }
-    switched(pid, 1);
   }
-  const switched = (pid: number, times: number) =>
-    writeFileSync(join(proc, String(pid), 'task', String(pid), 'status'), `nonvoluntary_ctxt_switches:\t${times}\n`);
 
-  it('identifies the node as the first process of its container', async () => {
+  it('identifies the node as the first process of its container', () => {
     add(30, { started: 900 });
     add(40, { started: 500 });
     add(41, { parent: 40, started: 100 });
     add(50, { mount: 'agent', started: 1 });
     add(51, { mount: 'sidecar', started: 1 });
     add(60, { state: 'Z', started: 2 });
-    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
+    expect(nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
   });
 
   it('finds no node among the agent and dead processes', async () => {
     add(40, { state: 'Z' });
-    expect(await nodeProcesses(proc).inspect()).toBeNull();
+    expect(nodeProcesses(proc).inspect()).toBeNull();
     expect(await nodeProcesses(proc, () => undefined).signal('SIGSTOP')).toBe(0);
   });
 
@@ -65,39 +62,41 @@ describe('process discovery by the agent', () => {
   it.each([
     ['T', 'do_signal_stop', 'T (stopped)'],
     ['T', '0', 'T (stopped)'],
-    ['D', '__refrigerator', 'frozen: D (disk sleep) in __refrigerator'],
-    ['D', 'do_signal_stop', 'frozen: D (disk sleep) in do_signal_stop'],
-    ['D', 'futex_do_wait', 'frozen: D (disk sleep) in futex_do_wait'],
-    ['D', 'hrtimer_nanosleep', 'frozen: D (disk sleep) in hrtimer_nanosleep'],
-    ['S', 'do_freezer_trap', 'frozen: S (sleeping) in do_freezer_trap'],
-    ['S', '0', 'frozen: S (sleeping), not scheduled for 150 ms'],
-  ])('reports state %s in %s as paused', async (state, wchan, detail) => {
+    ['D', '__refrigerator', 'frozen: D (disk sleep)'],
+    ['D', 'do_signal_stop', 'frozen: D (disk sleep)'],
+    ['D', 'futex_do_wait', 'frozen: D (disk sleep)'],
+    ['D', 'hrtimer_nanosleep', 'frozen: D (disk sleep)'],
+    ['S', 'do_freezer_trap', 'frozen: S (sleeping)'],
+  ])('reports state %s in %s as paused if no cgroup is mounted', (state, wchan, detail) => {
     add(40, { state, wchan });
-    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: true, detail });
+    expect(nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: true, detail });
   });
 
   it.each([
     ['R', '0', 'R (running)'],
+    ['S', '0', 'S (sleeping)'],
+    ['S', 'futex_do_wait', 'S (sleeping)'],
     ['D', 'jbd2_log_wait_commit', 'D (disk sleep)'],
     ['t', 'ptrace_stop', 't (tracing stop)'],
-  ])('reports state %s in %s as not paused', async (state, wchan, detail) => {
+  ])('reports state %s in %s as not paused', (state, wchan, detail) => {
     add(40, { state, wchan });
-    expect(await nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail });
+    expect(nodeProcesses(proc).inspect()).toEqual({ pid: 40, paused: false, detail });
   });
 
-  it('treats a scheduled process as running if the kernel hides its wait channel', async () => {
-    add(40, { wchan: '0' });
-    const inspected = nodeProcesses(proc).inspect();
-    switched(40, 2);
-    expect(await inspected).toEqual({ pid: 40, paused: false, detail: 'S (sleeping)' });
-  });
-
-  it('reports a frozen process as paused even if it is descheduled only during the observation', async () => {
-    add(40, { state: 'D', wchan: '0' });
-    const inspected = nodeProcesses(proc).inspect();
-    add(40, { state: 'D', wchan: '__refrigerator' });
-    switched(40, 2);
-    expect(await inspected).toMatchObject({ pid: 40, paused: true });
+  it.each([
+    ['freezer/freezer.state', 'FROZEN\n', true],
+    ['freezer/freezer.state', 'FREEZING\n', false],
+    ['freezer/freezer.state', 'THAWED\n', false],
+    ['cgroup.events', 'populated 1\nfrozen 1\n', true],
+    ['cgroup.events', 'populated 1\nfrozen 0\n', false],
+  ])('believes %s with %j, wherever the process sleeps', (file, text, paused) => {
+    const path = join(proc, '40/root/sys/fs/cgroup', file);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, text);
+    for (const wchan of ['ptrace_stop', '__refrigerator', '0']) {
+      add(40, { state: 'D', wchan });
+      expect(nodeProcesses(proc).inspect()).toMatchObject({ paused });
+    }
   });
 
   it('also signals newly forked processes, and waits for all that are not frozen', async () => {

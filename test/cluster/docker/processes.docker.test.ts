@@ -37,7 +37,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
     expect((await (await containerOf(runId, 'n1', 'node')).inspect()).State.Paused).toBe(false);
     await cluster.resume('n1');
     await cluster.pause('n1', 'freezer');
-    expect((await cluster.observe('n1')).detail).toMatch(/^frozen: [DS] \(/);
+    expect((await cluster.observe('n1')).detail).toMatch(/^frozen: /);
     expect((await (await containerOf(runId, 'n1', 'node')).inspect()).State.Paused).toBe(true);
     await cluster.resume('n1');
     expect((await cluster.observe('n1')).detail).toMatch(/^[RSD] \(/);
