@@ -38,7 +38,7 @@ const eventSchemas = {
   'hard-case': values.hardCase,
   /** Spans the steps of an episode, and the wait for the cluster to settle after them. */
   episode: playedEpisode,
-  /** A pause in the load has just ended. During the pause, clients started only a few reads. */
+  /** A pause in the load has just ended. */
   'load-pause': v.object({ durationNs: v.number() }),
   /** Spans about a second of real time, and records the worst delays on the host in that second. */
   'machine-load': values.machineLoad,

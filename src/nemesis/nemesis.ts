@@ -49,8 +49,6 @@ export type Impact = 'outage' | 'degradation' | 'planned-change';
 export interface LoadLimit {
   readonly nodes: readonly string[];
   readonly maxWrites?: number;
-  /** Clients make a few reads a second, and no writes. */
-  readonly onlyReads?: true;
 }
 
 /** Lets a nemesis limit and observe the clients' requests. */

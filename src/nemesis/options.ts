@@ -10,14 +10,6 @@ export const caseOption = {
 };
 
 /**
- * The help text of `case=` for nemeses that run no hard cases themselves, such as transfer. With
- * this option, the nemesis only *lends* its faults to hard cases that the partition nemesis runs.
- */
-export const lentCaseOption = {
-  case: 'the hard cases, joined by +, that may use this nemesis; it then injects no faults outside them, and partition:case= must name the same cases',
-};
-
-/**
  * Returns the choice with the given name. If there is none, throws a UsageError that lists the
  * valid choices.
  */

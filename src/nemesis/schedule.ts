@@ -12,7 +12,6 @@ import { triggerKinds } from '../system/observer.ts';
 import type { NemesisKind, NemesisOptions, Schedule } from './nemesis.ts';
 import { parseChoice } from './options.ts';
 import { hardCases } from './paced/agenda.ts';
-import { participantsOf } from './paced/hard-case.ts';
 
 /** Options that every nemesis accepts. */
 export const scheduleOptions: Readonly<Record<string, string>> = {
@@ -115,17 +114,15 @@ export function resolveSchedule(kind: NemesisKind, options: NemesisOptions, run:
   // Faults that wait for the node to make a certain system call are not paced.
   const awaitsCall = options.has('call') || (kind.name === 'pause' && options.get('method') === 'thread');
   if (canPace && leavesTimingOpen(kind, [...options.keys()]) && !awaitsCall) {
-    // Hard cases with `isRepair` are slow, so they run only if `case=` names them. If the user has
-    // set any option, such as `target=one`, no hard case runs, because it would ignore that option.
-    const usual = hardCases.filter(({ isRepair }) => !isRepair);
-    return { kind: 'paced', cases: options.size > 0 ? [] : casesOf(kind, usual), playsOnlyCases: false };
+    // Hard cases would ignore an option such as `target=one`.
+    return { kind: 'paced', cases: options.size > 0 ? [] : casesOf(kind), playsOnlyCases: false };
   }
   return options.has('at') ? parseSingleFault(options) : parseRepetition(options, run);
 }
 
-/** Returns the names of the hard cases in which this kind of nemesis takes part. */
-function casesOf(kind: NemesisKind, cases = hardCases): readonly string[] {
-  return [...new Set(cases.filter((each) => participantsOf(each).includes(kind.name)).map(({ name }) => name))];
+/** Returns the names of the hard cases that this kind of nemesis plays. */
+function casesOf(kind: NemesisKind): readonly string[] {
+  return hardCases.filter(({ nemeses }) => nemeses.some((name) => name === kind.name)).map(({ name }) => name);
 }
 
 function parseCases(kind: NemesisKind, options: NemesisOptions, run: RunFacts): Schedule {

@@ -89,7 +89,7 @@ export function summarizeCoverage(
 /**
  * Returns the hard cases that a test should reach, given the `counts` of what its runs did. A test
  * that attempted no hard case should reach none. Any other test should reach all that its kinds of
- * faults can produce, except for the slow ones marked `isRepair`, which run only on request.
+ * faults can produce.
  */
 function expectedHardCases(counts: readonly SituationCount[]): readonly Situation[] {
   if (!counts.some(({ kind }) => kind === 'hard-case')) {
@@ -97,7 +97,7 @@ function expectedHardCases(counts: readonly SituationCount[]): readonly Situatio
   }
   const faults = new Set(counts.filter(({ kind }) => kind === 'fault').map(({ name }) => name));
   return hardCases
-    .filter(({ nemeses, isRepair }) => !isRepair && nemeses.some((name) => faults.has(name)))
+    .filter(({ nemeses }) => nemeses.some((name) => faults.has(name)))
     .map(({ name }) => ({ kind: 'hard-case', name }));
 }
 

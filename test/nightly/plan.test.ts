@@ -128,12 +128,9 @@ describe('the default plan', () => {
 
   it('begins a first night with the standard scenario, and then the most specialized', async () => {
     const [test] = await plan({ system: 'examples/rafts/sofajraft/system.ts', backend: 'docker' });
-    expect(test?.queue?.slice(0, 7).map(({ scenario }) => scenario)).toEqual([
+    expect(test?.queue?.slice(0, 4).map(({ scenario }) => scenario)).toEqual([
       'standard',
       'other-size',
-      'interrupted-snapshots',
-      'snapshot-repairs',
-      'pending-requests',
       'thread-pauses',
       'smallest-cluster',
     ]);

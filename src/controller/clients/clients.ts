@@ -69,9 +69,6 @@ export interface ClientSettings {
   readonly readers: number;
 }
 
-/** The most operations a second while a nemesis restricts the load to reads. */
-const maxReadOnlyRate = 10;
-
 /** A pause in the load is recorded only if it lasts this long, to keep the history readable. */
 const minRecordedPauseNs = 1e9;
 
@@ -254,7 +251,7 @@ export class Clients {
       this.#pausedSinceNs = nowNs;
     }
     this.#limit = limit && { ...limit, count: limit.maxWrites ?? Number.POSITIVE_INFINITY };
-    if (limit?.onlyReads || this.#rateShare < 1) {
+    if (this.#rateShare < 1) {
       this.#dueCount = 0;
     }
   }
@@ -266,10 +263,6 @@ export class Clients {
       this.#nextNs = this.#ports.clock.nowNs();
       this.#scheduleNext();
     }
-  }
-
-  get areOnlyReading(): boolean {
-    return this.#limit?.onlyReads === true;
   }
 
   get isRestricted(): boolean {
@@ -323,11 +316,10 @@ export class Clients {
     const { bursts } = this.#ports;
     const random = this.#random;
     const burst = this.#closing === null ? this.#settings.burst : undefined;
-    const rate = this.areOnlyReading ? Math.min(maxReadOnlyRate, this.#settings.rate) : this.#settings.rate;
     const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
-    this.#nextNs += count * Math.round((random.fraction() * 2e9) / (rate * this.#rateShare));
+    this.#nextNs += count * Math.round((random.fraction() * 2e9) / (this.#settings.rate * this.#rateShare));
 
     // Schedule relative to the previous operation's planned time rather than the current time.
     // Otherwise, late timers would lower the rate.
@@ -379,9 +371,7 @@ export class Clients {
       return false;
     }
     worker.operationCount++;
-    // A restriction to reads does not apply to a worker that has a lock to release.
-    const isReadOnly = worker.isReadOnly || (this.areOnlyReading && !this.#needsCleanup(worker));
-    return this.#startOperation(worker, node, isReadOnly, this.#shared);
+    return this.#startOperation(worker, node, worker.isReadOnly, this.#shared);
   }
 
   /** Asks the workload for an operation, and invokes it. Returns false if there is none. */
@@ -407,7 +397,7 @@ export class Clients {
     this.#requestCounts.set(node, this.requestCount(node) + 1);
     // Count the operation against the write limit now, and take that back on completion unless it
     // was an acknowledged write.
-    const limit = this.areOnlyReading ? null : this.#limit;
+    const limit = this.#limit;
     if (limit !== null) {
       limit.count--;
       this.#pausedSinceNs = this.#ports.clock.nowNs();

@@ -1,6 +1,6 @@
 // Plans runs of episodes (nemesis/episodes/).
 
-import { mayResize, otherNodeCount } from './repairs.ts';
+import { mayResize, otherNodeCount } from './other-size.ts';
 import { assumedElectionMs } from '../../nemesis/episodes/scheduler.ts';
 import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';

@@ -5,7 +5,6 @@
 //
 // - `needs` says when a row can be used.
 // - `isDense` rows get a small cluster and short timeouts, to fit many faults into a run.
-// - `repairs` plans the given hard cases, in which a deposed leader's log is repaired.
 //
 // `weight` sets a row's share of the runs, not of the CPU time. With these weights, a swarm of a
 // system with a leader spends about two thirds of its CPU time on episodes. After changing them,
@@ -25,8 +24,8 @@ import { existingNodesOf } from '../../system/image.ts';
 import { commonRules } from '../kinds.ts';
 import { allowsDenseFaults, dense, diskFaults, lateMessages, longOutage, plannedChanges } from './dense.ts';
 import { allowsEpisodes, episodes } from './episodes.ts';
+import { mayResize, otherSize } from './other-size.ts';
 import { allowsHardCases, hardCases } from './pace.ts';
-import { interruptionCases, mayResize, otherSize, repairs, requestCases, snapshotCases } from './repairs.ts';
 import {
   catchUp,
   crashes,
@@ -53,6 +52,13 @@ export const fallbacks = {
     plan: mixed,
   },
 } satisfies Record<ScenarioContext['mode'], Scenario>;
+
+const actions: Scenario = {
+  name: 'actions',
+  summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
+  needs: [hasActions],
+  plan: interruptedActions,
+};
 
 /** This is the only scenario of a run with `--episodes`. */
 export const episodeScenario: Scenario = {
@@ -91,12 +97,7 @@ export const seriesScenarios: readonly Scenario[] = [
     summary: 'partitions of every shape, and long-lived keys; then each new leader is cut off at once',
     plan: partitions,
   },
-  {
-    name: 'actions',
-    summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
-    needs: [hasActions],
-    plan: interruptedActions,
-  },
+  actions,
   {
     name: 'catch-up',
     summary: 'each node in turn falls far behind, and gets many reads while it catches up',
@@ -114,21 +115,6 @@ export const seriesScenarios: readonly Scenario[] = [
     summary: 'single threads pause at log lines and file operations, while the leadership keeps moving',
     needs: [hasSpareReplica, hasStatus, mayPauseThreads],
     plan: threadPauses,
-  },
-  {
-    name: 'pending-requests',
-    summary: 'leaders are deposed during a transfer or a membership change, catch up, and lead again',
-    ...repairs(requestCases),
-  },
-  {
-    name: 'snapshot-repairs',
-    summary: 'a node with stale entries gets a snapshot, and is then needed for a majority',
-    ...repairs(snapshotCases),
-  },
-  {
-    name: 'interrupted-snapshots',
-    summary: 'a fault interrupts a snapshot transfer, and its receiver is then needed for a majority',
-    ...repairs(interruptionCases),
   },
   {
     name: 'other-size',
@@ -196,13 +182,7 @@ export const swarmScenarios: readonly Scenario[] = [
   ...commonRules.scenarios,
 
   // Swarms of any system.
-  {
-    name: 'interrupted-actions',
-    summary: "nodes crash or pause in the middle of the operator's actions",
-    needs: [hasActions],
-    weight: 2,
-    plan: interruptedActions,
-  },
+  { ...actions, weight: 2 },
   fallbacks.swarm,
   {
     name: 'calm',

@@ -11,7 +11,6 @@ import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../n
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { type RunSpec, runFactsOf } from '../spec/run-spec.ts';
-import { withoutImpossibleRepairs } from './case-nemeses.ts';
 
 /** The scenario's faults that a run left out for lack of one feature. */
 export interface UnavailableFaults extends MissingFeature {
@@ -45,15 +44,13 @@ export function availableFaults(
   system: SystemDefinition,
   missing: readonly MissingFeature[],
 ): readonly NemesisSpec[] {
-  const available = nemeses.flatMap((spec) => {
+  return nemeses.flatMap((spec) => {
     if (!missing.some(({ feature }) => featuresOf(spec, system).includes(feature))) {
       return spec;
     }
     const canRunPlain = spec.name === action.name && !demandsStrikes(spec.options);
     return canRunPlain ? nemesisSpec(spec.name, { ...spec.options, fault: 'none' }) : [];
   });
-  // The hard cases called repairs combine several nemeses. Drop those that need a removed nemesis.
-  return withoutImpossibleRepairs(available);
 }
 
 /**

@@ -8,7 +8,6 @@ import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
 import { hardCases } from '../../nemesis/paced/agenda.ts';
-import { participantsOf } from '../../nemesis/paced/hard-case.ts';
 import { periodOf } from '../../nemesis/schedule.ts';
 import { createNemesis, damagesFiles, formatNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
@@ -151,23 +150,11 @@ function requireCaseNemeses(schedules: readonly Schedule[], spec: RunSpec): void
   const paced = schedules.flatMap((schedule, index) =>
     schedule.kind === 'paced' && schedule.cases.length > 0 ? { ...schedule, nemesis: spec.nemeses[index]!.name } : [],
   );
-  for (const { nemesis, cases, fromMs = 0 } of paced.filter(({ playsOnlyCases }) => playsOnlyCases)) {
+  for (const { cases, fromMs = 0 } of paced.filter(({ playsOnlyCases }) => playsOnlyCases)) {
     const others = paced.filter((other) => (other.fromMs ?? 0) === fromMs);
-    for (const name of cases) {
-      const variants = hardCases.filter((each) => each.name === name && participantsOf(each).includes(nemesis));
-      // A case may have several variants, and one playable variant is enough. For each, list what
-      // is missing: a nemesis to play it (`nemeses`), and those whose faults it also uses
-      // (`needs`). Cases marked `isRepair` are off by default, so the suggestion must name them
-      // with `case=`.
-      const lacks = variants.map(({ nemeses, needs = [], isRepair }) => {
-        const isPlayed = others.some(
-          (other) => nemeses.some((kind) => kind === other.nemesis) && other.cases.includes(name),
-        );
-        const absent = needs.filter((kind) => !others.some((other) => other.nemesis === kind));
-        return [...(isPlayed ? [] : nemeses), ...absent].map((kind) => (isRepair ? `${kind}:case=${name}` : kind));
-      });
-      if (lacks.every(({ length }) => length > 0)) {
-        const remedy = `Add \`${lacks[0]!.join()}\` to --nemesis, for the same period.`;
+    for (const { name, needs } of hardCases.filter((each) => cases.includes(each.name))) {
+      if (needs !== undefined && !others.some(({ nemesis }) => nemesis === needs)) {
+        const remedy = `Add \`${needs}\` to --nemesis, for the same period.`;
         throw usageError(`--nemesis: the hard case ${name} needs the faults of another nemesis`, remedy);
       }
     }
@@ -213,9 +200,7 @@ function validateThreadPause(nemesis: NemesisSpec, { backend, nemeses }: RunSpec
   // process. So reject nemeses that suspend processes: `pause`, `clock`, and `action` if it may
   // interrupt an action with a pause.
   const stopsProcess = ({ name, options }: NemesisSpec): boolean =>
-    name === 'action'
-      ? !('case' in options) && (options['fault'] ?? 'pause') === 'pause'
-      : name === 'pause' || name === 'clock';
+    name === 'action' ? (options['fault'] ?? 'pause') === 'pause' : name === 'pause' || name === 'clock';
   const rival = nemeses.find((other) => stopsProcess(other) && !pausesThread(other));
   if (rival !== undefined) {
     throw usageError(

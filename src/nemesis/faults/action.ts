@@ -15,7 +15,7 @@ import { type ActionTarget, createActionFault, innerFaults } from '../actions/ac
 import { pointsOf } from '../actions/action-points.ts';
 import { queryLeader } from '../inject.ts';
 import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, lentCaseOption, parseNumberOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { moveFirst, parseNodesOption } from '../targets.ts';
 
 const faultChoices = [...innerFaults, 'none'] as const;
@@ -34,18 +34,16 @@ export const action: NemesisKind = {
     after: 'the event that the fault follows; use instead of before=',
     nth: 'which occurrence of that event triggers the fault, counted from the start of the action (default: 1)',
     // The option `case`, which restricts this nemesis to the hard cases that it names.
-    ...lentCaseOption,
   },
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),
   isInjectable: ({ breakpoints }, options) => breakpoints !== null || !demandsStrikes(Object.fromEntries(options)),
   // Breakpoints work only if a node's program is started through the harness's launcher. Nodes that
   // the harness does not create, such as Compose services, lack the launcher by default, so they
-  // get breakpoints only if the options demand strikes. Other nodes also get them if neither
-  // `fault` nor `case` is given, and the system may survive strikes.
+  // get breakpoints only if the options demand strikes. Other nodes also get them if `fault` is
+  // not given, and the system may survive strikes.
   usesBreakpoints: (options, system) =>
-    demandsStrikes(options) ||
-    (!('fault' in options || 'case' in options) && existingNodesOf(system) === null && maySurviveStrikes(system)),
+    demandsStrikes(options) || (!('fault' in options) && existingNodesOf(system) === null && maySurviveStrikes(system)),
   injectsFaults: ({ fault }) => fault !== 'none',
   createFault: createActionFault,
   randomOptions: () => ({}),

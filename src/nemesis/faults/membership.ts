@@ -24,7 +24,7 @@ import {
 } from '../../cluster/membership.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import type { Fault, FaultTarget, NemesisKind, NemesisOptions } from '../nemesis.ts';
-import { allowedChoices, lentCaseOption, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
+import { allowedChoices, parseChoice, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import {
   isNodeList,
   leavesQuorum,
@@ -81,7 +81,6 @@ export const membership: NemesisKind = {
     ...nodesOption,
     shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
     // The option `case=`, which names the hard cases that may use this nemesis.
-    ...lentCaseOption,
   },
   create: (options, context) => {
     const { random } = context;

@@ -7,14 +7,7 @@ import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNod
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { counted, type Fault, type NemesisKind } from '../nemesis.ts';
-import {
-  allowedChoices,
-  lentCaseOption,
-  parseChoice,
-  parseNumberOption,
-  randomChoiceOption,
-  ShuffledCycle,
-} from '../options.ts';
+import { allowedChoices, parseChoice, parseNumberOption, randomChoiceOption, ShuffledCycle } from '../options.ts';
 import { leavesQuorum, NodeTargets, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 
 const packetFaults = ['delay', 'loss', 'duplicate', 'reorder', 'bandwidth'] as const;
@@ -87,7 +80,6 @@ export const network: NemesisKind = {
     percent:
       'percentage of messages that are lost, duplicated or reordered, or of responses or idle connections that are reset (default: 20)',
     bandwidth: 'bandwidth of a link in kilobytes per second (default: 32)',
-    ...lentCaseOption,
   },
   create: (options, context) => {
     const choices = allowedChoices(options, 'fault', faultTypes, defaultFaults);

@@ -3,7 +3,7 @@ import { plannedNodes, runAdmin, wasDeclined } from '../../cluster/membership.ts
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { actionLogOf } from '../actions/action-log.ts';
 import type { Fault, NemesisContext, NemesisKind } from '../nemesis.ts';
-import { lentCaseOption, parseNumberOption } from '../options.ts';
+import { parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 import { sendSingleRequest } from './single-request.ts';
 
@@ -21,7 +21,7 @@ export const transfer: NemesisKind = {
   needsLeader: true,
   impact: 'planned-change',
   summary: 'transfers the leadership to another random voter, several times in a row',
-  options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)', ...lentCaseOption },
+  options: { hops: 'number of consecutive transfers, from 1 to 20 (default: 3)' },
   needsMultipleNodes: true,
   create: (options, context) => {
     const hops = Math.round(parseNumberOption('transfer', 'hops', options.get('hops') ?? '3', 1, 20));

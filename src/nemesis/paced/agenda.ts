@@ -12,9 +12,8 @@ import type { ScheduledNemesis } from '../ports.ts';
 import { electionCases } from './election-cases.ts';
 import type { CaseResult, HardCase } from './hard-case.ts';
 import { logCases } from './log-cases.ts';
-import { repairCases } from './repair-cases.ts';
 
-export const hardCases: readonly HardCase[] = [...electionCases, ...logCases, ...repairCases];
+export const hardCases: readonly HardCase[] = [...electionCases, ...logCases];
 
 export type PacedNemesis = ScheduledNemesis<'paced'>;
 
@@ -32,7 +31,7 @@ const actionTurns = 4;
 /**
  * Limits the attempts at a case in one pass. Two counts are limited separately: attempts in which
  * the situation did not arise (`missed`), and attempts that were inconclusive, because chance
- * decided the outcome (`isRaced`) or the cluster recovered too slowly (`stalled`).
+ * decided the outcome (`isRaced`).
  */
 const maxAttempts = 3;
 
@@ -50,15 +49,6 @@ interface Pass {
 }
 
 export class Agenda {
-  /**
-   * The nemeses whose faults the hard cases of other nemeses may use. For example, a case of
-   * `pause` may also need a partition.
-   */
-  readonly #lenders: readonly PacedNemesis[];
-  /**
-   * The nemeses that get turns. A nemesis that is restricted to named cases (`playsOnlyCases`) gets
-   * none if it only lends its faults to those cases.
-   */
   readonly #nemeses: readonly PacedNemesis[];
   readonly #random: Random;
   readonly #turns: ShuffledCycle<PacedNemesis>;
@@ -69,8 +59,7 @@ export class Agenda {
   readonly #dropped = new Map<PacedNemesis, HardCase[]>();
 
   constructor(nemeses: readonly PacedNemesis[], random: Random) {
-    this.#lenders = nemeses.filter(({ schedule }) => schedule.cases.length > 0);
-    this.#nemeses = nemeses.filter((paced) => !paced.schedule.playsOnlyCases || this.#casesOf(paced).length > 0);
+    this.#nemeses = nemeses;
     this.#random = random;
     const turns = this.#nemeses.flatMap((paced) => Array.from({ length: turnsPerCycle(paced) }, () => paced));
     this.#turns = new ShuffledCycle(turns, random);
@@ -78,7 +67,7 @@ export class Agenda {
 
   /** Returns the nemesis of this kind whose faults the cases of other nemeses may use. */
   lender(kind: string): PacedNemesis | undefined {
-    return this.#lenders.find(({ nemesis }) => nemesis.name === kind);
+    return this.#nemeses.find(({ nemesis, schedule }) => nemesis.name === kind && schedule.cases.length > 0);
   }
 
   /** Returns the nemeses that have yet to inject their first fault, in the user's order. */
@@ -154,7 +143,7 @@ export class Agenda {
     const isWorthRace = isRaced && (kind === 'reached' || !this.#reached.has(hardCase));
     if (kind === 'unreachable' && !this.#reached.has(hardCase)) {
       addToList(this.#dropped, paced, hardCase);
-    } else if ((isWorthRace || kind === 'stalled') && ++entry.raced < maxAttempts) {
+    } else if (isWorthRace && ++entry.raced < maxAttempts) {
       queue.push(entry);
     } else if (kind === 'missed' && ++entry.missed < maxAttempts * suspectCount) {
       // A wrong guess leaves the leader in place, so retry at once with the next guess. When all
@@ -176,13 +165,9 @@ export class Agenda {
   }
 
   #casesOf(paced: PacedNemesis): readonly HardCase[] {
-    const { nemesis, schedule } = paced;
     const remaining = hardCases.filter((hardCase) => !this.#dropped.get(paced)?.includes(hardCase));
     return remaining.filter(
-      ({ name, nemeses, needs = [] }) =>
-        schedule.cases.includes(name) &&
-        nemeses.some((kind) => kind === nemesis.name) &&
-        needs.every((kind) => this.lender(kind)),
+      ({ name, needs }) => paced.schedule.cases.includes(name) && (needs === undefined || this.lender(needs)),
     );
   }
 }

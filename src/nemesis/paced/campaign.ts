@@ -21,7 +21,6 @@ import {
   reached,
   unobservable,
 } from './hard-case.ts';
-import { restart } from './repair-steps.ts';
 
 /** A node campaigns within this many election timeouts, even if those are underestimated. */
 const campaignElections = 1.6;
@@ -124,7 +123,8 @@ export class Campaign {
       return null;
     }
     // After the restart, its first campaign is for the term that the leader already has.
-    await restart(this.#context, this.#candidate);
+    await (await this.#context.kill(this.#candidate)).heal();
+    await watch.forStatus([this.#candidate], () => true);
     return this.#observe(2 * campaignMs);
   }
 

@@ -133,13 +133,6 @@ export class ClusterWatch {
       .length;
   }
 
-  /**
-   * Returns how many bytes a link has carried in large packets while a network fault degraded it.
-   */
-  async bulkBytes(from: string, to: string): Promise<number> {
-    return (await present(this.#cluster.network, 'links can be degraded').traffic({ from, to })).bulkBytes;
-  }
-
   except(...excluded: readonly string[]): readonly string[] {
     return this.nodes.filter((node) => !excluded.includes(node));
   }

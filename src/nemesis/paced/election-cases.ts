@@ -210,7 +210,7 @@ const deposedLeader: HardCase = {
 const rivalCandidates: HardCase = {
   name: 'rival-candidates',
   nemeses: ['pause'],
-  needs: ['partition'],
+  needs: 'partition',
   title: 'two candidates ask the same voters for their votes at once',
   play: async (context) => {
     const { followers, initial, watch, load } = context;

@@ -4,7 +4,7 @@
 
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
-import type { FaultTarget, LoadControl } from '../nemesis.ts';
+import type { LoadControl } from '../nemesis.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 
 /** The nemeses that play hard cases, and what each does to a node. */
@@ -12,21 +12,12 @@ export const faultVerbs = { partition: 'cut off', pause: 'paused', kill: 'killed
 export type CaseNemesis = keyof typeof faultVerbs;
 
 export interface HardCase {
-  /**
-   * The name by which the nemesis option `case=` selects the case. Several `HardCase` objects share
-   * a name if they build the same situation in different ways.
-   */
+  /** The name by which the nemesis option `case=` selects the case. */
   readonly name: string;
   /** Each of these nemeses plays the case, using its own kind of fault to disable nodes. */
   readonly nemeses: readonly CaseNemesis[];
-  /** The case also injects faults of these nemeses, so the run must include them. */
-  readonly needs?: readonly string[];
-  /**
-   * Marks the cases in which a new leader repairs a deposed leader's outdated log. They are slow,
-   * so they are played only if `case=` names them. They also use the `action` nemesis, if the run
-   * includes it.
-   */
-  readonly isRepair?: true;
+  /** The case also injects faults of this nemesis, so the run must include it. */
+  readonly needs?: CaseNemesis;
   /** Describes the case in reports. It names no nodes, because unplayed cases are listed too. */
   readonly title: string;
   /** Builds the situation. The caller then heals the remaining faults and restores the load. */
@@ -34,25 +25,15 @@ export interface HardCase {
 }
 
 /**
- * Returns the nemeses that accept this case in their option `case=`: those that play it and, for a
- * repair case, also those whose faults or actions it uses.
- */
-export function participantsOf({ nemeses, needs = [], isRepair }: HardCase): readonly string[] {
-  return isRepair ? [...nemeses, ...needs, 'action'] : nemeses;
-}
-
-/**
  * Says whether a case built its situation. The checkers decide whether the system was correct.
  *
  * - `reached`: the nodes' status or the clients' results show that the situation arose.
  * - `tried`: the script ran to its end, but nothing shows whether the situation arose.
- * - `stalled`: the cluster did not recover in time, so the case counts as tried. If the cluster
- *   recovers later, the case is repeated.
  * - `missed`: the situation did not arise, and the case is retried.
  * - `unreachable`: the situation did not arise, and a prompt retry would not help.
  */
 export interface CaseResult {
-  readonly kind: 'reached' | 'tried' | 'stalled' | 'missed' | 'unreachable';
+  readonly kind: 'reached' | 'tried' | 'missed' | 'unreachable';
   /** The cluster's reaction, or else the reason why the situation was not reached. */
   readonly outcome: string;
   /** Set if chance played a part, so that another attempt may test something else. */
@@ -60,11 +41,6 @@ export interface CaseResult {
 }
 
 export interface CaseFault {
-  /**
-   * Whether the fault has shown an effect so far. Some effects are measured only when the fault is
-   * healed, so this may turn true during `heal`.
-   */
-  readonly isEffective: boolean;
   heal(): Promise<void>;
 }
 
@@ -91,17 +67,8 @@ export interface CaseContext {
   disable(...nodes: readonly string[]): Promise<CaseFault>;
   /** Cuts the links among these nodes, and no others. Requires a `partition` nemesis. */
   separate(...nodes: readonly string[]): Promise<CaseFault>;
-  /** Kills or pauses a node. The case `needs` that nemesis, or has checked `mayKill`. */
-  stop(nemesis: 'kill' | 'pause', node: string): Promise<CaseFault>;
-  /** Injects any fault of a nemesis that the case `needs`. */
-  inject(nemesis: string, target: FaultTarget): Promise<CaseFault>;
-  /**
-   * Restores the load, and waits for the cluster to make progress. Resolves to true if it makes
-   * none. The checkers will then find that period without progress in the history.
-   */
-  staysStuck(): Promise<boolean>;
-  /** Runs each of the system's actions on these nodes, if the `action` nemesis takes part. */
-  runActions(nodes: readonly string[], leader: string): Promise<void>;
+  /** Kills a node. Requires `mayKill`. */
+  kill(node: string): Promise<CaseFault>;
 }
 
 export function reached(outcome: string): CaseResult {

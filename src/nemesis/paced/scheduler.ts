@@ -15,7 +15,6 @@ import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
-import { nodeActionsOf } from '../../system/actions.ts';
 import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
 import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
@@ -268,8 +267,7 @@ export class PacedScheduler {
     const { name, title } = hardCase;
     beginEvent(record, 'hard-case', { name });
     const played = await hardCase.play(context);
-    // Discard the result of a case that ran out of time, unless it found the cluster stuck.
-    const result = this.#hasTimeFor(0) || this.#isStuck ? played : outOfTimeResult;
+    const result = this.#hasTimeFor(0) ? played : outOfTimeResult;
     context.load.restrict(null);
     await this.#healAll();
 
@@ -277,24 +275,13 @@ export class PacedScheduler {
       name,
       title,
       reached: result.kind === 'reached',
-      isTried: result.kind === 'tried' || result.kind === 'stalled' || undefined,
+      isTried: result.kind === 'tried' || undefined,
       outcome: result.outcome,
       isOutOfTime: result === outOfTimeResult || undefined,
       faults,
     });
     // If the leader has to be guessed, any node may be the right guess, so allow retries for each.
     this.#agenda.recordResult(paced, result, this.#watch.knowsLeader ? 1 : this.#watch.nodes.length);
-    // A case may stall just because the host is busy. If the cluster recovers with more time,
-    // report that the case was not completed.
-    if (result.kind === 'stalled' && !(await this.#staysStuck())) {
-      const sentence = `the hard case "${title}" stalled before its end: ${result.outcome}`;
-      recordEvent(record, 'not-tried', [{ sentence, topic: `stalled ${name}` }]);
-    }
-  }
-
-  async #staysStuck(): Promise<boolean> {
-    this.#isStuck ||= this.#hasTimeFor(0) && (await this.#ports.staysStuck?.(false)) === true;
-    return this.#isStuck;
   }
 
   #createContext(
@@ -312,7 +299,6 @@ export class PacedScheduler {
     // from the run's nemesis of that kind, the lender.
     const borrow = (kind: string, target: FaultTarget) =>
       inject(present(this.#agenda.lender(kind), `the case needs the nemesis ${kind}`), target);
-    const actions = this.#agenda.lender('action') ? [...nodeActionsOf(this.#ports.cluster.system).keys()] : [];
 
     return {
       nemesis,
@@ -330,17 +316,7 @@ export class PacedScheduler {
         const [side, ...sides] = nodes.toSorted().map((node) => [node]);
         return borrow('partition', { shape: 'bridge', groups: [side, watch.except(...nodes), ...sides] });
       },
-      stop: (kind, node) => borrow(kind, this.#targetOf(kind, [node])),
-      inject: borrow,
-      staysStuck: () => this.#staysStuck(),
-      runActions: async (nodes, current) => {
-        const runOn = async (node: string): Promise<void> => {
-          for (const action of actions) {
-            await (await borrow('action', { action, node, role: node === current ? 'leader' : 'follower' })).heal();
-          }
-        };
-        await Promise.all(nodes.map(runOn));
-      },
+      kill: (node) => borrow('kill', this.#targetOf('kill', [node])),
     };
   }
 
@@ -361,14 +337,12 @@ export class PacedScheduler {
     for (const node of chosen.fault.hit) {
       this.#hits.set(node, (this.#hits.get(node) ?? 0) + 1);
     }
-    const { effective } = await injectFault(this.#ports, named);
+    await injectFault(this.#ports, named);
 
     const active = {
-      isEffective: effective,
       heal: async (): Promise<void> => {
         this.#active.delete(active);
-        const healed = await healFault(this.#ports, named);
-        active.isEffective ||= healed.effective;
+        await healFault(this.#ports, named);
       },
     };
     this.#active.add(active);

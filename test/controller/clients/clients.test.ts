@@ -399,13 +399,12 @@ describe('a node that refuses connections', () => {
   });
 });
 
-it('makes only a few reads a second under such a limit, and records that as a pause', async () => {
-  const load = new Load({}, okAfter(1), 0, { nextRead: () => ({ f: 'read' }) });
-  load.clients.restrict({ nodes: ['n1'], onlyReads: true });
+it('records a restriction to no nodes as a pause', async () => {
+  const load = new Load({}, okAfter(1));
+  load.clients.restrict({ nodes: [] });
   load.clients.start();
   await load.clock.run(10 * seconds);
-  expect(new Set(load.ofType('ok').map(({ f }) => f))).toEqual(new Set(['read']));
-  expect(load.ofType('ok').length).toBeLessThan(130);
+  expect(load.ofType('ok')).toEqual([]);
 
   load.clients.restrict(null);
   expect(load.ofType('info')).toMatchObject([{ f: 'load-pause' }]);
@@ -437,11 +436,11 @@ describe('a lock is released', () => {
     return load;
   }
 
-  it('while a nemesis allows only reads', async () => {
+  it('while a nemesis allows no node', async () => {
     const load = contend();
     await load.clock.run(0.09 * seconds);
 
-    load.clients.restrict({ nodes: ['n1'], onlyReads: true });
+    load.clients.restrict({ nodes: [] });
     await load.clock.run(1 * seconds);
     expect(load.ofType('ok').map(({ f }) => f)).toEqual(['acquire', 'release']);
   });

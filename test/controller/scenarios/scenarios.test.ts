@@ -23,10 +23,18 @@ function swarmOf(options: Partial<TestRequest>, firstSeed = 1) {
 
 const namesIn = (...args: Parameters<typeof swarmOf>) => swarmOf(...args).map(({ scenario }) => scenario);
 
+// Single runs and swarms may share a row, with different weights.
+const scenarios = [...seriesScenarios, ...swarmScenarios].filter(
+  (row, index, rows) => rows.findIndex(({ name, plan }) => name === row.name && plan === row.plan) === index,
+);
+
+it('has at most 30 scenarios, because a missed bug should widen the grammar of episodes instead', () => {
+  expect(scenarios.length).toBeLessThanOrEqual(30);
+});
+
 it('documents every scenario, under a name of its own', () => {
   const page = readFileSync(new URL('../../../docs/reference/faults.md', import.meta.url), 'utf8');
   const section = page.split('\n## ').find((text) => text.startsWith('Scenarios'));
-  const scenarios = [...seriesScenarios, ...swarmScenarios];
   const documented = scenarios.map(({ name }) => name).filter((name) => section?.includes(`\`${name}\``));
   expect([...new Set(documented)]).toEqual(scenarios.map(({ name }) => name));
 });

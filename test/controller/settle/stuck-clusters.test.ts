@@ -144,15 +144,11 @@ describe('on the Raft library', () => {
     expect(result).toMatchObject({ valid: true, actions: [{ name, outcome: 'excused' }] });
   });
 
-  it('plain faults replace the repairs that its status rules out', async () => {
-    const status: SystemDefinition['status'] = async (node, cluster) => {
-      const { snapshotIndex: _, ...reported } = await raft.status!(node, cluster);
-      return reported;
-    };
-    const request = { nemeses: ['partition:case=snapshot-inside-tail'], timeLimitMs: 15_000 };
-    const { hardCases, faults } = await run({ ...opaque, status }, request);
+  it('plain faults replace the hard cases that prove impossible', async () => {
+    const request = { nemeses: ['kill:case=interrupted-catch-up'], systemOptions: { 'snapshot-every': 'never' } };
+    const { hardCases, faults } = await run(opaque, { ...request, timeLimitMs: 35_000 });
     expect(hardCases).toMatchObject([{ reached: false }]);
-    expect(faults.length).toBeGreaterThan(1);
+    expect(faults.length).toBeGreaterThan(3);
   });
 
   it('members are compared after the final restart', async () => {

@@ -35,11 +35,7 @@ it.each([
   // After a restart, nothing shows whether a voter got a request for a pre-vote before it won.
   expect(tried).toEqual(new Set({ partition: [], pause: ['bare-majority'], kill: ['lagging-candidate'] }[nemesis]));
   expect(new Set([...reached, ...tried])).toEqual(
-    new Set(
-      hardCases
-        .filter(({ nemeses, needs, isRepair }) => nemeses.includes(nemesis) && !needs && !isRepair)
-        .map(({ name }) => name),
-    ),
+    new Set(hardCases.filter(({ nemeses, needs }) => nemeses.includes(nemesis) && !needs).map(({ name }) => name)),
   );
   expect(new Set(faults.flatMap(({ hit }) => hit)).size).toBe(5);
   expect(stats.byFunction['read-end']?.ok).toBeGreaterThan(20);

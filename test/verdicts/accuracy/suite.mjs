@@ -224,7 +224,7 @@ const systems = [
   styled('stuck', 'bad-members-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('stuck', 'bad-refusing-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('compactor', 'ok-plain', 'set', { docker: true }),
-  styled('compactor', 'bad-remove-first', 'set', { foundBy: 'interrupted-actions' }),
+  styled('compactor', 'bad-remove-first', 'set', { foundBy: 'actions' }),
   styled('files', 'ok-plain', 'set'),
   styled('files', 'bad-no-sync', 'set', { foundBy: 'mixed' }),
   styled('journal', 'ok-plain', 'set'),
