@@ -39,7 +39,12 @@ export function buildQueue(
 ): readonly Variant[] {
   const specs = scenarioSpecs(request);
   const variantsOf = (hasEpisodes: boolean) =>
-    orderVariants(request, specs.filter(({ episodes }) => (episodes !== undefined) === hasEpisodes), workloads, recentRuns);
+    orderVariants(
+      request,
+      specs.filter(({ episodes }) => (episodes !== undefined) === hasEpisodes),
+      workloads,
+      recentRuns,
+    );
   const [episodes, others] = [variantsOf(true), variantsOf(false)];
   if (episodes.length === 0 || others.length === 0) {
     return [...episodes, ...others];

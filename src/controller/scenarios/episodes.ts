@@ -1,11 +1,11 @@
 // Plans runs of episodes (nemesis/episodes/).
 
-import { mayResize, otherNodeCount } from './other-size.ts';
 import { assumedElectionMs } from '../../nemesis/episodes/scheduler.ts';
 import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults } from '../../planning/allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
+import { mayResize, otherNodeCount } from './other-size.ts';
 
 /**
  * With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs.
@@ -63,7 +63,11 @@ export function episodes(run: ScenarioRun): Plan {
 function seriesSettings(run: ScenarioRun): Omit<Plan, 'nemeses'> {
   const { timeLimitMs = seriesTimeLimitMs } = run.given;
   const hasOtherSize = mayResize(run) && run.random.fraction() < 0.15;
-  return { timeLimitMs, episodes: Math.ceil(timeLimitMs / quickEpisodeMs), ...(hasOtherSize && { nodeCount: otherNodeCount(run) }) };
+  return {
+    timeLimitMs,
+    episodes: Math.ceil(timeLimitMs / quickEpisodeMs),
+    ...(hasOtherSize && { nodeCount: otherNodeCount(run) }),
+  };
 }
 
 /**

@@ -200,7 +200,10 @@ function leaveIdle(draw: StepDrawer): Step[] {
 
 /** Only a node that is cut off can go on with its work. */
 function cutOff(draw: StepDrawer, target: Step['target'], wait?: StepWait): Step[] {
-  return draw.firstOf(draw.step(['isolate'], [target], wait), draw.step([...absences, ...partialCuts, 'replace'], [target], wait));
+  return draw.firstOf(
+    draw.step(['isolate'], [target], wait),
+    draw.step([...absences, ...partialCuts, 'replace'], [target], wait),
+  );
 }
 
 function leaveWithWrites(draw: StepDrawer): Step[] {
@@ -252,7 +255,10 @@ function returnAndInterrupt(draw: StepDrawer): Step[] {
   const interruption =
     limit.length > 0
       ? draw.briefly(draw.step(interruptions, [...times(5, 'focus'), 'leader'], draw.data()))
-      : draw.firstOf(draw.maybe(0.3, () => draw.step(['action'], ['focus'], draw.event('catch-up'))), strike(draw, 'catch-up'));
+      : draw.firstOf(
+          draw.maybe(0.3, () => draw.step(['action'], ['focus'], draw.event('catch-up'))),
+          strike(draw, 'catch-up'),
+        );
   return [
     ...limit,
     ...draw.step(['return'], ['focus'], progress),

@@ -221,7 +221,9 @@ export class EpisodePlayer {
     const { leader, present, hasMajority } = this.#roles;
     const countWrites = this.#pace.writeCounter();
     const goal = floodWrites.min + size * (floodWrites.max - floodWrites.min);
-    const timeoutMs = this.#pace.timeoutMs(hasMajority && present.some((node) => node === leader) ? 'fillLog' : 'request');
+    const timeoutMs = this.#pace.timeoutMs(
+      hasMajority && present.some((node) => node === leader) ? 'fillLog' : 'request',
+    );
     await this.#pace.atFullRate(() => this.#pace.until(() => countWrites() >= goal, timeoutMs));
     return describeWrites(countWrites());
   }

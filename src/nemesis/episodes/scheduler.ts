@@ -11,13 +11,15 @@ import { recentFailovers } from '../paced/cluster-watch.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
-import type { Vocabulary } from './step-drawer.ts';
 import type { PlayerDeps } from './pace.ts';
 import { EpisodePlayer } from './player.ts';
+import type { Vocabulary } from './step-drawer.ts';
 
 /** The election timeout that is assumed until a failover has been measured, and its lower bound. */
 export const assumedElectionMs = 1000;
 const minElectionMs = 300;
+/** The rest of a real failover goes to injecting the fault, to the votes, and to noticing it. */
+const realTimeoutShare = 0.65;
 /** The routine of the nodes is what they do repeatedly during this many writes. */
 const routineWrites = 4;
 const routineTimeoutMs = 2000;
@@ -54,7 +56,8 @@ export class EpisodeScheduler implements RunningNemesis {
       load: present(ports.load, 'episodes require control of the load'),
       idleLoadShare: Math.min(maxIdleLoadShare, ports.cluster.backend === 'sim' ? 1 : maxRealIdleRate / settings.rate),
       wait: new Waits(ports.cluster, ports.cluster.clock.nowNs() + settings.timeLimitMs * 1e6),
-      onFailover: (durationMs) => this.#failoversMs.push(durationMs),
+      onFailover: (durationMs) =>
+        this.#failoversMs.push(durationMs * (ports.cluster.backend === 'sim' ? 1 : realTimeoutShare)),
     };
   }
 
@@ -90,7 +93,11 @@ export class EpisodeScheduler implements RunningNemesis {
     const events = { seesProtocol: seesProtocol(cluster), hasBreakpoints: cluster.breakpoints !== null };
     return number > episodes
       ? undefined
-      : draw(random.fork(`episode ${number}`), { kinds, electionMs, isRealTime: cluster.backend !== 'sim', ...events }, number);
+      : draw(
+          random.fork(`episode ${number}`),
+          { kinds, electionMs, isRealTime: cluster.backend !== 'sim', ...events },
+          number,
+        );
   }
 
   /** A split vote makes a failover take several timeouts, so this is the lower median. */

@@ -55,7 +55,9 @@ export class Settler {
   async endUndoneChanges(): Promise<void> {
     const faults = this.#faults;
     const roles = this.#roles;
-    if (faults.with('members').length > 0 && roles.voters.length === roles.nodes.length && roles.hasMajority) {
+    // A slowed majority may lose its leader, and a failure to restore would end all episodes.
+    const isStable = roles.hasMajority && !faults.nodesWith('slow').some((node) => roles.present.includes(node));
+    if (faults.with('members').length > 0 && roles.voters.length === roles.nodes.length && isStable) {
       const areAnswered = await this.#pace.until(() => !faults.isBusy, this.#pace.timeoutMs('event'));
       const leader = await roles.findLeader();
       const isUndone = leader !== undefined && hasMembers(leader, { voters: roles.nodes, learners: [] });

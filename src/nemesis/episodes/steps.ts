@@ -157,9 +157,13 @@ function counterpartOf({ cluster, step, nodes: [node], leader }: StepContext): s
   return others.find((other) => other === leader) ?? choose(others, step.choice)!;
 }
 
-/** Delays range from a hundredth to a quarter of an election timeout. They rarely cause one. */
-function delayOf({ step: { size }, electionMs }: StepContext): FaultTarget {
-  return { delayMs: Math.ceil(electionMs * (0.01 + 0.25 * size * size)) };
+/**
+ * Delays range from a hundredth to a quarter of an election timeout, and rarely cause an election.
+ * Real ones are shorter, because they reorder packets, and TCP then adds much delay of its own.
+ */
+function delayOf({ cluster, step: { size }, electionMs }: StepContext): FaultTarget {
+  const maxShare = cluster.backend === 'sim' ? 0.25 : 0.07;
+  return { delayMs: Math.ceil(electionMs * (0.01 + maxShare * size * size)) };
 }
 
 /** A link carries 4 to 32 kB in an election timeout, so even a small snapshot takes a while. */

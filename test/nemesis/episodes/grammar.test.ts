@@ -1,10 +1,10 @@
-import type { Vocabulary } from '../../../src/nemesis/episodes/step-drawer.ts';
 import fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { type Episode, episodeSchema } from '../../../src/history/episode.ts';
 import { drawEpisode } from '../../../src/nemesis/episodes/grammar.ts';
+import type { Vocabulary } from '../../../src/nemesis/episodes/step-drawer.ts';
 import { isAbsence, isFaultStep, stepsByKind } from '../../../src/nemesis/episodes/steps.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
 

@@ -13,7 +13,13 @@ import { drawnSpecOf } from '../../support/spec.ts';
 
 /** The kinds of steps that the nth episodes of many runs aim at a target. */
 function kindsAt(target: Step['target'], nth: number, dependencies: object) {
-  const vocabulary = { kinds: stepsByKind.service, electionMs: 1000, seesProtocol: false, hasBreakpoints: false, isRealTime: false };
+  const vocabulary = {
+    kinds: stepsByKind.service,
+    electionMs: 1000,
+    seesProtocol: false,
+    hasBreakpoints: false,
+    isRealTime: false,
+  };
   const cluster = { system: { dependencies }, backend: 'sim' } as Cluster;
   const steps = Array.from(
     { length: 200 },
