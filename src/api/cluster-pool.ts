@@ -29,6 +29,8 @@ const maxSamples = 60;
 const minSamples = 6;
 /** A start costs several times as much CPU as a cluster at work, so starts are this far apart. */
 const staggerMs = 3000;
+/** On a busy machine, a run's process may need this long to report its first phase. */
+const maxLoadingMs = 20_000;
 /** All containers share the kernel's table of neighbours, which has 1,024 entries by default. */
 const maxClusters = 32;
 /** The share of the CPUs and of the memory that may be in use. */
@@ -71,14 +73,15 @@ export async function runInPool(
   const running = new Map<RunState, Promise<unknown>>();
   const errors: unknown[] = [];
   const forecast = new Forecast(machine.measure);
+  const loadedByMs = Date.now() + maxLoadingMs;
   let limit = size;
   let lastStartMs = 0;
   let hasImages = false;
 
   const hasRoom = (): boolean => {
     // The first run builds the images, which the others would otherwise build too.
-    const mayBeBuilding = !hasImages && [...running.keys()].some(({ phase }) => phase !== undefined);
-    const isDue = Date.now() - lastStartMs >= staggerMs && !mayBeBuilding;
+    const isStarting = Date.now() < loadedByMs || [...running.keys()].some(({ phase }) => phase !== undefined);
+    const isDue = Date.now() - lastStartMs >= staggerMs && (hasImages || !isStarting);
     return isDue && running.size < (limit ?? 1) && (size !== null || forecast.fits(running.size + 1));
   };
   const startNext = (): void => {

@@ -34,8 +34,9 @@ async function sizesOf(changes: Partial<typeof light>): Promise<readonly number[
   const run = async (emit: (event: ApiEvent) => void) => {
     const cluster = { ...(Date.now() === 0 ? firstStart : light.firstStart) };
     clusters.add(cluster);
+    await sleep(4);
     emit({ type: 'phase', phase: 'starting the cluster' } as ApiEvent);
-    await sleep(cluster.seconds);
+    await sleep(cluster.seconds - 4);
     for (let second = 0; second < 120; second++) {
       cluster.cpu = cpu(second);
       emit({ type: 'phase', phase: 'running', stalledShare: stalledShare(clusters.size) } as ApiEvent);
@@ -69,6 +70,10 @@ describe('the pool', () => {
     ['--parallel alone', { cpu: () => 0.8, size: 4 }, 4],
   ])('is limited by %s', async (_, changes, size) => {
     expect(Math.max(...(await sizesOf(changes)))).toBe(size);
+  });
+
+  it('waits for an image with --parallel too', async () => {
+    expect((await sizesOf({ size: 4, firstStart: { seconds: 100, cpu: 1 } }))[100]).toBe(1);
   });
 
   it('leaves room for bursts of the same mean', async () => {
