@@ -7,6 +7,7 @@ import type { Range } from '../base/duration.ts';
 import type { CancellableSleep } from '../base/ports/clock.ts';
 import type { Random } from '../base/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import type { FaultStepKind } from '../history/episode.ts';
 import type { Operation } from '../history/operation.ts';
 import type { LoadControl, Nemesis, Schedule, UserNemeses } from './nemesis.ts';
 
@@ -102,6 +103,8 @@ export interface SchedulerSettings {
   readonly maxExtensionMs: number;
   /** Whether the system claims to survive a kill of all nodes at once. */
   readonly mayKillAll: boolean;
+  /** The steps that the nemeses allow in episodes. */
+  readonly stepKinds: readonly FaultStepKind[];
   /** The system's stated election timeout. If undefined, the failover test measures an election. */
   readonly electionTimeoutMs: Range | undefined;
   /** How long the cluster took to replace a lost leader in the failover test. */

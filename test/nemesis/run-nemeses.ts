@@ -9,5 +9,5 @@ export function runNemeses(specs: readonly string[], ports: FaultDeps, timeLimit
   const facts = { timeLimitMs, hasSpareReplica: true };
   const nemeses = specs.map((spec) => createNemesis(parseNemesis(spec), { random, nodes: ports.cluster.nodes }, facts));
   const settings = { ...facts, random, electionTimeoutMs: undefined };
-  return new Schedulers(nemeses, ports, { ...settings, maxExtensionMs: 0, mayKillAll: true }).run();
+  return new Schedulers(nemeses, ports, { ...settings, maxExtensionMs: 0, mayKillAll: true, stepKinds: [] }).run();
 }

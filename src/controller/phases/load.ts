@@ -10,6 +10,7 @@ import { replayFaults } from '../../nemesis/plan.ts';
 import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
 import { Schedulers } from '../../nemesis/schedulers.ts';
 import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
+import { Waits } from '../../nemesis/waits.ts';
 import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
@@ -120,15 +121,14 @@ function createNemeses(run: Run): RunningNemesis {
 function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): RunningNemesis {
   const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
   const episodes = options.plannedEpisodes ?? options.episodes;
+  const kinds = options.nemeses.flatMap((spec) => stepsOf(spec, cluster.system));
   if (episodes !== undefined) {
-    const kinds = options.nemeses.flatMap((spec) => stepsOf(spec, cluster.system));
-    const { timeLimitMs } = options;
-    return new EpisodeScheduler(ports, {
+    const wait = new Waits(cluster, cluster.clock.nowNs() + options.timeLimitMs * 1e6);
+    return new EpisodeScheduler(ports, wait, {
       episodes,
       kinds,
       draw: (...args) => rulesOf(options.system.kind).drawEpisode(...args, cluster),
       random,
-      timeLimitMs,
       rate: options.rate,
       electionMs: electionTimeoutMs?.[1],
     });
@@ -144,6 +144,7 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
   return new Schedulers(nemeses, ports, {
     ...facts,
     maxExtensionMs,
+    stepKinds: kinds,
     mayKillAll: options.finalRestart === 'all',
     random,
     electionTimeoutMs,

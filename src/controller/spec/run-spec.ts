@@ -58,10 +58,12 @@ export function needsReplay(spec: RunSpec): boolean {
   return isShrunk(spec) || spec.plannedEpisodes !== undefined;
 }
 
-/** Returns a spec that plays the episodes of its history again, if there are any. */
+/** Returns a spec that plays the episodes of its history again, if it consists of episodes. */
 export function withPlayedEpisodes(spec: RunSpec, history: readonly Operation[]): RunSpec {
   const plannedEpisodes = eventsOf(history, 'episode').map(({ value }) => value.episode);
-  return plannedEpisodes.length === 0 ? spec : { ...spec, episodes: plannedEpisodes.length, plannedEpisodes };
+  return spec.episodes === undefined || plannedEpisodes.length === 0
+    ? spec
+    : { ...spec, episodes: plannedEpisodes.length, plannedEpisodes };
 }
 
 /** Says how long the load lasts, and how much longer its hard cases may take. */

@@ -9,7 +9,7 @@ import { beginEvent, endEvent } from '../../history/events.ts';
 import { countPatterns } from '../actions/action-points.ts';
 import { recentFailovers } from '../paced/cluster-watch.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
-import { Waits } from '../waits.ts';
+import type { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
 import type { PlayerDeps } from './pace.ts';
 import { EpisodePlayer } from './player.ts';
@@ -35,45 +35,42 @@ interface EpisodeSettings {
   /** Draws the run's nth episode. */
   readonly draw: (random: Random, vocabulary: Vocabulary, nth: number) => Episode;
   readonly random: Random;
-  readonly timeLimitMs: number;
-  /** The run's full rate, in operations per second. */
-  readonly rate: number;
+  /** The run's full rate, in operations per second. A `steady` load is never throttled. */
+  readonly rate: number | 'steady';
   /** The longest election timeout, if the system states it. */
   readonly electionMs: number | undefined;
+  /** The failovers that the run has measured before its episodes. */
+  readonly failoversMs?: readonly number[];
 }
 
 /** Given the episodes that it has drawn in a simulation, it repeats that simulation exactly. */
 export class EpisodeScheduler implements RunningNemesis {
   readonly #deps: Omit<PlayerDeps, 'routine'>;
   readonly #settings: EpisodeSettings;
-  readonly #failoversMs: number[] = [];
+  readonly #failoversMs: number[];
 
-  constructor(ports: FaultDeps, settings: EpisodeSettings) {
+  constructor(ports: FaultDeps, wait: Waits, settings: EpisodeSettings) {
+    const { rate, failoversMs = [] } = settings;
+    const isReal = ports.cluster.backend !== 'sim';
+    const timeoutShare = isReal ? realTimeoutShare : 1;
     this.#settings = settings;
+    this.#failoversMs = failoversMs.map((durationMs) => durationMs * timeoutShare);
     this.#deps = {
       ...ports,
       writes: present(ports.writes, 'episodes require a write monitor'),
       load: present(ports.load, 'episodes require control of the load'),
-      idleLoadShare: Math.min(maxIdleLoadShare, ports.cluster.backend === 'sim' ? 1 : maxRealIdleRate / settings.rate),
-      wait: new Waits(ports.cluster, ports.cluster.clock.nowNs() + settings.timeLimitMs * 1e6),
-      onFailover: (durationMs) =>
-        this.#failoversMs.push(durationMs * (ports.cluster.backend === 'sim' ? 1 : realTimeoutShare)),
+      idleLoadShare: rate === 'steady' ? 1 : Math.min(maxIdleLoadShare, isReal ? maxRealIdleRate / rate : 1),
+      wait,
+      onFailover: (durationMs) => this.#failoversMs.push(durationMs * timeoutShare),
     };
   }
 
   async run(): Promise<void> {
-    const { load, record, wait } = this.#deps;
-    const deps = { ...this.#deps, routine: await this.#learnRoutine() };
-    load.throttle(deps.idleLoadShare);
+    const { load, wait } = this.#deps;
+    const routine = await this.#learnRoutine();
+    load.throttle(this.#deps.idleLoadShare);
     for (let number = 1; !wait.isStopped && wait.remainingMs() > 0; number++) {
-      const episode = this.#episodeAt(number);
-      if (episode === undefined) {
-        break;
-      }
-      const player = new EpisodePlayer(episode, number, deps);
-      beginEvent(record, 'episode', { number });
-      endEvent(record, 'episode', await player.play());
-      if (player.isStuck) {
+      if (!(await this.play(number, routine))) {
         break;
       }
     }
@@ -82,6 +79,19 @@ export class EpisodeScheduler implements RunningNemesis {
 
   stop(): void {
     this.#deps.wait.stop();
+  }
+
+  /** Plays one episode. Resolves to false if there is none, or it has left the cluster stuck. */
+  async play(number: number, routine: readonly string[] = []): Promise<boolean> {
+    const episode = this.#episodeAt(number);
+    if (episode === undefined) {
+      return false;
+    }
+    const deps = { ...this.#deps, routine };
+    const player = new EpisodePlayer(episode, number, deps);
+    beginEvent(deps.record, 'episode', { number });
+    endEvent(deps.record, 'episode', await player.play());
+    return !player.isStuck;
   }
 
   #episodeAt(number: number): Episode | undefined {

@@ -1,9 +1,9 @@
 // Decides the order of paced faults. The nemeses take turns, and each is either a hard case, or a
 // *plain fault*, which is a single fault without a script.
 //
-// Each nemesis works in *passes*. In a pass, it plays its hard cases, retries the ones that did not
-// reach their situation, and then injects some plain faults. The seed shuffles the turns and the
-// cases. A run without a time limit lasts until every nemesis has played its first pass's cases.
+// In a *pass*, a nemesis plays its hard cases, and retries the ones that did not reach their
+// situation. With `case=`, another pass follows, and otherwise plain faults. The seed shuffles the
+// turns and the cases. A run without a time limit lasts until every nemesis has had its first pass.
 
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
@@ -17,8 +17,6 @@ export const hardCases: readonly HardCase[] = [...electionCases, ...logCases];
 
 export type PacedNemesis = ScheduledNemesis<'paced'>;
 
-/** This many plain faults are enough to cover every partition shape and every target. */
-const plainFaultsPerPass = 6;
 /** How many plain faults each nemesis must inject before a run may end (see `unfinished`). */
 const owedPlainFaults = 2;
 /** A nemesis gets one turn per cycle, plus one for each group of this many hard cases. */
@@ -45,7 +43,7 @@ interface Pass {
   readonly index: number;
   /** These cases are still to be played, in this order. */
   readonly queue: { readonly hardCase: HardCase; raced: number; missed: number }[];
-  plainFaultsLeft: number;
+  plainFaultCount: number;
 }
 
 export class Agenda {
@@ -88,8 +86,14 @@ export class Agenda {
     }
     return inFirstPass.filter((paced) => {
       const owed = paced.nemesis.name === 'action' ? actionTurns : owedPlainFaults;
-      return plainFaultsPerPass - this.#passOf(paced).plainFaultsLeft < owed;
+      return !paced.schedule.playsOnlyCases && this.#passOf(paced).plainFaultCount < owed;
     });
+  }
+
+  /** Whether episodes may begin. They need a nemesis without options by which a node can leave. */
+  get allowsEpisodes(): boolean {
+    const isFree = ({ schedule }: PacedNemesis) => schedule.cases.length > 0 && !schedule.playsOnlyCases;
+    return this.#nemeses.some(isFree) && this.unfinished.length === 0;
   }
 
   /** Returns the hard cases that no nemesis has played. */
@@ -115,12 +119,12 @@ export class Agenda {
    */
   nextCase(paced: PacedNemesis): HardCase | null {
     let pass = this.#passOf(paced);
-    if (pass.queue.length === 0 && pass.plainFaultsLeft <= 0) {
+    if (pass.queue.length === 0 && paced.schedule.playsOnlyCases) {
       pass = this.#createPass(paced, pass.index + 1);
       this.#passes.set(paced, pass);
     }
     if (pass.queue.length === 0) {
-      pass.plainFaultsLeft--;
+      pass.plainFaultCount++;
     }
     return pass.queue[0]?.hardCase ?? null;
   }
@@ -161,7 +165,7 @@ export class Agenda {
       this.#dropped.delete(paced);
     }
     const queue = this.#random.shuffle(this.#casesOf(paced)).map((hardCase) => ({ hardCase, raced: 0, missed: 0 }));
-    return { index, queue, plainFaultsLeft: paced.schedule.playsOnlyCases ? 0 : plainFaultsPerPass };
+    return { index, queue, plainFaultCount: 0 };
   }
 
   #casesOf(paced: PacedNemesis): readonly HardCase[] {

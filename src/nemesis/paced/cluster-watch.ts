@@ -78,6 +78,10 @@ export class ClusterWatch {
     return this.#statedMs !== undefined || this.#failoversMs.length > 0;
   }
 
+  get failoversMs(): readonly number[] {
+    return this.#failoversMs;
+  }
+
   /** Says why `forCalm` last found no leader. */
   get recoveryObstacle(): string {
     return this.#recoveryObstacle;

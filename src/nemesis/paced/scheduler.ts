@@ -3,6 +3,9 @@
 // injects a plain fault: an unscripted fault that lasts until the cluster has reacted. Now and
 // then, a plain fault is held for several seconds, as a *long fault*.
 //
+// Once the agenda is finished, most of the time goes to episodes. Plain faults come between them,
+// because episodes lack some faults, such as a ring or a clock jump, and cannot honour all options.
+//
 // Turns never overlap, and each heals its faults, even if the run is stopped. Every nemesis gets
 // at least one turn, even after the time limit, unless it plays only hard cases. If the user has
 // set no time limit, the run is *extended* past its default limit, until each nemesis has played
@@ -15,6 +18,8 @@ import { nowMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { beginEvent, endEvent, recordEvent } from '../../history/events.ts';
+import { drawEpisode } from '../episodes/grammar.ts';
+import { EpisodeScheduler } from '../episodes/scheduler.ts';
 import { split } from '../faults/partition-shapes.ts';
 import { healFault, injectFault, queryLeader } from '../inject.ts';
 import type { ChosenFault, Fault, FaultTarget } from '../nemesis.ts';
@@ -25,8 +30,12 @@ import { Agenda, type PacedNemesis } from './agenda.ts';
 import { ClusterWatch, fewWrites } from './cluster-watch.ts';
 import { type CaseContext, type CaseFault, type CaseNemesis, faultVerbs, type HardCase, missed } from './hard-case.ts';
 
-/** How many election timeouts a plain fault, a hard case, and a turn with its recovery need. */
-const neededElections = { fault: 1.5, hardCase: 3, turn: 4 };
+/** How many election timeouts a plain fault, a hard case, a whole turn and an episode need. */
+const neededElections = { fault: 1.5, hardCase: 3, turn: 4, episode: 20 };
+/** The time between episodes, in multiples of the last one's length. */
+const episodeGap = 0.2;
+/** A run with several nemeses and no time limit is extended for this many episodes. */
+const owedEpisodes = 2;
 /** The time between long faults, in multiples of their length. */
 const longFaultGap = 4;
 /** A fault that comes too late for the time limit still gets this long to show an effect. */
@@ -57,6 +66,10 @@ export class PacedScheduler {
   readonly #settings: SchedulerSettings;
   /** The end of the nemeses' period without any extension, on the cluster's clock. */
   readonly #endNs: number;
+  readonly #minEpisodes: number;
+  #episodes: EpisodeScheduler | undefined;
+  #episodeCount = 0;
+  #episodeDueMs = 0;
   #longFaultDueMs: number;
   #failedRecoveries = 0;
   #isExtended = false;
@@ -70,6 +83,7 @@ export class PacedScheduler {
     this.#wait = wait.fork(this.#endNs);
     this.#watch = new ClusterWatch(ports, this.#wait, settings);
     this.#agenda = new Agenda(nemeses, settings.random.fork('agenda'));
+    this.#minEpisodes = nemeses.length > 1 ? owedEpisodes : 0;
 
     // In a short run, bring the first long fault forward so that it ends with the run, unless it
     // would then take up more than a third of the run.
@@ -85,7 +99,12 @@ export class PacedScheduler {
 
   async run(): Promise<void> {
     for (;;) {
+      const turnBeginMs = this.#nowMs();
       const leader = await this.#awaitCalm();
+      if (leader !== null && this.#isEpisodeDue(turnBeginMs)) {
+        await this.#playEpisode();
+        continue;
+      }
       const paced = this.#nextNemesis();
       if (paced === undefined) {
         return this.#recordUnplayed();
@@ -122,6 +141,11 @@ export class PacedScheduler {
     return !this.#isExtended && this.#hasSpareTimeFor(0) && this.#nowMs() >= this.#longFaultDueMs;
   }
 
+  #isEpisodeDue(turnBeginMs: number): boolean {
+    const isNext = this.#isExtended || (turnBeginMs > this.#episodeDueMs && !this.#isLongFaultDue());
+    return isNext && !this.#isStuck && this.#hasTimeFor(neededElections.episode) && this.#agenda.allowsEpisodes;
+  }
+
   /** Returns undefined if the run is over. */
   #nextNemesis(): PacedNemesis | undefined {
     if (this.#wait.isStopped || this.#isStuck) {
@@ -131,7 +155,7 @@ export class PacedScheduler {
     if (!this.#hasSpareTimeFor(neededElections.fault)) {
       return agenda.waiting[0];
     }
-    return this.#isExtended ? agenda.nextNemesis(agenda.unfinished) : agenda.nextNemesis();
+    return this.#isExtended && !agenda.allowsEpisodes ? agenda.nextNemesis(agenda.unfinished) : agenda.nextNemesis();
   }
 
   /**
@@ -153,7 +177,8 @@ export class PacedScheduler {
   #updateExtension(): void {
     const { maxExtensionMs } = this.#settings;
     const canPlay = this.#watch.hasElections && this.#failedRecoveries < maxFailedRecoveries;
-    this.#isExtended = maxExtensionMs > 0 && canPlay && this.#agenda.unfinished.length > 0;
+    const owesEpisode = () => this.#episodeCount < this.#minEpisodes && this.#agenda.allowsEpisodes;
+    this.#isExtended = maxExtensionMs > 0 && canPlay && (this.#agenda.unfinished.length > 0 || owesEpisode());
     this.#wait.endAt(this.#endNs + (this.#isExtended ? maxExtensionMs * 1e6 : 0));
   }
 
@@ -170,6 +195,23 @@ export class PacedScheduler {
     for (const { name, title } of this.#agenda.unplayed) {
       recordEvent(this.#ports.record, 'hard-case', { name, title, reached: false, outcome, faults: [] });
     }
+  }
+
+  async #playEpisode(): Promise<void> {
+    const { stepKinds, electionTimeoutMs } = this.#settings;
+    this.#episodes ??= new EpisodeScheduler(this.#ports, this.#wait, {
+      episodes: Number.POSITIVE_INFINITY,
+      kinds: stepKinds,
+      // This run is replayed and shrunk by the times of its faults, which cannot name a breakpoint.
+      draw: (random, vocabulary) => drawEpisode(random, { ...vocabulary, hasBreakpoints: false }),
+      random: this.#random,
+      rate: 'steady',
+      electionMs: electionTimeoutMs?.[1],
+      failoversMs: this.#watch.failoversMs,
+    });
+    const beginMs = this.#nowMs();
+    this.#isStuck = !(await this.#episodes.play(++this.#episodeCount));
+    this.#episodeDueMs = this.#nowMs() + episodeGap * (this.#nowMs() - beginMs);
   }
 
   async #playFault(paced: PacedNemesis): Promise<void> {

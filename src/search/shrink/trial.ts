@@ -139,7 +139,7 @@ export function detectionTimeMs(anomaly: Anomaly, history: readonly Operation[])
 
 /** Measures a run, so that shrinking can tell which of two runs is smaller. */
 export function sizeOf(
-  { nodes, concurrency, readers }: RunSpec,
+  { nodes, concurrency, readers, episodes }: RunSpec,
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
@@ -160,7 +160,7 @@ export function sizeOf(
   const recovering = new Set(all.filter(isDuringRecovery).map(({ node }) => node));
   const steps = eventsOf(history, 'episode').map(({ value }) => value.taken.length);
   return {
-    ...(steps.length > 0 && { steps }),
+    ...(episodes !== undefined && steps.length > 0 && { steps }),
     faults: faults.length,
     operations: distinct.size + recovering.size,
     clients: concurrency + readers,

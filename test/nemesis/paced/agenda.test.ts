@@ -9,11 +9,14 @@ function agendaOf(playsOnlyCases: boolean) {
   return { paced, agenda: new Agenda([paced], seededRandom(1)) };
 }
 
-it('returns to a case that seemed impossible, but only after many other faults', () => {
-  const { agenda, paced } = agendaOf(false);
-  agenda.recordResult(paced, tookNoSnapshot('n1'), 1);
+it.each([false, true])('repeats its cases instead of allowing episodes only with case=: %s', (playsOnlyCases) => {
+  const { agenda, paced } = agendaOf(playsOnlyCases);
+  expect(agenda.allowsEpisodes).toBe(false);
+  agenda.recordResult(paced, reached('n1 got a snapshot'), 1);
+
+  expect(agenda.allowsEpisodes).toBe(!playsOnlyCases);
   const turns = Array.from({ length: 30 }, () => agenda.nextCase(paced));
-  expect(turns.findIndex((hardCase) => hardCase !== null)).toBeGreaterThan(12);
+  expect(turns.some((hardCase) => hardCase !== null)).toBe(playsOnlyCases);
 });
 
 it('keeps a case that the run has reached before', () => {

@@ -6,6 +6,7 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { commandOf } from '../../../src/controller/spec/command.ts';
 import { definitionsOf } from '../../../src/controller/spec/user-module.ts';
 import { hardCases } from '../../../src/nemesis/paced/agenda.ts';
+import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
 import { raft } from '../../../src/node/raft.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
@@ -49,6 +50,20 @@ it('plays only the cases that case= names, again and again, between from= and un
   expect(played.flatMap((hardCase) => hardCase.faults)).toHaveLength(faults.length);
   expect(faults[0]!.startTime).toBeGreaterThan(2e9);
   expect(faults.at(-1)!.stopTime).toBeLessThan(14.2e9);
+});
+
+it('goes on with episodes, and still honours the other nemeses and the rate', async () => {
+  const nemeses = ['partition', 'kill:nodes=n2', 'pause:at=100:for=1'];
+  const { results, operations } = await simulateRun(specOf({ ...light, nemeses, timeLimitMs: 120_000 }, 1), {});
+  const faults = extractFaultPlan(operations);
+  const steps = faults.filter(({ name }) => name.startsWith('episode-'));
+  const between = faults.filter((fault) => fault.startNs > steps[0]!.startNs && !steps.includes(fault));
+
+  expect(results.valid, results.summary).toBe(true);
+  expect(new Set(steps.map(({ nemesis }) => nemesis))).toEqual(new Set(['partition']));
+  expect(new Set(between.map(({ nemesis }) => nemesis))).toEqual(new Set(['partition', 'kill', 'pause']));
+  const lastMinute = operations.filter(({ type, time = 0 }) => type === 'invoke' && time > 60e9 && time < 120e9);
+  expect(lastMinute.length).toBeGreaterThan((60 * light.rate) / 3);
 });
 
 it('reports if a case is not reached', async () => {

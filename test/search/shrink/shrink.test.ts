@@ -5,7 +5,7 @@ import { checkHistory } from '../../../src/controller/check/check-history.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { fullEnding, type ScriptedOperation } from '../../../src/controller/script.ts';
 import { simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
-import { type RunSpec, runSpecSchema } from '../../../src/controller/spec/run-spec.ts';
+import { type RunSpec, runSpecSchema, withPlayedEpisodes } from '../../../src/controller/spec/run-spec.ts';
 import { readOriginal } from '../../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../../src/history/operation.ts';
@@ -55,7 +55,7 @@ describe('a run turned into a script', () => {
   // A script does not repeat what the nemeses noted about their intentions and the leader.
   const withoutNotes = (history: readonly Operation[]) =>
     history
-      .filter(({ f }) => f !== 'hard-case' && f !== 'not-tried' && f !== 'anomaly')
+      .filter(({ f }) => !['hard-case', 'episode', 'not-tried', 'anomaly'].includes(f))
       .map((each) => formatOperation({ ...each, index: 0 }).replace(/"leader":("\w+"|null),/, ''));
   const expectExactScript = async (spec: RunSpec) => {
     const { history, run } = await simulateAndRecord(spec, {});
@@ -71,6 +71,14 @@ describe('a run turned into a script', () => {
     for (const spec of [...byScenario.values()].slice(0, scaled(3))) {
       await expectExactScript(spec);
     }
+  });
+
+  it('has the same history if episodes follow the hard cases', { tags: 'integration' }, async () => {
+    const spec = specOf({ ...brief, workload: 'set', nemeses: ['pause'], timeLimitMs: 30_000, rate: 20 }, 1);
+    const { operations } = await simulateUnchecked(spec);
+    expect(operations.map(({ f }) => f)).toContain('episode');
+    expect(withPlayedEpisodes(spec, operations)).toBe(spec);
+    await expectExactScript(spec);
   });
 
   it('has the same history if paced nemeses ask the nodes for their status', { tags: 'integration' }, async () => {
