@@ -10,7 +10,8 @@ export function tryConnection(address: string, port: number, timeoutMs: number):
       socket.destroy();
       resolve(result);
     };
-    const timeout = setTimeout(() => settle('timeout'), timeoutMs);
+    // Pending I/O goes first: if the agent had to wait for a CPU, the result may be there already.
+    const timeout = setTimeout(() => setImmediate(settle, 'timeout'), timeoutMs);
     socket.on('connect', () => settle('accepted'));
     socket.on('error', (error: NodeJS.ErrnoException) => settle(error.code === 'ETIMEDOUT' ? 'timeout' : 'refused'));
   });
