@@ -18,8 +18,11 @@ export function stride(step: number): number {
 /** Carries the default seed from seed-setup.ts to the processes of the tests. */
 export const drawnSeedVariable = 'RAFT_CHAOS_DRAWN_SEED';
 
-/** RAFT_CHAOS_TEST_SEED, which repeats a failure. By default, each test run has a new seed. */
-export function testSeed(fallback = readInteger(drawnSeedVariable, 0) ?? Date.now() % 2 ** 31): number {
+/** Scaled runs explore new cases. The others judge a commit, so their cases are always the same. */
+const defaultSeed = testScale > 1 ? Date.now() % 2 ** 31 : 1_452_207_762;
+
+/** RAFT_CHAOS_TEST_SEED, which repeats a failure. */
+export function testSeed(fallback = readInteger(drawnSeedVariable, 0) ?? defaultSeed): number {
   return readInteger('RAFT_CHAOS_TEST_SEED', 0) ?? fallback;
 }
 
