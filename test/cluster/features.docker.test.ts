@@ -12,6 +12,7 @@ import { defineSystem, runChaos } from '../../src/index.ts';
 import { raft } from '../../src/node/raft.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { needsDocker } from '../support/needs.ts';
+import { expectValidUnlessStalled } from '../support/real-time.ts';
 import { log } from './docker/support.ts';
 
 function forbidding(syscall: string): string {
@@ -19,11 +20,11 @@ function forbidding(syscall: string): string {
   return `seccomp=${JSON.stringify(profile)}`;
 }
 
-describe.skipIf(!(await needsDocker()))('a missing feature', { timeout: 120_000 }, () => {
+describe.skipIf(!(await needsDocker()))('a missing feature', () => {
   let images: PodImages;
   beforeAll(async () => {
     images = await podImages((await connectEngine()).docker, { system: raft, environment: process.env, log });
-  }, 180_000);
+  });
 
   // The first check installs a listener, which the agent then inherits.
   const underListener = `perl -Ilib -MAgent::Seccomp -e 'Agent::Seccomp::check_kernel(); system @ARGV'`;
@@ -72,8 +73,8 @@ describe.skipIf(!(await needsDocker()))('a missing feature', { timeout: 120_000 
     withDirectory(async (runsDir) => {
       const { details } = await runChaos({ ...options, runsDir });
       assert('checkers' in details, JSON.stringify(details));
+      expectValidUnlessStalled(details);
       expect(details).toMatchObject({
-        valid: true,
         unavailableFaults: [{ faults: ['power', 'clock'], reason: expect.stringContaining('seccomp profile') }],
         digest: { notTested: expect.arrayContaining(['power', 'clock']) },
       });

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { runChaos } from 'raft-chaos';
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { assert, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import inGo from '../../examples/clients/etcd-go.ts';
 import inPython from '../../examples/clients/etcd-python.ts';
 import { present } from '../../src/base/assert.ts';
@@ -16,6 +16,7 @@ import inTypeScript from '../../systems/etcd.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { log, newRunId, until } from '../cluster/docker/support.ts';
 import { needsDocker, needsProgram } from '../support/needs.ts';
+import { expectValidUnlessStalled } from '../support/real-time.ts';
 
 const canRun = needsProgram('python3', '--version') && needsProgram('go', 'version') && (await needsDocker());
 
@@ -40,8 +41,9 @@ describe.runIf(canRun)('etcd clients in TypeScript, Python and Go', () => {
           runsDir,
         }),
       );
-      for (const result of await Promise.all(runs)) {
-        result.assertValid();
+      for (const { details } of await Promise.all(runs)) {
+        assert('checkers' in details);
+        expectValidUnlessStalled(details);
       }
     });
   });
@@ -55,13 +57,16 @@ describe.runIf(canRun)('etcd clients in TypeScript, Python and Go', () => {
     );
     onTestFinished(() => cluster.stop());
     await cluster.start();
-    const open = async ({ clients }: SystemDefinition, node: string) => {
-      const client = await clients.register?.(new TestedNode(node, cluster, 2000), cluster.plan);
+    const open = async ({ clients }: SystemDefinition, node: string, timeoutMs: number) => {
+      const client = await clients.register?.(new TestedNode(node, cluster, timeoutMs), cluster.plan);
       onTestFinished(() => client?.close?.());
       return present(client, 'etcd has registers');
     };
     const pairs = await Promise.all(
-      systems.map(async (system) => ({ isolated: await open(system, 'n1'), other: await open(system, 'n2') })),
+      systems.map(async (system) => ({
+        isolated: await open(system, 'n1', 60_000),
+        other: await open(system, 'n2', 2000),
+      })),
     );
 
     await Promise.all(pairs.map(({ isolated }, key) => isolated.write(`k${key}`, 1)));

@@ -6,6 +6,7 @@ import { eventsOf } from '../../../src/history/events.ts';
 import type { DeliveriesValue, Operation } from '../../../src/history/operation.ts';
 import { lockClean } from '../../support/clean-lock.ts';
 import { needsDocker } from '../../support/needs.ts';
+import { expectValidUnlessStalled } from '../../support/real-time.ts';
 import { run, runInProcess, withDirectory } from '../command-line.ts';
 import { leftoversIn } from '../engine-leftovers.ts';
 
@@ -34,11 +35,9 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const args = ['run', '--backend', 'docker', '--nemesis', 'partition', '--nodes', '3', '--time-limit', '8'];
       const { status, stdout, stderr } = await run([...args, '--runs-dir', runs, '--json']);
       const results = JSON.parse(stdout) as Results & { folder: string };
-      expect(results.anomalies, stdout + stderr).toEqual([]);
-
-      const isUnknownUnderLoad = results.valid === 'unknown' && Boolean(results.stats.machineTooBusyNs);
-      if (!isUnknownUnderLoad) {
-        expect(status, results.summary).toBe(0);
+      expectValidUnlessStalled(results);
+      if (results.valid === true) {
+        expect(status, stderr).toBe(0);
         expect(results.faults).toContainEqual(expect.objectContaining({ nemesis: 'partition', effective: true }));
       }
       expect(existsSync(join(results.folder, 'report.html'))).toBe(true);
@@ -57,11 +56,11 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       ];
       const { status, stdout, stderr } = await run([...args, '--json']);
       const results = JSON.parse(stdout) as Results & { folder: string };
-      expect(results.valid, `${results.summary}\n${stderr}`).toBe(true);
+      expectValidUnlessStalled(results);
       expect(results.checkers['protocol']?.reason).toMatch(
         /^the traces of 3 nodes show no violation of election-safety, one-vote, election-restriction/,
       );
-      expect(status).toBe(0);
+      expect(status, stderr).toBe(results.valid === true ? 0 : 2);
       expect(results.faults.map(({ nemesis }) => nemesis)).toEqual(['partition', 'pause', 'kill']);
       for (const fault of results.faults) {
         expect(fault.effective, fault.evidence.join('; ')).toBe(true);
@@ -80,7 +79,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       }
       expect(await leftoversIn(results.folder)).toEqual([]);
       const checked = await runInProcess(['check', latest]);
-      expect(checked.status).toBe(0);
+      expect(checked.status).toBe(status);
 
       const follower = stopFollowerHalfway(join(latest, 'history.jsonl'));
       const edited = await runInProcess(['check', latest, '--json']);

@@ -6,6 +6,7 @@ import { executeStoredRun } from '../../../src/controller/store/stored-run.ts';
 import type { Step } from '../../../src/history/episode.ts';
 import { withDirectory } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
+import { expectValidUnlessStalled } from '../../support/real-time.ts';
 import { specOf } from '../../support/spec.ts';
 
 const kill: Step = { kind: 'kill', target: 'focus', choice: 0, size: 0 };
@@ -27,7 +28,8 @@ it.skipIf(!(await needsDocker()))('crashes a container at a breakpoint, and agai
       log: () => {},
       onProgress: ({ incidents }) => told.push(...incidents.flatMap((incident) => incident.steps ?? [])),
     });
-    expect(results, results.summary).toMatchObject({ valid: true, faults: [{ effective: true }, { effective: true }] });
+    expectValidUnlessStalled(results);
+    expect(results).toMatchObject({ faults: [{ effective: true }, { effective: true }] });
     // Any file operation or log line may come first.
     expect(told[0]).toMatch(/, just before "/);
   }),

@@ -17,6 +17,7 @@ import type { ImageSource } from '../../../../src/system/image.ts';
 import { withDirectory, writeFiles } from '../../../cli/command-line.ts';
 import { needsBuildKit, needsDocker, needsSeparateNetwork } from '../../../support/needs.ts';
 import { root } from '../../../support/pages.ts';
+import { expectValidUnlessStalled } from '../../../support/real-time.ts';
 import { login, type Registry, startRegistry } from '../../../support/registry.ts';
 import { log, newRunId } from '../support.ts';
 
@@ -99,12 +100,14 @@ describe.runIf(hasDocker)('with a private registry', () => {
     const options = ['--nodes=3', '--nemesis=partition', '--time-limit=5', `--runs-dir=${join(home, 'runs')}`];
     const [command = '', ...args] = [...(separateNetwork || []), process.execPath, join(root, 'dist/cli/main.js')];
     const env = { ...process.env, RAFT_CHAOS_BASE_IMAGE: base, COLUMNS: '1000' };
-    const { stdout, stderr } = await promisify(execFile)(command, [...args, 'run', ...options], { env });
+    const { stderr } = await promisify(execFile)(command, [...args, 'run', ...options], { env }).catch(
+      (failed: { stderr: string }) => failed,
+    );
     stderr.match(/(?<=building the image )\S+/g)?.forEach(removeAfterTest);
 
     expect(stderr).toContain(`pulling the image ${base}`);
     expect(stderr).toMatch(new RegExp(`building the image raft-chaos-agent:\\w+ on ${base}`));
-    expect(stdout).toMatch(/\bVALID\b/);
+    expectValidUnlessStalled(JSON.parse(readFileSync(join(home, 'runs/latest/results.json'), 'utf8')));
     expect(readFileSync(join(home, 'runs/latest/test.json'), 'utf8')).toContain('"loopback"');
   });
 
