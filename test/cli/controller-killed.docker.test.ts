@@ -14,7 +14,6 @@ import { run, start, withDirectory } from './command-line.ts';
 
 const kills = scaled(1, 3);
 const seed = testSeed(1);
-const cleanupTimeoutMs = 30_000;
 
 describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kills} times (seed ${seed})`, () => {
   const random = seededRandom(seed);
@@ -46,12 +45,8 @@ describe.skipIf(!(await needsDocker()))(`a controller killed with SIGKILL, ${kil
           return;
         }
         const { runId } = JSON.parse(readFileSync(join(folder, 'test.json'), 'utf8')) as TestRecord;
-        const deadline = Date.now() + cleanupTimeoutMs;
         const { docker } = await connectEngine();
-        while ((await leftovers(docker, runId)).length > 0 && Date.now() < deadline) {
-          await sleep(100);
-        }
-        expect(await leftovers(docker, runId)).toEqual([]);
+        await expect.poll(() => leftovers(docker, runId), { interval: 250 }).toEqual([]);
         const { status, stdout, stderr } = await run(['check', folder, '--json']);
         const results = JSON.parse(stdout) as Results;
         // The system is correct, but a run without final reads is never valid.

@@ -94,23 +94,22 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         const echo = network.echo ?? context.skip('test/simulator tests the simulated links');
         const [from, to] = named(cluster.nodes);
         const link: Link = { from, to };
-        // A busy machine may answer an echo after its deadline, which looks like a loss.
-        const answeredEchoes = () =>
+        // A busy machine may answer an echo after its deadline, which looks like a loss. It may
+        // also delay an echo as much as the fault does.
+        const answeredEchoes = (maxMedianMs = 19) =>
           sampleUntil(
             cluster,
             'all echoes are answered',
             () => echo(link, 50, 64),
-            ({ received: answered }) => answered === 50,
+            ({ received, medianMs }) => received === 50 && medianMs! <= maxMedianMs,
           );
         const whole = await answeredEchoes();
         expect(whole).toMatchObject({ sent: 50, received: 50, duplicated: 0, reordered: 0 });
 
         await network.degrade('slow', [link], { delay: { kind: 'constant', ns: 20e6 } });
-        const slow = await answeredEchoes();
+        const slow = await answeredEchoes(Number.POSITIVE_INFINITY);
         expect(slow).toMatchObject({ received: 50, duplicated: 0, reordered: 0 });
-        // The latency of the network itself varies with the load, so the difference between the
-        // medians may be less than the delay.
-        expect(slow.medianMs).toBeGreaterThan(Math.max(19, whole.medianMs ?? 0));
+        expect(slow.medianMs).toBeGreaterThan(19);
         await network.restore('slow');
 
         await network.degrade('lossy', [link], { lossRatio: 0.5 });
@@ -190,10 +189,14 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       const [node, other] = named(cluster.nodes);
       const cut: (string | null)[] = [];
       for (const call of [1, 2]) {
-        const stopped = power.cutBeforeCall(node, call, 5000);
-        // A node may store a message with a single system call.
-        for (let number = 1; number <= call; number++) {
+        let isCut = false;
+        const stopped = power.cutBeforeCall(node, call, 60_000).finally(() => {
+          isCut = true;
+        });
+        // The node may store some messages before its calls are counted.
+        for (let number = 1; !isCut; number++) {
           await untilBroadcast(cluster, other, `${number} at call ${call}`);
+          await sleep(cluster.clock, 200);
         }
         cut.push(await stopped);
         expect(await cluster.observe(node)).toMatchObject({ state: 'dead', detail: 'power off' });
@@ -245,7 +248,7 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
         await disks.impair('broken', node, impairment);
         await untilBroadcast(cluster, other, `while the disk is ${impairment.kind}`);
         await until(cluster, 'the node ends', async () => (await cluster.observe(node)).state === 'dead');
-        expect(await cluster.lastOutput(node)).toMatch(impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
+        await untilPrinted(cluster, node, impairment.kind === 'full' ? /ENOSPC/ : /EIO/);
         if (cluster.backend === 'docker') {
           expect(await cluster.lastOutput(node, /is ready/)).toMatch(/^.* is ready.*$/);
         }
@@ -285,7 +288,7 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
           await cluster.restart(node);
           await until(cluster, 'the node refuses', async () => (await cluster.observe(node)).state === 'dead');
         }
-        expect(await cluster.lastOutput(node)).toMatch(/cannot start.*offset/);
+        await untilPrinted(cluster, node, /cannot start.*offset/);
         await disks.heal('rot');
         await cluster.restart(node);
         await untilResponds(cluster, node);
@@ -328,4 +331,9 @@ export function faultConformance(subject: () => Cluster, isAttached: () => boole
       await untilBroadcast(cluster, node, 'with its clock put right');
     });
   });
+}
+
+/** The engine may store a process's last lines only after the process is gone. */
+function untilPrinted(cluster: Cluster, node: string, pattern: RegExp): Promise<void> {
+  return until(cluster, `${node} prints ${pattern}`, async () => pattern.test(await cluster.lastOutput(node)));
 }

@@ -27,7 +27,7 @@ export function membershipConformance(subject: () => Cluster): void {
 
   scenario('reports the peer addresses of its nodes', async (cluster) => {
     const addresses = Object.fromEntries(cluster.plan.nodes.map(({ name, host }) => [name, `${host}:7000`]));
-    const status = await cluster.view.status(cluster.nodes[0]!);
+    const status = await cluster.view.status(cluster.nodes[0]!, timeoutMs);
     expect(Object.fromEntries(status?.members?.map(({ id, address }) => [id, address]) ?? [])).toEqual(addresses);
   });
 

@@ -6,7 +6,7 @@ import type { Cluster, Link, PauseMethod } from '../../src/cluster/cluster.ts';
 export const pauseMethods: readonly PauseMethod[] = ['freezer', 'signal'];
 export const status: ApiRequest = { method: 'GET', path: '/status' };
 /** Long enough for a slow machine, so that only a real failure exceeds it. */
-const timeoutMs = 20_000;
+const timeoutMs = 120_000;
 
 export function callNode(cluster: Cluster, node: string, request: ApiRequest, timeoutMs: number): Promise<ApiResponse> {
   return toPromise(cluster.clock, (done) => cluster.call(node, request, timeoutMs, done));

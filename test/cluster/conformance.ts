@@ -89,7 +89,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
         expect(await cluster.unreachableNodes()).toEqual([]);
       }
       for (const node of nodes) {
-        expect(await cluster.view.status(node)).toMatchObject({ node, boot: 1 });
+        expect(await untilResponds(cluster, node)).toMatchObject({ node, boot: 1 });
       }
     });
 
@@ -397,7 +397,7 @@ export function clusterConformance(name: string, make: () => ClusterSubject): vo
       }
 
       async function injectFaults(): Promise<void> {
-        expect(await cluster.view.status(running)).not.toBeNull();
+        await untilResponds(cluster, running);
         await cluster.pause(frozen, 'freezer');
         await cluster.pause(stopped, 'signal');
         await cluster.kill(dead);

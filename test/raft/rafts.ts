@@ -32,9 +32,10 @@ export function node(config: RaftConfig): Raft {
     throw new Error('a real node times out on a busy machine: use inMemory, or tag this test as integration');
   }
 
-  // One that starts alone need not wait for others.
+  // One that starts alone need not wait for others. In a cluster, a stall must not depose the
+  // leader.
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
-  const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [300, 600];
+  const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [800, 1200];
   const raft = new Raft({ params: { electionTimeoutMs }, ...config });
   if (running.length + directories.length === 0) {
     onTestFinished(cleanUp);

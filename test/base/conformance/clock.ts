@@ -60,11 +60,11 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
 
     scenario('fires timers in deadline order', async (clock) => {
       const fired: number[] = [];
-      for (const delayMs of [60, 20, 40]) {
+      for (const delayMs of [600, 0, 300]) {
         clock.setTimer(delayMs, () => fired.push(delayMs));
       }
-      await sleep(clock, 100);
-      expect(fired).toEqual([20, 40, 60]);
+      await sleep(clock, 900);
+      expect(fired).toEqual([0, 300, 600]);
     });
 
     scenario('fires once, and not at all when cancelled', async (clock) => {
@@ -106,9 +106,11 @@ export function clockConformance(name: string, make: () => ClockSubject): void {
 
     scenario('runs `soon` callbacks before later timers', async (clock) => {
       const order: string[] = [];
-      clock.setTimer(20, () => order.push('timer'));
+      // Node.js goes from timers to `soon` callbacks, however long the I/O between them takes.
+      await sleep(clock, 1);
+      clock.setTimer(200, () => order.push('timer'));
       clock.soon(() => order.push('soon'));
-      await sleep(clock, 40);
+      await sleep(clock, 400);
       expect(order).toEqual(['soon', 'timer']);
     });
 

@@ -19,7 +19,7 @@ export interface RequestsSubject {
   dispose(): void;
 }
 
-const TIMEOUT_MS = 5000;
+const TIMEOUT_MS = 60_000;
 
 /** The conformance suite for `RequestClient` and `RequestServer`. */
 export function requestsConformance(name: string, make: () => RequestsSubject): void {

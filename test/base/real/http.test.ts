@@ -47,7 +47,7 @@ function client(ownClock = clock) {
   const requests = httpRequestClient(ownClock);
   atEnd.push(() => requests.close());
   return (address: Address): Promise<unknown> =>
-    toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 2000, done)).then(
+    toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 60_000, done)).then(
       (response) => response,
       (error: ChaosError) => error.code,
     );
@@ -90,7 +90,7 @@ describe('httpRequestClient', () => {
         ...{ clock, clientAddress: () => address, reachableAddress: async () => address },
         call: (_node, request, timeoutMs, done) => requests.call(address, request, timeoutMs, done),
       },
-      2000,
+      60_000,
     );
     expect(await node.get('/', { 'x-key': 'one' })).toBe('one');
     expect(await node.post('/', {}, { 'x-key': 'two' })).toBe('two');
@@ -139,12 +139,19 @@ describe('httpRequestClient', () => {
   });
 
   it('accepts a response that arrived in time while this process was busy', async () => {
+    // The timeout begins only when the request has arrived, however long connecting takes.
+    let startTimer = (): void => {};
+    const setTimer: Clock['setTimer'] = (delayMs, fire) => {
+      startTimer = () => void clock.setTimer(delayMs, fire);
+      return { cancel: () => {} };
+    };
     const address = await rawServer((socket) => {
+      startTimer();
       socket.write(jsonAnswer('7'));
       const busyUntilMs = performance.now() + 200;
       while (performance.now() < busyUntilMs) {}
     });
-    const requests = httpRequestClient(clock);
+    const requests = httpRequestClient({ ...clock, setTimer });
     atEnd.push(() => requests.close());
     const reply = toPromise(clock, (done) => requests.call(address, { method: 'GET', path: '/' }, 100, done));
     expect(await reply).toMatchObject({ status: 200, body: 7 });

@@ -45,7 +45,7 @@ let cluster: Cluster;
 let facts: ClusterMetadata;
 
 function call(cluster: Cluster, node: string, request: ApiRequest): Promise<ApiResponse> {
-  return toPromise(cluster.clock, (done) => cluster.call(node, request, 2_000, done));
+  return toPromise(cluster.clock, (done) => cluster.call(node, request, 10_000, done));
 }
 
 describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
@@ -57,8 +57,8 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
     beforeAll(async () => {
       cluster = createCluster(runId);
       facts = await cluster.start();
-    }, 120_000);
-    afterAll(() => cluster.stop(), 30_000);
+    });
+    afterAll(() => cluster.stop());
 
     it('reports its environment', () => {
       expect(facts).toMatchObject({ backend: 'docker', nodeVersion: expect.stringMatching(/^v\d+\./) });
@@ -106,16 +106,16 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
         }
         return null;
       };
-      const old = await until('a leader', 10_000, () => leaderOf(nodes));
+      const old = await until('a leader', 30_000, () => leaderOf(nodes));
       const others = nodes.filter((node) => node !== old);
       await cluster.partitions.cut(
         'isolate',
         links.filter(({ from, to }) => from === old || to === old),
       );
-      await until('another leader', 10_000, () => leaderOf(others));
+      await until('another leader', 30_000, () => leaderOf(others));
       await cluster.healAll();
       const message = 'after the heal';
-      const sent = await until('an acknowledged broadcast', 10_000, async () => {
+      const sent = await until('an acknowledged broadcast', 30_000, async () => {
         const response = await call(cluster, old, { method: 'POST', path: '/broadcast', body: { message } });
         return response.status === 200 ? response.body : null;
       });
@@ -128,7 +128,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       expect(removed.filter(({ run }) => run === runId)).toEqual([]);
       expect(kept.find(({ run }) => run === runId)?.reason).toContain(`process ${process.pid}`);
       expect(names(await cluster.partitions.probe!())).toEqual(names(links));
-    }, 180_000);
+    });
 
     it('collects the files of all nodes, dead or alive', async () => {
       const [n3] = await docker.listContainers({
@@ -236,7 +236,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
       const empty = 'raft-chaos-test:empty';
       const archive = Readable.from([Buffer.alloc(1024)]);
       (await docker.importImage(archive as unknown as string, { repo: 'raft-chaos-test', tag: 'empty' })).resume();
-      await until('the empty image', 5_000, () => docker.getImage(empty).inspect());
+      await until('the empty image', 30_000, () => docker.getImage(empty).inspect());
       // Other tests may have containers at the same time.
       const attemptContainers = { all: true, filters: { ancestor: [empty] } };
       try {
@@ -246,7 +246,7 @@ describe.skipIf(!(await needsDocker()))('clusters in Docker', () => {
           message: expect.stringContaining('/bin/sh'),
         });
         await cluster.stop();
-        await until('no container of the attempt', 5_000, async () =>
+        await until('no container of the attempt', 30_000, async () =>
           (await docker.listContainers(attemptContainers)).length === 0 ? true : null,
         );
       } finally {

@@ -28,7 +28,7 @@ function testConformance(clientAddresses: 'container' | 'loopback'): void {
   });
 }
 
-describe.skipIf(!(await needsDocker()))('the port', { timeout: 120_000 }, () => {
+describe.skipIf(!(await needsDocker()))('the port', () => {
   testConformance('loopback');
   describe('without the relay', { tags: 'slow' }, () => testConformance('container'));
 });

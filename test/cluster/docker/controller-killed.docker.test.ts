@@ -51,8 +51,8 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     docker = (await connectEngine()).docker;
     // This also builds the images, so that the tests only start containers.
     await bystander.start();
-  }, 120_000);
-  afterAll(() => bystander.stop(), 30_000);
+  });
+  afterAll(() => bystander.stop());
 
   /** Waits until nothing of a run is left, and checks that another run was not affected. */
   const expectGone = async (runId: string, what: string): Promise<void> => {
@@ -65,7 +65,7 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     log(`${what}: nothing left after ${Date.now() - killedMs} ms`);
     expect(await leftovers(docker, bystanderId)).toHaveLength(3);
     expect(await bystander.observe('b1')).toMatchObject({ state: 'running', startCount: 1, connection: 'accepted' });
-    expect(await bystander.view.status('b1')).toMatchObject({ node: 'b1', boot: 1 });
+    await expect.poll(() => bystander.view.status('b1')).toMatchObject({ node: 'b1', boot: 1 });
   };
 
   it('exits after its cluster was stopped', async () => {
@@ -145,8 +145,12 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     try {
       for (const { runId, child } of [idle, busy]) {
         const ended = new Promise((resolve) => child.once('exit', resolve));
-        for (const { pid } of processesOf(runId)) {
-          process.kill(pid, 'SIGKILL');
+        // All are stopped first, or the watchdog could begin to clean up between two kills.
+        const processes = processesOf(runId);
+        for (const signal of ['SIGSTOP', 'SIGKILL']) {
+          for (const { pid } of processes) {
+            process.kill(pid, signal);
+          }
         }
         await ended;
       }
@@ -166,7 +170,7 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     } finally {
       await nonMember.remove({ force: true });
     }
-  }, 180_000);
+  });
 });
 
 /** A proxy for the real engine. While it is on hold, it does not pass on any requests. */

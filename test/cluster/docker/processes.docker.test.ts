@@ -16,8 +16,8 @@ const crashes: NodeCrash[] = [];
 let cluster: Cluster;
 
 const crashOf = (node: string) =>
-  until(`a crash of ${node}`, 10_000, async () => crashes.find((crash) => crash.node === node) ?? null);
-const untilResponsive = (node: string) => until(`${node} answers`, 20_000, () => cluster.view.status(node, 'normal'));
+  until(`a crash of ${node}`, 30_000, async () => crashes.find((crash) => crash.node === node) ?? null);
+const untilResponsive = (node: string) => until(`${node} answers`, 30_000, () => cluster.view.status(node, 'normal'));
 
 /** Pauses, kills and crashes that are specific to Docker. The conformance suite has the others. */
 describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
@@ -25,8 +25,8 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
     cluster = new DockerCluster({ runId, nodes, seed: 3 }, { system: raft, log });
     cluster.onCrash((crash) => crashes.push(crash));
     await cluster.start();
-  }, 120_000);
-  afterAll(() => cluster.stop(), 30_000);
+  });
+  afterAll(() => cluster.stop());
   beforeEach(() => {
     crashes.length = 0;
   });
@@ -52,7 +52,9 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
       const { Processes } = await container.top({ ps_args: '-eo pid,stat' });
       return Processes.map(([, state = '']) => state.slice(0, 1));
     };
-    await until('both processes', 5_000, async () => ((await states()).length === 2 ? true : null));
+    // Until the program runs, the container has a varying number of the runtime's own processes.
+    await expect.poll(async () => (await container.top()).Processes.join()).toContain('setInterval');
+    await expect.poll(states).toHaveLength(2);
     await cluster.pause('n1', 'signal');
     expect(await states()).toEqual(['T', 'T']);
     expect(await cluster.observe('n1')).toMatchObject({ state: 'paused' });
@@ -88,7 +90,7 @@ describe.skipIf(!(await needsDocker()))('processes in Docker', () => {
 
   it('reports a lost agent, not a crashed node, if the agent was killed', async () => {
     await killContainer(runId, 'n3', 'agent');
-    await until('the node is dead', 10_000, async () =>
+    await until('the node is dead', 30_000, async () =>
       (await (await containerOf(runId, 'n3', 'node')).inspect()).State.Running ? null : true,
     );
     await expect(cluster.observe('n3')).rejects.toMatchObject({ code: 'agent-lost' });

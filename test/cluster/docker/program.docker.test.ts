@@ -62,14 +62,14 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
     expect(await cluster.start()).toMatchObject({
       systemVersion: expect.stringContaining(`on Node.js ${process.version.split('.')[0]}.`),
     });
-  }, 120_000);
+  });
   afterAll(async () => {
     await cluster.stop();
     rmSync(directory, { recursive: true });
   });
 
   it('finds its packages, its arguments and the other nodes', async () => {
-    expect(await new TestedNode('n2', cluster, 2000).get('/others')).toEqual({
+    expect(await new TestedNode('n2', cluster, 30_000).get('/others')).toEqual({
       numbers: [0, 0],
       words: ['--name', 'n2'],
       folder: '/app/packages/numbers',
@@ -77,12 +77,12 @@ describe.skipIf(!(await needsDocker()))('an unmodified Node.js program in Docker
   });
 
   it('is compiled with its tsconfig.json, and its stacks have the lines of the source', async () => {
-    const facts = await new TestedNode('n2', cluster, 2000).get('/facts');
+    const facts = await new TestedNode('n2', cluster, 30_000).get('/facts');
     expect(facts).toEqual(['key', expect.stringContaining('/app/packages/lib/facts.ts:3:')]);
   });
 
   it('keeps its files in /data when it is killed', async () => {
-    const node = new TestedNode('n1', cluster, 2000);
+    const node = new TestedNode('n1', cluster, 30_000);
     expect(await node.get('/add')).toBe(1);
     await cluster.kill('n1');
     await expect(node.get('/')).rejects.toThrow(/n1 is not running/);

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type Docker from 'dockerode';
+import { loadScaledDeadline } from '../../../src/base/real/load-scaling.ts';
 import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
 
 export const log = (line: string): void => console.info(line);
@@ -9,14 +10,14 @@ export function newRunId(): string {
   return `test-${randomBytes(4).toString('hex')}`;
 }
 
-/** Repeats `probe` until it returns something. Errors are ignored. */
+/** Repeats `probe` until it returns something. Errors are ignored. Load extends the limit. */
 export async function until<T>(what: string, limitMs: number, probe: () => Promise<T | null>): Promise<T> {
-  for (const deadline = Date.now() + limitMs; ; await new Promise((resolve) => setTimeout(resolve, 50))) {
+  for (const deadline = loadScaledDeadline(limitMs); ; await new Promise((resolve) => setTimeout(resolve, 50))) {
     const found = await probe().catch(() => null);
     if (found !== null) {
       return found;
     }
-    if (Date.now() > deadline) {
+    if (deadline.isExpired()) {
       throw new Error(`not within ${limitMs} ms: ${what}`);
     }
   }

@@ -53,19 +53,19 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
   beforeAll(async () => {
     docker = (await connectEngine()).docker;
     base = (await baseImage(docker, process.env, log)).reference;
-  }, 120_000);
+  });
 
   describe('a testcontainers module as a node', () => {
     const cluster = new DockerCluster(
       { runId: newRunId(), nodes: ['n1', 'n2'], seed: 1 },
       { log, system, systemOptions: { greeting: 'good day' } },
     );
-    afterAll(() => cluster.stop(), 30_000);
+    afterAll(() => cluster.stop());
 
     it('has its files, environment, command and data directory, and reaches other nodes by name and address', async () => {
       expect(await cluster.start()).toMatchObject({ systemVersion: 'good day' });
       const [first, second] = cluster.plan.nodes.map(({ host }) => host);
-      expect(await new TestedNode('n2', cluster, 1000).get('/')).toEqual({
+      expect(await new TestedNode('n2', cluster, 30_000).get('/')).toEqual({
         GREETING: 'good day',
         FROM_CONTAINER: 'n2',
         others: [first, second],

@@ -18,7 +18,7 @@ import { containerOf, leftovers, log, newRunId, until } from '../support.ts';
 
 const canRun = (await needsDocker()) && needsProgram('docker-compose', 'version');
 
-describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 }, () => {
+describe.skipIf(!canRun)('disk faults in a compose project', () => {
   const project = newRunId();
   const runId = newRunId();
   let directory: string;
@@ -44,11 +44,11 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
     const services = { db, wrapped, web: { ...db, scale: 2 } };
     writeFileSync(join(directory, 'docker-compose.yml'), JSON.stringify({ version: '2.4', services }));
     await shell(`docker-compose -p ${project} up -d`);
-  }, 180_000);
+  });
   afterAll(async () => {
     await shell(`docker-compose -p ${project} down --timeout 0 --remove-orphans`);
     rmSync(directory, { recursive: true });
-  }, 120_000);
+  });
 
   it('are rejected if all containers are replicas', async () => {
     const cluster = clusterOf('web-1', 'web-2');
@@ -102,7 +102,7 @@ describe.skipIf(!canRun)('disk faults in a compose project', { timeout: 120_000 
       expect(await restarted(cluster)).toBe('c');
       // The new agent has the container's new network, and the faults have outlasted the change of
       // agents.
-      await until('both links are open', 10_000, async () => (await cluster.partitions.probe())[1] ?? null);
+      await until('both links are open', 30_000, async () => (await cluster.partitions.probe())[1] ?? null);
       expect(await request(cluster, '/synced/d')).toBe('ENOSPC');
       // With no agent left, the sidecar must heal the faults.
       await (await containerOf(runId, 'db', 'agent')).kill();

@@ -71,11 +71,11 @@ const attached = (runId: string, nodes = services) => {
   );
 };
 
-describe.skipIf(!(await needsDocker()))('the containers of a compose project', { timeout: 120_000 }, () => {
+describe.skipIf(!(await needsDocker()))('the containers of a compose project', () => {
   beforeAll(async () => {
     ({ docker } = await connectEngine());
     await composeUp();
-  }, 180_000);
+  });
   afterAll(async () => {
     for (const { Id } of await containersOf()) {
       await docker.getContainer(Id).remove({ force: true, v: true });
@@ -103,7 +103,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     await again.start();
     // No packet filter rule is left, and no process is stopped.
     expect(
-      await until('every link is whole', 5000, async () =>
+      await until('every link is whole', 30_000, async () =>
         (await again.partitions.probe()).length === 20 ? 20 : null,
       ),
     ).toBe(20);
@@ -202,7 +202,7 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', {
     const container = docker.getContainer(found?.Id ?? '');
     const before = await container.inspect();
     process.kill(before.State.Pid, 'SIGKILL');
-    const restarted = await until('it runs again', 10_000, async () => {
+    const restarted = await until('it runs again', 30_000, async () => {
       const { RestartCount, State } = await container.inspect();
       return State.Status === 'running' && RestartCount > before.RestartCount ? RestartCount : null;
     });

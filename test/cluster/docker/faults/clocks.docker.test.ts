@@ -19,12 +19,13 @@ import { log, newRunId, until } from '../support.ts';
 
 /**
  * Responds with the output of waits.cpp: `/old` queries a program that has run from the start,
- * `/new` starts another. `/time` waits for nothing.
+ * `/new` starts another. `/time` waits for nothing. Idle connections stay open, because a fast
+ * clock would close them just as they are reused.
  */
 const server = `
   const { spawn } = require('node:child_process');
   const old = spawn('/waits');
-  require('node:http').createServer(({ url }, response) => {
+  require('node:http').createServer({ keepAliveTimeout: 0 }, ({ url }, response) => {
     response.setHeader('content-type', 'application/json');
     if (url === '/time') return response.end(JSON.stringify({ nowS: Date.now() / 1000 }));
     const program = url === '/old' ? old : spawn('/waits');
@@ -54,7 +55,7 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
   afterAll(() => rmSync(folder, { recursive: true }));
 
   const request = (cluster: DockerCluster, path: string) =>
-    new TestedNode('n1', cluster, 10_000).get<ClockReadings>(path);
+    new TestedNode('n1', cluster, 60_000).get<ClockReadings>(path);
   const hoursAhead = (seconds = Number.NaN): number => Math.round((seconds * 1000 - Date.now()) / hourMs) + 0;
   const clocksOf = ({ clocks }: DockerCluster) => present(clocks, 'the cluster was created with clock faults');
 
@@ -66,13 +67,13 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
     afterAll(() => cluster.stop());
 
     /**
-     * Returns the wall clock that the program reports. A busy machine makes waits longer, but by
-     * far less than a skewed clock would.
+     * Returns the wall clock that the program reports. An uncorrected wait either ends early, or
+     * outlasts the request.
      */
     const expectCorrectWaits = async (path: string): Promise<ClockReadings> => {
       const { startedS = 0, nowS = 0, ...waits } = await request(cluster, path);
       expect(Object.keys(waits)).toHaveLength(6);
-      expect(Object.entries(waits).filter(([, ms]) => ms < 99 || ms > 1500)).toEqual([]);
+      expect(Object.entries(waits).filter(([, ms]) => ms < 99)).toEqual([]);
       return { started: hoursAhead(startedS), now: hoursAhead(nowS) };
     };
 
@@ -86,6 +87,9 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await clocksOf(cluster).set('n1', { rate: 5 });
       await sleep(1000);
       await expectCorrectWaits('/old');
+      // The monotonic clock keeps what it gains, which must be more than a request may take.
+      await clocksOf(cluster).set('n1', { rate: 100 });
+      await sleep(1000);
       await cluster.healAll();
       await expectCorrectWaits('/old');
     });
@@ -103,7 +107,7 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await sleep(50);
       await cluster.kill('n1');
       await Promise.all([lost, cluster.restart('n1')]);
-      await until('n1 answers', 20_000, () => request(cluster, '/time'));
+      await until('n1 answers', 30_000, () => request(cluster, '/time'));
       expect(await expectCorrectWaits('/old')).toEqual({ started: 1, now: 1 });
     });
   });
@@ -159,7 +163,7 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await cluster.kill('n1');
       await clocksOf(cluster).set('n1', { jumpMs: -hourMs });
       await cluster.restart('n1');
-      await until('the jump', 20_000, async () => hoursAhead((await request(cluster, '/time'))['nowS']) === -1 || null);
+      await until('the jump', 30_000, async () => hoursAhead((await request(cluster, '/time'))['nowS']) === -1 || null);
       await cluster.stop();
       await attach();
       expect(hoursAhead((await request(cluster, '/time'))['nowS'])).toBe(0);
@@ -169,7 +173,15 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
       await attach();
       await clocksOf(cluster).set('n1', { jumpMs: hourMs });
       void request(cluster, '/old').catch(() => null);
-      await sleep(1500);
+      await expect
+        .poll(
+          () =>
+            clocksOf(cluster)
+              .set('n1', {})
+              .catch(({ code }) => code),
+          { interval: 500 },
+        )
+        .toBe('uncorrected-wait');
       await expect(cluster.healAll()).rejects.toMatchObject({
         code: 'uncorrected-wait',
         message: expect.stringMatching(/n1: .*\(futex of waits\)/),

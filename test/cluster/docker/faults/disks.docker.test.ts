@@ -17,7 +17,7 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
   let images: PodImages;
   beforeAll(async () => {
     images = await podImages((await connectEngine()).docker, { system: raft, environment: process.env, log });
-  }, 180_000);
+  });
   const clusterOf = (changes: Partial<SystemDefinition> = {}) =>
     new DockerCluster(
       { runId: newRunId(), nodes: ['n1'], seed: 1 },
@@ -29,8 +29,8 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
     beforeAll(async () => {
       cluster = clusterOf();
       await cluster.start();
-    }, 120_000);
-    afterAll(() => cluster.stop(), 60_000);
+    });
+    afterAll(() => cluster.stop());
     const disks = () => present(cluster.disks, 'disks were asked for');
     const request = (path: string) => new TestedNode('n1', cluster, 30_000).get<string>(path);
     const restarted = async () => {
@@ -75,7 +75,7 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
     });
 
     // Each cut tears this write with a chance of almost one half.
-    it('tear a long write at a sector boundary', { timeout: 180_000 }, async () => {
+    it('tear a long write at a sector boundary', async () => {
       const written = 'y'.repeat(8000);
       let kept = 'x';
       for (let cuts = 0; cuts < 30 && kept === 'x'; cuts++) {

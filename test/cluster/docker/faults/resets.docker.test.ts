@@ -73,7 +73,7 @@ describe.skipIf(!(await needsDocker()))('connection resets in Docker', () => {
   beforeAll(async () => {
     writeFiles(directory, { 'package.json': '{}', 'server.mjs': program });
     await cluster.start();
-  }, 240_000);
+  });
   afterEach(() => cluster.network.restore('reset'));
   afterAll(async () => {
     await cluster.stop();
