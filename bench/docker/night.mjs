@@ -94,4 +94,4 @@ const runs = readdirSync(folder, { recursive: true })
 const counts = Object.fromEntries(Object.keys(runs[0]).map((key) => [key, sum(runs.map((run) => run[key]))]));
 const harnessCpuMsPerFault = (1000 * (cpuS.controller + cpuS.agents)) / counts.effectiveFaults;
 const rounded = (_, value) => (typeof value === 'number' ? Number(value.toFixed(1)) : value);
-console.log(JSON.stringify({ ...counts, cpuS, harnessCpuMsPerFault }, rounded));
+process.stdout.write(`${JSON.stringify({ ...counts, cpuS, harnessCpuMsPerFault }, rounded)}\n`);

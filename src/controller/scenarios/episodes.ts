@@ -24,7 +24,8 @@ export function allowsEpisodes(context: ScenarioContext): boolean {
 }
 
 /**
- * A single run uses all allowed faults. A seed of a swarm or a series omits some, so that the rest meet often.
+ * A single run uses all allowed faults. A seed of a swarm or a series omits some, so that the rest
+ * meet often.
  */
 export function episodes(run: ScenarioRun): Plan {
   const { system, options, random, given } = run;
