@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
 import { integerType, parseOption } from '../base/options.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
-import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
+import { compilerFlags, Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import { interruptedError } from '../controller/harness-failure.ts';
 import { isInline } from '../controller/spec/command.ts';
 import { definitionsOf, type LoadedCode } from '../controller/spec/user-module.ts';
@@ -48,9 +48,7 @@ export const workerFlags = [
   // Simulations allocate many short-lived objects. A larger young generation reduces garbage
   // collection overhead.
   '--max-semi-space-size=22',
-  // Optimize only hotter code, because Node.js 20 otherwise spends a third of a short swarm in the
-  // optimizing compiler. Later versions refuse this flag.
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
+  ...compilerFlags,
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof|single-threaded-gc)/.test(flag)),
 ];
 

@@ -28,6 +28,12 @@ export type SubprocessResponse =
 /** The child's descriptor for the socket between its watchdog thread and the parent. */
 export const watchdogFd = 4;
 
+/**
+ * Makes V8 optimize only hotter code. Node.js 20 otherwise spends a third of a short swarm, and a
+ * fifth of a run in Docker, in the optimizing compiler. Later versions refuse this flag.
+ */
+export const compilerFlags = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : [];
+
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 
 export interface SubprocessOptions extends Pick<ForkOptions, 'detached' | 'execArgv' | 'silent'> {
