@@ -1,5 +1,6 @@
 // A run in containers checks its history so far in a subprocess, so that its clients never stall.
 
+import { deadlineAfter } from '../../base/ports/clock.ts';
 import { builtModule } from '../../base/real/built-module.ts';
 import { Subprocess } from '../../base/subprocess/subprocess.ts';
 import type { LiveAnomaly } from '../../checker/health/live-anomalies.ts';
@@ -13,15 +14,22 @@ import { checkPrefix, type PrefixChecker } from './check-prefix.ts';
 const maxCpuShare = 0.1;
 /** Sending this many operations to the subprocess blocks the clients for about a millisecond. */
 const operationsPerMessage = 500;
+/**
+ * Runs of episodes mostly end before this. Until then, a check is worth the start of a subprocess
+ * only if no write has succeeded since the last opportunity, as in a lasting outage.
+ */
+const longEpisodesMs = 180_000;
 
 /** If the subprocess fails, as for lack of memory, the run goes on without these checks. */
 export function checkInSubprocess(run: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
-  const { options, history } = run;
+  const { options, history, cluster, writes } = run;
+  const delay = deadlineAfter(cluster.clock, options.episodes === undefined ? 0 : longEpisodesMs);
   const module = new URL('./prefix-process.js', builtModule(import.meta.url));
   const startUsage = process.cpuUsage();
   let subprocess: Subprocess | undefined;
   let state: 'idle' | 'checking' | 'stopped' = 'idle';
   let sentCount = 0;
+  let writeCount = 0;
   let loadingCpuUs: number | undefined;
   let spentCpuUs = 0;
 
@@ -52,7 +60,9 @@ export function checkInSubprocess(run: Run, onFound: (anomaly: LiveAnomaly) => v
   return {
     checkIfDue: () => {
       const { user, system } = process.cpuUsage(startUsage);
-      if (state === 'idle' && spentCpuUs <= maxCpuShare * (user + system)) {
+      const isWorthwhile = delay.isExpired() || writes.acknowledgedWrites() === writeCount;
+      writeCount = writes.acknowledgedWrites();
+      if (isWorthwhile && state === 'idle' && spentCpuUs <= maxCpuShare * (user + system)) {
         state = 'checking';
         check(history.slice(sentCount)).catch(onError);
         sentCount = history.length;
