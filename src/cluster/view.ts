@@ -6,6 +6,7 @@ import {
   cancellableSleep,
   type Deadline,
   deadlineAfter,
+  nowMs,
   pollUntil,
 } from '../base/ports/clock.ts';
 import { rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
@@ -173,11 +174,12 @@ export class ClusterView {
 
   /**
    * Polls each node 2 to 10 times a second, for the monitors of a run and for `triggers`. The polls
-   * of one node never overlap. Returns a function that stops the polling.
+   * of one node never overlap. With `roundMs`, they wait for the next multiple of that time, so
+   * that the nodes are asked together. Returns a function that stops the polling.
    */
-  watch(listener: (poll: Poll) => void): () => Promise<void> {
+  watch(listener: (poll: Poll) => void, roundMs?: number): () => Promise<void> {
     const sleeper = cancellableSleep(this.#cluster.clock);
-    const pollers = Promise.all(this.#nodes.map((node) => this.#watchNode(node, sleeper, listener)));
+    const pollers = Promise.all(this.#nodes.map((node) => this.#watchNode(node, sleeper, listener, roundMs)));
     return async () => {
       sleeper.cancel();
       await pollers;
@@ -198,7 +200,7 @@ export class ClusterView {
     }
   }
 
-  async #watchNode(node: string, sleeper: CancellableSleep, listener: (poll: Poll) => void): Promise<void> {
+  async #watchNode(node: string, sleeper: CancellableSleep, listener: (poll: Poll) => void, roundMs?: number) {
     const cluster = this.#cluster;
     let silences = 0;
     while (!sleeper.isCancelled) {
@@ -216,7 +218,9 @@ export class ClusterView {
       }
       const incarnation = starts === cluster.startCount(node) ? `${starts} ${status?.boot ?? silences}` : null;
       const latencyMs = (cluster.clock.nowNs() - sentNs) / 1e6;
-      const pauseMs = Math.min(rolePollMs, Math.max(this.minPauseMs, pausePerLatency * latencyMs));
+      const restMs = Math.max(this.minPauseMs, pausePerLatency * latencyMs);
+      const untilRoundMs = roundMs === undefined ? 0 : roundMs - ((nowMs(cluster.clock) + restMs) % roundMs);
+      const pauseMs = Math.min(rolePollMs, restMs + untilRoundMs);
       listener({ node, status, incarnation, sentNs, pauseMs });
       this.triggers.observe(node, status);
       await sleeper.sleep(pauseMs);

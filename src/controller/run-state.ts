@@ -268,7 +268,8 @@ export class Run {
       onNextOperation: (operation, isEmpty) =>
         this.context.onNextOperation?.({ ...operation, ...this.moment }, isEmpty),
     };
-    return new Clients(ports, { ...options, nodes: servingNodes(cluster) });
+    const mayBatch = cluster.backend !== 'sim' && options.episodes !== undefined;
+    return new Clients(ports, { ...options, nodes: servingNodes(cluster), mayBatch });
   }
 
   #openClient(node: string, timeoutMs: number): Client {

@@ -25,12 +25,14 @@ export const typeErrorCode = 'client-type-error';
  * error, such as an error thrown inside a database driver or `fetch`.
  */
 export function detectClientBug(thrown: unknown): OperationError | null {
-  const { name, message = '', stack = '' } = (thrown ?? {}) as Partial<Error>;
+  // Reading `stack` formats it, which is too slow for every refusal.
+  const error = (thrown ?? {}) as Partial<Error>;
+  const { name, message = '' } = error;
   if (name !== 'ReferenceError' && name !== 'TypeError') {
     return null;
   }
   const code = name === 'TypeError' ? typeErrorCode : clientBugCode;
-  const [location] = parseStack(stack);
+  const [location] = parseStack(error.stack ?? '');
   // If the client lacks a method, the error is thrown in the workload's code, which calls the
   // method.
   if (!isUserCode(location)) {

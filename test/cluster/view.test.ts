@@ -48,6 +48,17 @@ it("a node's incarnation changes after a silence or a start, and is unknown duri
   expect(incarnations).toEqual(['1 0', '1 0', '1 1', null, '2 1']);
 });
 
+it('in rounds, nodes are polled together although their latencies differ', async () => {
+  const clock = virtualClock();
+  const status = ({ name }: { name: string }) => sleep(clock, name === 'n1' ? 1 : 30).then(() => ({ isLeader: false }));
+  const cluster = { clock, backend: 'docker', inspector: null, system: { status }, startCount: () => 1 };
+  const view = new ClusterView(cluster as unknown as Cluster, ['n1', 'n2']);
+  const timesMs: number[] = [];
+  const stop = view.watch(({ sentNs }) => timesMs.push(sentNs / 1e6), 250);
+  await clock.drive(sleep(clock, 700).then(stop));
+  expect(timesMs).toEqual([0, 0, 250, 250, 500, 500]);
+});
+
 it.each([
   ['normal', 200],
   ['long', 2000],

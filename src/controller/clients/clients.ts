@@ -60,6 +60,8 @@ export interface ClientSettings {
   readonly rate: number;
   /** The most operations that start in the same instant. Absent if they start one by one. */
   readonly burst?: number;
+  /** Whether a few operations may share a timer, to save CPU time. The rate stays the same. */
+  readonly mayBatch?: boolean;
   /** The number of clients that perform all kinds of operations. */
   readonly concurrency: number;
   /**
@@ -68,6 +70,13 @@ export interface ClientSettings {
    */
   readonly readers: number;
 }
+
+/**
+ * Waking up costs about as much CPU time as a request, so operations above this rate may start in
+ * batches. Those are small, so that a fault still finds operations in flight.
+ */
+const maxUnbatchedRate = 20;
+const maxBatchSize = 4;
 
 /** A pause in the load is recorded only if it lasts this long, to keep the history readable. */
 const minRecordedPauseNs = 1e9;
@@ -316,10 +325,13 @@ export class Clients {
     const { bursts } = this.#ports;
     const random = this.#random;
     const burst = this.#closing === null ? this.#settings.burst : undefined;
-    const count = burst === undefined ? 1 : random.integer(2, burst);
+    const rate = this.#settings.rate * this.#rateShare;
+    const maxSize = this.#settings.mayBatch ? Math.min(maxBatchSize, this.#workers.length) : 1;
+    const batchSize = Math.min(maxSize, Math.ceil(rate / maxUnbatchedRate));
+    const count = burst === undefined ? batchSize : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
-    this.#nextNs += count * Math.round((random.fraction() * 2e9) / (this.#settings.rate * this.#rateShare));
+    this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
 
     // Schedule relative to the previous operation's planned time rather than the current time.
     // Otherwise, late timers would lower the rate.

@@ -26,7 +26,8 @@ export class NodeBackoff {
   }
 
   isBackingOff(node: string): boolean {
-    return (this.#backoffs.get(node)?.untilNs ?? 0) > this.#clock.nowNs();
+    const backoff = this.#backoffs.get(node);
+    return backoff !== undefined && backoff.untilNs > this.#clock.nowNs();
   }
 
   /**

@@ -18,6 +18,12 @@ import type { StatusRules } from './status-rules.ts';
  * would inflate the history.
  */
 const stalledMs = 4 * rolePollMs;
+/**
+ * Episodes poll for their own events. So this monitor asks the nodes less often, but together,
+ * which takes less CPU time and finds their digests at equal
+ * indexes. Two rounds are just over `rolePollMs`, so `StatusRules` gets every other one.
+ */
+const episodeRoundMs = 260;
 
 /**
  * Records reactions from the triggers of simulated nodes, which then need not be polled. Returns a
@@ -40,7 +46,12 @@ export function watchTriggers(cluster: Cluster, record: RecordOperation): () => 
 export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
   const { cluster, record, replicas, members } = run;
   const observeSnapshots = watchSnapshots(record);
-  const reactions = new ReactionMonitor(cluster.clock, record, cluster.view.minPauseMs + minPollMs);
+  const roundMs = run.options.episodes === undefined ? undefined : episodeRoundMs;
+  const reactions = new ReactionMonitor(
+    cluster.clock,
+    record,
+    Math.max(cluster.view.minPauseMs, roundMs ?? 0) + minPollMs,
+  );
   const observeRole = roleRecorder(record, { recordsCommits: rules !== null });
   const rulesDueNs = new Map<string, number>();
 
@@ -57,7 +68,7 @@ export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<v
     observeRole(node, status, pauseMs);
     members.observe(node, status);
     observeSnapshots(node, status);
-  });
+  }, roundMs);
 }
 
 /** Returns a function that turns polls into `node-role` events, unless they say nothing new. */
