@@ -21,7 +21,7 @@
 use strict;
 use warnings;
 use Errno qw(EIO);
-use Fcntl qw(O_RDONLY O_RDWR);
+use Fcntl qw(O_RDWR);
 use FindBin;
 use IO::Handle;
 use List::Util qw(min none);
@@ -39,10 +39,10 @@ use Agent::Syscall qw(make_syscall);
 use Agent::UndoLog;
 use Agent::Watch;
 
-use constant LAUNCHER_POLL_S => 0.01;
+use constant LAUNCHER_POLL_S => 0.025;
 
 # Paths that are not on the node's disk: pipes and sockets, virtual files, and the trace, which is the harness's own record of the node.
-my $not_on_disk = qr{ ^(?!/) | ^/(?:proc|sys|dev|memfd:) | ^/data/trace[.]jsonl$ }x;
+my $not_on_disk = qr{ ^(?: (?!/) | /(?:proc|sys|dev|memfd:) | /data/trace[.]jsonl$ ) }x;
 
 my @counter_names = qw(operations enospc eio slowed slowed_s normal_syncs normal_syncs_s lost torn failed_since_start);
 my %counters      = map { $_ => 0 } @counter_names;
@@ -93,7 +93,7 @@ sub handle_call {
   my ($path, $link) = file_of($call);
   return $seccomp->respond($call) if !defined $path || $path =~ $not_on_disk;
   $undo_log->mark_syncing(join ':', (stat $link)[0, 1]) if $kind eq 'fdatasync' && $link;
-  return if hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
+  return if %watches && hold($call, ($kind eq 'fdatasync' ? 'sync' : $kind) . " $path");
 
   $counters{operations}++;
   $blocked_at //= "$kind of $path" if $calls_until_block && --$calls_until_block == 0;
@@ -113,7 +113,6 @@ sub handle_output {
 # Shows a call's events to the watches. Holds the call and returns true if its thread is then at a breakpoint.
 sub hold {
   my ($call, @events) = @_;
-  return 0 if !%watches;
   if (!$call->{events}) {
     $call->{events} = [map { tr/\t\r\n/ /r } @events];
     notify_watches('before', $call);
@@ -145,30 +144,34 @@ sub end_watches {
 
 sub inject_faults {
   my ($call, $kind, $link) = @_;
-  my $write   = write_of($call, $link);
-  my $is_sync = $kind eq 'fdatasync';
-  my @kinds   = ($is_sync && $link && -d $link ? 'sync-directory' : $kind, $write && $write->{is_synced} ? 'fdatasync' : ());
+  my $write = write_of($call, $link);
+  @{$call}{qw(link write is_sync start)} = ($link, $write, $kind eq 'fdatasync', time);
+  return finish_call($call) if !@rules;
+  my @kinds = ($call->{is_sync} && $link && -d $link ? 'sync-directory' : $kind, $write && $write->{is_synced} ? 'fdatasync' : ());
   my ($delay, $errno) = apply_rules(\@rules, \@kinds, $write);
   # Counted at once, because a delayed call may outlast the fault.
   $counters{ $errno == EIO ? 'eio' : 'enospc' }++ if $errno;
-  my $start  = time;
-  my $finish = sub {
-    if ($errno) {
-      $counters{failed_since_start}++;
-      $undo_log->mark_sync_failed(join(':', (stat $link)[0, 1]), time) if $is_sync && $link;
-      $seccomp->respond($call, $errno);
-    }
-    else {
-      record_write($call, $write, $link) if $write;
-      $seccomp->respond($call, $is_sync ? perform_sync($call->{name}, $link) : ());
-    }
-    notify_watches('after', $call);
-    my $counter = $delay ? 'slowed' : $is_sync && !$errno && 'normal_syncs' or return;
-    $counters{$counter}++;
-    $counters{"${counter}_s"} += time - $start;
-  };
-  if ($delay) { push @delayed, { due => $start + $delay, finish => $finish } }
-  else        { $finish->() }
+  return finish_call($call, $errno) if !$delay;
+  push @delayed, { due => $call->{start} + $delay, finish => sub { finish_call($call, $errno, $delay) } };
+  return;
+}
+
+sub finish_call {
+  my ($call, $errno, $delay)   = @_;
+  my ($link, $write, $is_sync) = @{$call}{qw(link write is_sync)};
+  if ($errno) {
+    $counters{failed_since_start}++;
+    $undo_log->mark_sync_failed(join(':', (stat $link)[0, 1]), time) if $is_sync && $link;
+    $seccomp->respond($call, $errno);
+  }
+  else {
+    record_write($call, $write, $link) if $write;
+    $seccomp->respond($call, $is_sync ? perform_sync($call->{name}, $link) : ());
+  }
+  notify_watches('after', $call) if %watches;
+  my $counter = $delay ? 'slowed' : $is_sync && !$errno && 'normal_syncs' or return;
+  $counters{$counter}++;
+  $counters{"${counter}_s"} += time - $call->{start};
   return;
 }
 
@@ -208,8 +211,7 @@ sub perform_sync {
   # A power loss would not affect a clean file. After a crash PostgreSQL syncs a thousand of them, and each sync would wait for the real disk.
   return 0 if !$undo_log->is_dirty($file);
   $written_files{$file}{syncs}++;
-  sysopen my $handle, $link, O_RDONLY or return;
-  if (make_syscall($name, fileno $handle) != 0) {
+  if (make_syscall($name, fileno $written_files{$file}{handle}) != 0) {
     my $errno = $! + 0;
     $undo_log->mark_sync_failed($file, time);
     return $errno;
@@ -326,6 +328,6 @@ while (1) {
     $_->disarm for values %watches;
   }
   elsif ($has_call) {
-    handle_call($_) for $seccomp->receive;
+    $seccomp->serve(on_call => \&handle_call, ignored_paths => $not_on_disk, timers => \@delayed, handles => [\*STDIN, $clock->{signalfd}, $seccomp->{pidfd}]);
   }
 }

@@ -6,7 +6,7 @@ use warnings;
 use Exporter qw(import);
 use Fcntl qw(O_APPEND O_DSYNC);
 use List::Util qw(min pairmap pairvalues sum0);
-use Agent::Files qw(read_file read_memory);
+use Agent::Files qw(read_file read_memory read_part);
 
 our @EXPORT_OK = qw(data_of file_of is_output kind_of lines_of write_of);
 
@@ -14,6 +14,7 @@ use constant {
   PATH_MAX         => 4096,
   MAX_OUTPUT_BYTES => 65_536,
   MAX_DATA_BYTES   => 4096,
+  FDINFO_BYTES     => 128,
   SIZEOF_IOVEC     => 16,
   RWF_DSYNC        => 2,
   RWF_SYNC         => 4,
@@ -54,7 +55,7 @@ sub file_of {
 # Whether the call writes to standard output or standard error.
 sub is_output {
   my ($call) = @_;
-  return $call->{name} =~ /write/ && $call->{args}[0] <= 2;
+  return $call->{args}[0] <= 2 && $call->{name} =~ /write/;
 }
 
 # Returns the lines that such a call prints.
@@ -103,10 +104,10 @@ sub _mapped_file {
 sub write_of {
   my ($call, $link) = @_;
   my $name = $call->{name};
-  return if kind_of($call) ne 'write' && $name ne 'ftruncate';
+  return if $kind_by_name{$name} ne 'write' && $name ne 'ftruncate';
   my ($device, $inode, $size) = (stat $link)[0, 1, 7];
   return if !defined $device || !-f _;
-  my $fdinfo = read_file("/proc/$call->{thread}/fdinfo/" . _descriptor_of($call));
+  my $fdinfo = read_part("/proc/$call->{thread}/fdinfo/" . _descriptor_of($call), 0, FDINFO_BYTES);
   my ($position, $octal_flags) = $fdinfo =~ /pos:\s*(\d+)\s+flags:\s*(\d+)/ or return;
   my $flags = oct $octal_flags;
   my ($offset, $length) = _range_of($call);

@@ -6,13 +6,19 @@ use warnings;
 use Exporter qw(import);
 use List::Util qw(max);
 
-our @EXPORT_OK = qw(serve_requests wait_readable);
+our @EXPORT_OK = qw(select_bits serve_requests wait_readable);
+
+sub select_bits {
+  my @handles = @_;
+  my $bits    = '';
+  vec($bits, fileno $_, 1) = 1 for @handles;
+  return $bits;
+}
 
 # Waits for input, for at most `$timeout_s` if that is defined. Returns, for each handle, whether it is readable.
 sub wait_readable {
   my ($timeout_s, @handles) = @_;
-  my $bits = '';
-  vec($bits, fileno $_, 1) = 1 for @handles;
+  my $bits = select_bits(@handles);
   $bits = '' if select($bits, undef, undef, defined $timeout_s ? max(0, $timeout_s) : undef) <= 0;
   return map { vec $bits, fileno $_, 1 } @handles;
 }

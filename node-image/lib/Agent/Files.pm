@@ -5,8 +5,9 @@ use strict;
 use warnings;
 use Exporter qw(import);
 use Fcntl qw(SEEK_SET);
+use POSIX ();
 
-our @EXPORT_OK = qw(pread pwrite read_file read_memory write_memory);
+our @EXPORT_OK = qw(pread pwrite read_file read_memory read_part write_memory);
 
 # Returns fewer bytes at the end of the file, and none on error.
 sub pread {
@@ -32,12 +33,20 @@ sub read_file {
   return $content // '';
 }
 
+# Like `pread`, for a path. This runs for every write of the node, and a Perl handle would cost more than the reading.
+sub read_part {
+  my ($path, $offset, $length) = @_;
+  my $descriptor = POSIX::open($path) // return '';
+  POSIX::lseek($descriptor, $offset, SEEK_SET) if $offset;
+  my $bytes = '';
+  POSIX::read($descriptor, $bytes, $length);
+  POSIX::close($descriptor);
+  return $bytes;
+}
+
 sub read_memory {
   my ($thread, $address, $length) = @_;
-  open my $memory, '<:raw', "/proc/$thread/mem" or return '';
-  my $bytes = pread($memory, $address, $length);
-  close $memory;
-  return $bytes;
+  return read_part("/proc/$thread/mem", $address, $length);
 }
 
 # Returns false on error.

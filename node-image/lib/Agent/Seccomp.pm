@@ -3,7 +3,8 @@ package Agent::Seccomp;
 
 use strict;
 use warnings;
-use Agent::Syscall qw(make_syscall open_descriptor syscall_name);
+use Agent::EventLoop qw(select_bits);
+use Agent::Syscall qw(make_syscall open_descriptor syscall_name syscall_number);
 
 use constant {
   PR_SET_NO_NEW_PRIVS              => 38,
@@ -13,9 +14,15 @@ use constant {
   SECCOMP_RET_ALLOW                => 0x7fff0000,
   SECCOMP_IOCTL_NOTIF_RECV         => 0xc0502100,
   SECCOMP_IOCTL_NOTIF_SEND         => 0xc0182101,
+  SECCOMP_IOCTL_NOTIF_SET_FLAGS    => 0x40082104,
+  SYNC_WAKE_UP                     => 1,
   SECCOMP_USER_NOTIF_FLAG_CONTINUE => 1,
-  SIZEOF_SECCOMP_NOTIF             => 80,
+  EMPTY_NOTIFICATION               => "\0" x 80,
+  WRITE                            => syscall_number('write'),
+  WRITEV                           => syscall_number('writev'),
 };
+# What follows a call's ID in the response that lets the kernel execute it.
+use constant CONTINUE => pack 'qll', 0, 0, SECCOMP_USER_NOTIF_FLAG_CONTINUE;
 
 # Dies if the kernel lacks a feature that this module or the launcher needs. Like the launcher, it installs a filter with a listener,
 # of which the kernel allows a process only one, including those that it inherits. This filter allows every call.
@@ -35,11 +42,16 @@ sub check_kernel {
 # The result has the launcher's `pid`, a `pidfd` that becomes readable when that process exits, and the `listener` handle.
 sub attach {
   my ($class) = @_;
-  for my $process (grep { (readlink("$_/exe") // '') eq '/raft-chaos-launch' } glob '/proc/[0-9]*') {
+  opendir my $proc, '/proc' or die "/proc: $!\n";
+  for my $process (grep { (readlink("$_/exe") // '') eq '/raft-chaos-launch' } map { "/proc/$_" } join(' ', '', readdir $proc) =~ / (\d+)/g) {
     my ($link) = grep { (readlink($_) // '') =~ /seccomp/ } glob "$process/fd/*" or next;
     my ($pid, $descriptor) = $link =~ /(\d+)/g;
     my ($pidfd, $listener) = eval { _copy_descriptor($pid, $descriptor) };
-    return bless { pid => $pid, pidfd => $pidfd, listener => $listener }, $class if $listener;
+    if ($listener) {
+      # The caller and this process take turns, and waking another CPU for each turn costs more than the work. Before Linux 6.6, this fails harmlessly.
+      ioctl $listener, SECCOMP_IOCTL_NOTIF_SET_FLAGS, SYNC_WAKE_UP;
+      return bless { pid => $pid, pidfd => $pidfd, listener => $listener }, $class;
+    }
     chomp(my $error = $@);
     die "$error\n" if !$!{ESRCH} && !$!{EBADF};
   }
@@ -53,19 +65,34 @@ sub _copy_descriptor {
   return ($pidfd, open_descriptor('pidfd_getfd', fileno $pidfd, $descriptor + 0, 0));
 }
 
-# Returns the next intercepted call, or nothing if it has been interrupted in the meantime.
-sub receive {
-  my ($self) = @_;
-  my $notification = "\0" x SIZEOF_SECCOMP_NOTIF;
-  ioctl $self->{listener}, SECCOMP_IOCTL_NOTIF_RECV, $notification or return;
-  my ($id, $thread, undef, $number, undef, undef, @args) = unpack 'QLLlLQQ6', $notification;
-  return { id => $id, thread => $thread, name => syscall_name($number), args => \@args };
+# Passes intercepted calls to `on_call`, until one of `handles` is readable or the array `timers` is not empty. A call must be waiting.
+#
+# Most calls write to a socket, which the filter cannot tell from a file. So writes to `ignored_paths` go on at once, except to standard output and error.
+# That path calls no subroutine: Perl's own operations cost more than the kernel's work.
+sub serve {
+  my ($self, %options) = @_;
+  my ($listener, $ignored_paths, $timers) = ($self->{listener}, @options{qw(ignored_paths timers)});
+  my ($listener_bit, $all_bits) = map { select_bits($listener, @{$_}) } [], $options{handles};
+  $listener_bit |= "\0" x length $all_bits;
+  my ($buffer, $readable) = ('', $listener_bit);
+  # Receiving fails if the call has been interrupted in the meantime.
+  while ($readable eq $listener_bit && ioctl $listener, SECCOMP_IOCTL_NOTIF_RECV, $buffer = EMPTY_NOTIFICATION) {
+    my ($id, $thread, $number, $descriptor) = unpack 'a8Lx4lx12Q', $buffer;
+    if (($number == WRITE || $number == WRITEV) && $descriptor > 2 && (readlink("/proc/$thread/fd/$descriptor") // '') =~ $ignored_paths) {
+      ioctl $listener, SECCOMP_IOCTL_NOTIF_SEND, $buffer = $id . CONTINUE;
+    }
+    else {
+      $options{on_call}->({ id => $id, thread => $thread, name => syscall_name($number), args => [unpack 'x32Q6', $buffer] });
+    }
+    last if @{$timers} || select($readable = $all_bits, undef, undef, undef) < 0;
+  }
+  return;
 }
 
 # Completes a call without executing it. It fails with `$errno`, or succeeds if that is 0. Without an errno, the kernel executes the call.
 sub respond {
   my ($self, $call, $errno) = @_;
-  my $response = pack 'Qqll', $call->{id}, 0, defined $errno ? (-$errno, 0) : (0, SECCOMP_USER_NOTIF_FLAG_CONTINUE);
+  my $response = $call->{id} . (defined $errno ? pack 'qll', 0, -$errno, 0 : CONTINUE);
   # This fails if the process has exited, which is harmless.
   ioctl $self->{listener}, SECCOMP_IOCTL_NOTIF_SEND, $response;
   return;

@@ -8,7 +8,7 @@ use File::Basename qw(dirname);
 use POSIX ();
 use Agent::Files qw(read_file);
 
-our @EXPORT_OK = qw(IS_ARM64 make_syscall open_descriptor syscall_name);
+our @EXPORT_OK = qw(IS_ARM64 make_syscall open_descriptor syscall_name syscall_number);
 
 use constant IS_ARM64 => (POSIX::uname())[4] eq 'aarch64';
 
@@ -24,6 +24,11 @@ for my $line (grep { !/^#/ } split /\n/, $table) {
 sub syscall_name {
   my ($number) = @_;
   return $name_by_number{$number};
+}
+
+sub syscall_number {
+  my ($name) = @_;
+  return $number_by_name{$name};
 }
 
 # As with Perl's `syscall`, a string is passed as a pointer. It points to a copy, so it cannot receive a result.

@@ -17,16 +17,16 @@ sub new {
 }
 
 # Call this before the write is executed. `$write` is the result of Agent::DiskCall::write_of, and `$handle` is open for reading and writing.
-# `%notes` are kept in the write's entry.
+# `@notes` are keys and values that are kept in the write's entry.
 sub add {
-  my ($self, $handle, $write, %notes) = @_;
+  my ($self, $handle, $write, @notes) = @_;
   my ($file, $offset, $length, $size) = @{$write}{qw(file offset length size)};
   # A synchronous write makes the whole file durable here, which a real disk may also do. So durable data is never rolled back.
   return $self->mark_synced($file) if $write->{is_synced};
   my $end = $write->{is_truncate} ? $size : min($offset + $length, $size);
   my $old_bytes = $end > $offset ? pread($handle, $offset, $end - $offset) : '';
   my $log = $self->{files}{$file} //= { handle => $handle, entries => [] };
-  push @{ $log->{entries} }, { %notes, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
+  push @{ $log->{entries} }, { @notes, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
   delete $log->{entries}[-1 - KEPT_AT_EACH_END]{data} if @{ $log->{entries} } > 2 * KEPT_AT_EACH_END;
   return;
 }
