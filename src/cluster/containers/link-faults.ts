@@ -21,7 +21,7 @@ const probeWaitMs = 300;
  * A node and its agent. The field `link` is the harness's connection to the agent, whereas the type
  * `Link` is one direction of the network between two nodes.
  */
-type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link'>;
+type AttachedNode = Pick<Pod, 'node' | 'networks' | 'addresses' | 'link' | 'process'>;
 
 /**
  * Cuts and degrades the links between nodes through their agents. The agents also provide evidence
@@ -167,8 +167,10 @@ export class AgentLinkFaults implements PartitionFaults, NetworkFaults {
         const peers = this.#nodes.flatMap((peer) => (peer === node ? [] : sharedAddresses(node, peer)));
         // Cut links are probed too, but the agent does not wait for packets from `blocked`
         // addresses. They should never arrive, so every partition would take an extra
-        // `probeWaitMs`.
-        const blocked = this.linkFaultsFor(node.node).inbound;
+        // `probeWaitMs`. The same goes for the links of a node without power.
+        const silent = this.#nodes.filter((peer) => peer.process.isPowerOff || node.process.isPowerOff);
+        const { inbound } = this.linkFaultsFor(node.node);
+        const blocked = [...inbound, ...silent.flatMap((peer) => sharedAddresses(node, peer))];
         return node.link.request('probe', { round, peers, blocked, waitMs: probeWaitMs });
       }),
     );

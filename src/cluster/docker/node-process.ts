@@ -31,6 +31,11 @@ import { changeState, type StateChange } from './retry.ts';
 
 /** The timeout for fetching a node's last output. An unreachable engine never responds. */
 const outputTimeoutMs = 10_000;
+/**
+ * Without power, a test connection is expected to time out. A short wait shows that, because the
+ * kernel accepts or refuses a connection from the same machine as soon as it is requested.
+ */
+const powerOffConnectTimeoutMs = 20;
 
 export interface ProcessControl {
   /**
@@ -51,9 +56,9 @@ export interface ProcessControl {
   power(params: AgentCalls['power']['params']): Promise<readonly string[]>;
   /**
    * Returns the state of the node's main process, and the result of a test connection to its client
-   * port.
+   * port, which times out after `waitMs`.
    */
-  inspect(): Promise<NodeInspection>;
+  inspect(waitMs: number): Promise<NodeInspection>;
 }
 
 export interface NodeProcessOptions {
@@ -212,7 +217,8 @@ export class NodeProcess implements PodProcess {
 
   observe(): Promise<NodeObservation> {
     return this.#enqueue(async () => {
-      const observation = observationOf(await this.#control.inspect(), this.#lifecycle);
+      const waitMs = this.#isPowerOff ? powerOffConnectTimeoutMs : connectTimeoutMs;
+      const observation = observationOf(await this.#control.inspect(waitMs), this.#lifecycle);
       return observation.state === 'dead' && this.#isPowerOff
         ? { ...observation, detail: 'power off', exitCode: undefined }
         : observation;
@@ -279,7 +285,7 @@ export class NodeProcess implements PodProcess {
     }
     this.#shouldStayDown = false;
     if (this.#lifecycle.alive) {
-      if ((await this.#control.inspect()).process !== null) {
+      if ((await this.#control.inspect(connectTimeoutMs)).process !== null) {
         return;
       }
       // The process is gone, but the engine has not reported its exit yet. Wait for that report
@@ -329,6 +335,6 @@ export function agentControl(link: AgentLink, address: string, port: number): Pr
     needsFreezer: false,
     signal: (signal) => link.request('signal', { signal }),
     power: (params) => link.request('power', params),
-    inspect: () => link.request('observe', { address, port, waitMs: connectTimeoutMs }),
+    inspect: (waitMs) => link.request('observe', { address, port, waitMs }),
   };
 }

@@ -69,14 +69,19 @@ export const pause: NemesisKind = {
 function createFault(target: FaultTarget, cluster: Cluster): Fault {
   const method = parseChoice(target['method'], methods, 'method');
   const nodes = targetedNodes(target, cluster);
+  let isProven = false;
   return {
     description: `${nodes.join(' ')} (${method === 'freezer' ? 'like docker pause' : 'with SIGSTOP'})`,
     verb: 'pause',
     effects: [{ kind: 'paused', nodes }],
     leavesQuorum: leavesQuorum(cluster, nodes),
     hit: nodes,
-    inject: () => inject(cluster, nodes, method),
-    heal: () => heal(cluster, nodes),
+    inject: async () => {
+      const injected = await inject(cluster, nodes, method);
+      isProven = injected.effective;
+      return injected;
+    },
+    heal: () => heal(cluster, nodes, isProven),
   };
 }
 
@@ -96,20 +101,25 @@ async function inject(cluster: Cluster, nodes: readonly string[], method: PauseM
   return { evidence: formatEvidence(observations), effective, observed: observations };
 }
 
-async function heal(cluster: Cluster, nodes: readonly string[]): Promise<Evidence> {
-  const before = await observeAll(cluster, nodes);
+async function heal(cluster: Cluster, nodes: readonly string[], isProven: boolean): Promise<Evidence> {
+  // A request to a paused node prolongs the pause by its timeout, so the proof is not repeated.
+  const before = await observeAll(cluster, nodes, { sendsRequest: !isProven });
   await Promise.all(nodes.map((node) => cluster.resume(node)));
   const observations = await observeAll(cluster, nodes);
   const effective = Object.values(before).some(({ state, responds }) => state === 'paused' && responds !== true);
   return { evidence: formatEvidence(observations), effective, observed: { before, after: observations } };
 }
 
-async function observeAll(cluster: Cluster, nodes: readonly string[]): Promise<Record<string, PauseObservation>> {
+async function observeAll(
+  cluster: Cluster,
+  nodes: readonly string[],
+  { sendsRequest = true } = {},
+): Promise<Record<string, PauseObservation>> {
   const observations = await Promise.all(
     nodes.map(async (node): Promise<[string, PauseObservation]> => {
       // `isProbed` is false in a simulation, which knows each process's state without a request,
       // and for a dependency, which has no status to request.
-      const hasStatus = cluster.view.hasStatus && isProbed(cluster, node);
+      const hasStatus = sendsRequest && cluster.view.hasStatus && isProbed(cluster, node);
       const [{ state, detail }, status] = await Promise.all([
         cluster.observe(node),
         hasStatus ? cluster.view.status(node, 'brief') : null,

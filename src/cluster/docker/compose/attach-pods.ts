@@ -20,7 +20,7 @@ import { serialQueue, settleAll, succeeds } from '../../agent/promises.ts';
 import type { AgentCalls, AgentOperation, NodeInspection, NodeLinkFaults, NodeSignal } from '../../agent/protocol.ts';
 import { type AgentLink, fallbackResults } from '../../containers/agent-link.ts';
 import type { Lifecycle, NodeExit } from '../../containers/lifecycle.ts';
-import { connectTimeoutMs, noAddress } from '../../containers/pod.ts';
+import { noAddress } from '../../containers/pod.ts';
 import { type DockerPod, startAttachedAgent } from '../create-pods.ts';
 import { type Engine, engineStatus, type Labels } from '../engine.ts';
 import { NodeProcess } from '../node-process.ts';
@@ -368,12 +368,8 @@ export class ComposeAgent implements AgentLink {
     return this.request('power', params);
   }
 
-  async inspect(): Promise<NodeInspection> {
-    const target = {
-      address: this.#lastAddress,
-      port: this.#options.portOf(this.#service.name),
-      waitMs: connectTimeoutMs,
-    };
+  async inspect(waitMs: number): Promise<NodeInspection> {
+    const target = { address: this.#lastAddress, port: this.#options.portOf(this.#service.name), waitMs };
     if (this.#lifecycle.alive) {
       try {
         return await this.request('observe', target);
