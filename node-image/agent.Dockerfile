@@ -6,4 +6,5 @@ RUN (command -v nft && command -v iptables && perl -MTime::HiRes -e 1) || \
     (apt-get update && apt-get install -y --no-install-recommends nftables iptables perl && rm -rf /var/lib/apt/lists/*)
 WORKDIR /app
 COPY . /app/
-ENTRYPOINT ["node", "/app/dist/cluster/agent/main.js"]
+# The agent is small and mostly idle, so V8's background compilation and garbage collection would cost more than they save.
+ENTRYPOINT ["node", "--no-opt", "--no-memory-reducer", "--single-threaded", "/app/dist/cluster/agent/main.js"]

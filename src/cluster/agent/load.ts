@@ -1,8 +1,8 @@
+import { closeSync, openSync, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startLagMonitor } from '../../base/real/lag-monitor.ts';
-import { readOrEmpty } from './processes.ts';
 import type { AgentLoad } from './protocol.ts';
 
 /** Measures how long machine load stalls a node, independently of the program the node runs. */
@@ -56,6 +56,9 @@ interface Thread {
 class ThreadWaits {
   #threads = new Map<string, Thread>();
   readonly #watched = new Map<string, { waitedMs: number; worstMs: number }>();
+  /** The watched threads' files stay open, because opening costs more than reading. */
+  readonly #files = new Map<string, number>();
+  readonly #line = Buffer.alloc(64);
 
   /**
    * Samples each watched thread's total CPU wait time, and keeps the largest increase between two
@@ -64,7 +67,7 @@ class ThreadWaits {
    */
   sample(): void {
     for (const [name, thread] of this.#watched) {
-      const waitedMs = readThreadTimes(name)?.waitedMs ?? thread.waitedMs;
+      const waitedMs = this.#readTimes(name)?.waitedMs ?? thread.waitedMs;
       thread.worstMs = Math.max(thread.worstMs, waitedMs - thread.waitedMs);
       thread.waitedMs = waitedMs;
     }
@@ -79,7 +82,8 @@ class ThreadWaits {
 
     // Rank the threads by how busy they have been.
     const threads = names.flatMap((name): [string, Thread][] => {
-      const times = readThreadTimes(name);
+      const times = this.#readTimes(name);
+      this.#close(name);
       if (times === null) {
         return [];
       }
@@ -98,24 +102,36 @@ class ThreadWaits {
 
     // Watch the busiest threads until the next call.
     this.#threads = new Map(threads);
+    for (const name of this.#watched.keys()) {
+      this.#close(name);
+    }
     this.#watched.clear();
     for (const [name, { times }] of threads.slice(0, maxWatchedThreads)) {
       this.#watched.set(name, { waitedMs: times.waitedMs, worstMs: 0 });
     }
     return worstMs;
   }
-}
 
-/**
- * Returns a thread's run and wait times, or null if the thread has exited or the kernel lacks
- * scheduler statistics.
- */
-function readThreadTimes(thread: string): ThreadTimes | null {
-  const [cpuNs, waitedNs] = readOrEmpty(`${thread}/schedstat`).split(' ').map(Number);
-  if (cpuNs === undefined || waitedNs === undefined || !Number.isFinite(cpuNs + waitedNs)) {
-    return null;
+  /** Returns null if the thread has exited, or the kernel lacks scheduler statistics. */
+  #readTimes(name: string): ThreadTimes | null {
+    try {
+      const file = this.#files.get(name) ?? openSync(`${name}/schedstat`, 'r');
+      this.#files.set(name, file);
+      const length = readSync(file, this.#line, 0, this.#line.length, 0);
+      const fields = this.#line.toString('latin1', 0, length).split(' ');
+      return fields.length < 2 ? null : { cpuMs: Number(fields[0]) / 1e6, waitedMs: Number(fields[1]) / 1e6 };
+    } catch {
+      return null;
+    }
   }
-  return { cpuMs: cpuNs / 1e6, waitedMs: waitedNs / 1e6 };
+
+  #close(name: string): void {
+    const file = this.#files.get(name);
+    if (file !== undefined) {
+      closeSync(file);
+      this.#files.delete(name);
+    }
+  }
 }
 
 /**

@@ -4,11 +4,8 @@
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import http from 'node:http';
-import https from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Server } from 'node:net';
 import { HttpErrors } from '../../base/http-errors.ts';
-import { createStubProxy } from '../../base/real/stub-proxy.ts';
 import { exec } from './command.ts';
 import { type AgentHandlers, nameServerAddress } from './protocol.ts';
 
@@ -24,12 +21,16 @@ export function outsideHostHandlers() {
   const unknownHosts = new Set<string>();
   return {
     serveStub: async ({ certificate, stubPort, callers }) => {
+      // Few agents need these modules, which are slow to load.
+      const { default: http } = await import('node:http');
+      const { default: https } = await import('node:https');
+      const { createStubProxy } = await import('../../base/real/stub-proxy.ts');
       const nextStatus = errors.nextStatus.bind(errors);
       const { plain, secure } = createStubProxy({ http, https, certificate, stubPort, nextStatus });
 
       // The proxy listens on a free port, and nft redirects the nodes' connections to it. So ports
       // 80 and 443 stay free for the stub, and the harness can reach the stub without faults.
-      const redirect = async (from: number, server: http.Server): Promise<string> => {
+      const redirect = async (from: number, server: Server): Promise<string> => {
         await once(server.listen(0, '0.0.0.0'), 'listening');
         const { port } = server.address() as AddressInfo;
         return `add rule ip raft_chaos_stub proxy ip saddr { ${callers.join(', ')} } tcp dport ${from} redirect to :${port}`;

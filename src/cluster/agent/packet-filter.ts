@@ -26,6 +26,7 @@ export interface PacketFilter {
 /** Creates the packet filter. If that fails, every call that needs it rejects with the reason. */
 export function packetFilter(): PacketFilter {
   let applied = noLinkFaults;
+  let dropsAll = false;
   const ready = exec('nft', ['-f', '-'], setupScript).catch((thrown: unknown) => {
     throw new ChaosError('no-packet-filter', `cannot filter packets: ${asChaosError(thrown, 'nft').message}`, {
       remedy: 'the kernel of the Docker host needs nf_tables with per-element set counters (Linux 5.7 or later)',
@@ -53,16 +54,20 @@ export function packetFilter(): PacketFilter {
       }),
     dropAll: (enabled) =>
       whenReady(async () => {
+        if (enabled === dropsAll) {
+          return;
+        }
         const policy = enabled ? 'drop' : 'accept';
         const chains = ['input', 'output'].map((chain) => `add chain ip ${table} ${chain} { policy ${policy}; }`);
         await exec('nft', ['-f', '-'], chains.join('\n'));
+        dropsAll = enabled;
       }),
     dropped: () =>
       whenReady(async () => {
-        const listing = await listTable();
+        const listing = await listCounters([...applied.inbound, ...applied.outbound]);
         return { inbound: droppedCounts(listing, 'inbound'), outbound: droppedCounts(listing, 'outbound') };
       }),
-    duplicated: () => whenReady(async () => duplicatedCounts(await listTable())),
+    duplicated: () => whenReady(async () => duplicatedCounts(await listCounters(Object.keys(applied.duplicated)))),
   };
 }
 
@@ -130,7 +135,11 @@ interface NftListing {
 type Counter = { readonly packets: number };
 type Element = { readonly val: string; readonly counter: Counter };
 
-async function listTable(): Promise<NftListing> {
+/** Only the `addresses` in the rules have counters, so nft need not run if there are none. */
+async function listCounters(addresses: readonly string[]): Promise<NftListing> {
+  if (addresses.length === 0) {
+    return { nftables: [] };
+  }
   return JSON.parse(await exec('nft', ['-j', 'list', 'table', 'ip', table])) as NftListing;
 }
 

@@ -23,6 +23,7 @@ interface ProbeRound {
   readonly senders: Set<string>;
   /** Called after each probe that arrives. Absent until this agent takes part in the round. */
   onProbe?: () => void;
+  resendTimer?: NodeJS.Timeout;
 }
 
 /**
@@ -67,17 +68,21 @@ export function prober(): AgentHandlers<'probe' | 'probeSenders' | 'echo'> {
         };
 
         send();
-        // Keep sending for the full duration even after hearing from every peer, because they may
-        // not have heard from this node yet.
-        const resendTimer = setInterval(send, probeIntervalMs);
+        // Keep sending until the result is read, even after hearing from every peer, because they
+        // may not have heard from this node yet.
+        round.resendTimer = setInterval(send, probeIntervalMs);
         setTimeout(() => {
-          clearInterval(resendTimer);
+          clearInterval(round.resendTimer);
           resolve();
         }, waitMs);
         // The probes of all peers may have arrived already.
         round.onProbe();
       }),
-    probeSenders: async ({ round }) => [...getRound(rounds, round).senders],
+    probeSenders: async ({ round }) => {
+      const { senders, resendTimer } = getRound(rounds, round);
+      clearInterval(resendTimer);
+      return [...senders];
+    },
     echo: measureLink,
   };
 }

@@ -194,11 +194,11 @@ function liveProcesses(proc: string): NodeProcess[] {
       return [];
     }
     try {
-      const stat = parseStat(readFileSync(`${proc}/${name}/stat`, 'utf8'));
+      const mounts = namespace(name, 'mnt');
+      const stat = excludedMounts.has(mounts) ? null : parseStat(readFileSync(`${proc}/${name}/stat`, 'utf8'));
       if (stat === null || stat.state === 'Z' || stat.state === 'X') {
         return [];
       }
-      const mounts = namespace(name, 'mnt');
       if (stat.parent === outsideParent && namespace(name, 'net') !== network) {
         excludedMounts.add(mounts);
       }

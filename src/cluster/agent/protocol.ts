@@ -60,7 +60,7 @@ export interface AgentCalls {
     };
     result: null;
   };
-  /** Returns the addresses from which a probe has arrived in this round. */
+  /** Stops sending this round's probes, and returns the addresses from which one has arrived. */
   probeSenders: { params: { readonly round: number }; result: readonly string[] };
   /**
    * Sends a signal to all of the node's processes, and returns how many were signalled. For SIGSTOP

@@ -45,6 +45,8 @@ const failure = {
 export function createLinkShaper(): LinkShaper {
   const enqueue = serialQueue();
   let helper: HelperProcess | null = null;
+  /** The addresses in the kernel's rules. Most calls leave them alone, and iptables is costly. */
+  let queued: string | null = null;
   return {
     apply: (degraded) =>
       enqueue(async () => {
@@ -63,9 +65,13 @@ export function createLinkShaper(): LinkShaper {
         // The helper must have its rules before it gets the packets.
         const rules = Object.entries(degraded).map(([address, condition]) => formatRule(address, condition));
         await helper.request(['rules', ...rules].join(' '));
-        await queueToHelper(addresses).catch(({ message }: Error) => {
-          throw new ChaosError(failure.code, `${failure.message}: ${message}`, failure);
-        });
+        if (queued !== addresses.join()) {
+          queued = null;
+          await queueToHelper(addresses).catch(({ message }: Error) => {
+            throw new ChaosError(failure.code, `${failure.message}: ${message}`, failure);
+          });
+          queued = addresses.join();
+        }
       }),
     traffic: () =>
       enqueue(async () => {

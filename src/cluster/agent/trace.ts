@@ -1,20 +1,37 @@
-import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
+import { closeSync, openSync, readSync } from 'node:fs';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
 
 export function traceHandlers(processes: NodeProcesses): AgentHandlers<'readTrace'> {
+  /** The node's processes are listed again only if none of these has the trace. */
+  let roots: readonly string[] = [];
   return {
     readTrace: async ({ start, maxBytes }) => {
-      // In Kubernetes, the agent does not see the node's processes, but mounts its volumes.
-      for (const root of [...processes.pids().map((pid) => `/proc/${pid}/root`), '']) {
-        const file = createReadStream(`${root}/data/trace.jsonl`, { start, end: start + maxBytes - 1 });
-        const bytes = await buffer(file).catch(() => null);
-        if (bytes !== null) {
-          return bytes.toString('base64');
-        }
+      const text = readTrace(roots, start, maxBytes);
+      if (text !== null) {
+        return text;
       }
-      return null;
+      // In Kubernetes, the agent does not see the node's processes, but mounts its volumes.
+      roots = [...processes.pids().map((pid) => `/proc/${pid}/root`), ''];
+      return readTrace(roots, start, maxBytes);
     },
   };
+}
+
+/** The bytes were just written, so a synchronous read does not wait for the disk. */
+function readTrace(roots: readonly string[], start: number, maxBytes: number): string | null {
+  const bytes = Buffer.allocUnsafe(maxBytes);
+  for (const root of roots) {
+    try {
+      const file = openSync(`${root}/data/trace.jsonl`, 'r');
+      try {
+        return bytes.toString('base64', 0, readSync(file, bytes, 0, maxBytes, start));
+      } finally {
+        closeSync(file);
+      }
+    } catch {
+      // The process has exited, or has no trace.
+    }
+  }
+  return null;
 }

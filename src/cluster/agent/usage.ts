@@ -4,8 +4,8 @@ import { lstat, readdir } from 'node:fs/promises';
 import type { NodeUsage } from '../../history/event-values.ts';
 import { readOrEmpty } from './processes.ts';
 
-/** The pause grows with the agent's age, so an hour has about 1,000 samples, and a day 2,000. */
-const pausePerAge = 1 / 300;
+/** The pause grows with the agent's age: a minute has about 30 samples, and an hour 600. */
+const pauseAtAgeMs = (ageMs: number): number => Math.max(Math.min(ageMs / 15, 5000), ageMs / 300);
 /** The pause also grows with the time that a sample takes, because there may be many files. */
 const pausePerCost = 50;
 
@@ -21,7 +21,7 @@ export function usageSampler(listProcesses: () => readonly string[]): () => Node
     const startMs = performance.now();
     dueMs = Number.POSITIVE_INFINITY;
     finished.push(await measureUsage(listProcesses()));
-    dueMs = startMs + Math.max(startMs * pausePerAge, (performance.now() - startMs) * pausePerCost);
+    dueMs = startMs + Math.max(pauseAtAgeMs(startMs), (performance.now() - startMs) * pausePerCost);
   };
   return () => {
     if (performance.now() >= dueMs) {
