@@ -22,12 +22,13 @@ import { fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
 /**
  * Returns the system's own scenarios. Throws a UsageError if a name is used twice or is reserved.
  * The reserved names are those of the swarm's default scenario and of the built-in scenarios for
- * single runs.
+ * single runs only.
  */
 export function systemScenarios({ system, options }: SystemConfig): readonly Scenario[] {
   return listedScenarios(system, options).map((definition, index, all) => {
     const { name, weight } = definition;
-    const isReserved = [fallbacks.swarm, ...seriesScenarios].some((scenario) => scenario.name === name);
+    const isIn = (rows: readonly Scenario[]) => rows.some((scenario) => scenario.name === name);
+    const isReserved = name === fallbacks.swarm.name || (isIn(seriesScenarios) && !isIn(swarmScenarios));
     if (isReserved || all.findIndex((other) => other.name === name) < index) {
       const problem = isReserved ? 'cannot be replaced' : 'is defined twice';
       throw new UsageError('bad-system', `scenarios of ${system.name}: ${name} ${problem}`, {
