@@ -268,8 +268,7 @@ export class Run {
       onNextOperation: (operation, isEmpty) =>
         this.context.onNextOperation?.({ ...operation, ...this.moment }, isEmpty),
     };
-    const mayBatch = cluster.backend !== 'sim' && options.episodes !== undefined;
-    return new Clients(ports, { ...options, nodes: servingNodes(cluster), mayBatch });
+    return new Clients(ports, { ...options, nodes: servingNodes(cluster) });
   }
 
   #openClient(node: string, timeoutMs: number): Client {

@@ -79,6 +79,7 @@ const durationMs = v.pipe(v.number(), v.finite(), v.minValue(0));
 const loadLimit = v.object({
   nodes: v.array(v.string()),
   maxWrites: v.exactOptional(count),
+  onlyReads: v.exactOptional(v.literal(true)),
 });
 const scriptedCall = v.variant('kind', [
   v.object({ ...moment, kind: v.picklist(['verify-clients', 'end-early', 'stop-clients', 'end-load']) }),

@@ -36,16 +36,17 @@ export type FaultStepKind = (typeof faultSteps)[number];
 /**
  * The steps that every system can take:
  *
- * - `write`: clients send some writes at the full rate.
+ * - `write`: clients send some writes.
  * - `flood`: they send many, or as many as an absent leader takes before it can notice a cut.
  * - `match-log`: they write until the leader's log is about as long as that of the focus.
  * - `fill-log`: they write until the leader has taken a snapshot by itself.
  * - `silence`: they send nothing, until a later step needs writes.
+ * - `read`: likewise, but they go on reading.
  * - `return`: the focus returns. With any other target, the nodes that have been away longest do.
  * - `settle`: everything heals, and the cluster must settle without writes. An episode always ends
  *   like this, so the step only serves to wait first, or to go on afterwards.
  */
-const plainSteps = ['write', 'flood', 'match-log', 'fill-log', 'silence', 'return', 'settle'] as const;
+const plainSteps = ['write', 'flood', 'match-log', 'fill-log', 'silence', 'read', 'return', 'settle'] as const;
 
 const fraction = v.pipe(v.number(), v.minValue(0), v.ltValue(1));
 const durationMs = v.pipe(v.number(), v.minValue(0), v.maxValue(3_600_000));

@@ -49,6 +49,8 @@ export type Impact = 'outage' | 'degradation' | 'planned-change';
 export interface LoadLimit {
   readonly nodes: readonly string[];
   readonly maxWrites?: number;
+  /** Clients send no writes. */
+  readonly onlyReads?: true;
 }
 
 /** Lets a nemesis limit and observe the clients' requests. */

@@ -35,7 +35,10 @@ export interface NightlyExecution {
 
 /** The shortest time limit for the scenario `episodes`. */
 const minEpisodesMs = 30_000;
-/** A run is expected to start and end as slowly as the slowest of this many runs before it. */
+/**
+ * A run is expected to start and end as slowly as the slowest of this many valid runs before it.
+ * Others may wait minutes for a stuck node.
+ */
 const recentRunCount = 8;
 
 /**
@@ -129,7 +132,7 @@ class RunTiming {
       if (event.type === 'phase') {
         spentMs[last.phase] = (spentMs[last.phase] ?? 0) + Date.now() - last.atMs;
         last = { phase: event.phase, atMs: Date.now() };
-      } else if (event.type === 'run' && spentMs.running !== undefined) {
+      } else if (event.type === 'run' && event.result.valid === true && spentMs.running !== undefined) {
         // The first start may have built an image.
         const buildMs = isFirst ? Math.max(0, (spentMs['starting the cluster'] ?? 0) - clusterOverheadMs) : 0;
         const plannedMs = Math.min(spentMs.running, maxLoadMs) + (spentMs['quiet time'] ?? 0);

@@ -1,6 +1,7 @@
 // Orders the runs of a nightly test in containers, where there is time for only a few dozen. A
 // variant is a pair of a workload and a scenario. The test's queue lists every variant, the least
-// tested first. Two runs of episodes follow each of the others, because episodes search the widest.
+// tested first. Three runs of episodes follow each of the others, because episodes search the
+// widest.
 //
 // Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
 // cycle. Seed 1 selects the *standard* scenario, the default one.
@@ -29,7 +30,7 @@ export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
   return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
 }
 
-const episodeRunsPerVariant = 2;
+const episodeRunsPerVariant = 3;
 
 /** Returns the variants in the order of their runs. Those of episodes occur many times. */
 export function buildQueue(

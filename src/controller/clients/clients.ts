@@ -60,8 +60,6 @@ export interface ClientSettings {
   readonly rate: number;
   /** The most operations that start in the same instant. Absent if they start one by one. */
   readonly burst?: number;
-  /** Whether a few operations may share a timer, to save CPU time. The rate stays the same. */
-  readonly mayBatch?: boolean;
   /** The number of clients that perform all kinds of operations. */
   readonly concurrency: number;
   /**
@@ -70,13 +68,6 @@ export interface ClientSettings {
    */
   readonly readers: number;
 }
-
-/**
- * Waking up costs about as much CPU time as a request, so operations above this rate may start in
- * batches. Those are small, so that a fault still finds operations in flight.
- */
-const maxUnbatchedRate = 20;
-const maxBatchSize = 4;
 
 /** A pause in the load is recorded only if it lasts this long, to keep the history readable. */
 const minRecordedPauseNs = 1e9;
@@ -274,6 +265,10 @@ export class Clients {
     }
   }
 
+  get areOnlyReading(): boolean {
+    return this.#limit?.onlyReads === true;
+  }
+
   get isRestricted(): boolean {
     return this.#limit !== null;
   }
@@ -326,9 +321,7 @@ export class Clients {
     const random = this.#random;
     const burst = this.#closing === null ? this.#settings.burst : undefined;
     const rate = this.#settings.rate * this.#rateShare;
-    const maxSize = this.#settings.mayBatch ? Math.min(maxBatchSize, this.#workers.length) : 1;
-    const batchSize = Math.min(maxSize, Math.ceil(rate / maxUnbatchedRate));
-    const count = burst === undefined ? batchSize : random.integer(2, burst);
+    const count = burst === undefined ? 1 : random.integer(2, burst);
     // Intervals between operations are uniformly distributed between 0 and twice the mean, as in
     // Jepsen's `stagger`.
     this.#nextNs += count * Math.round((random.fraction() * 2e9) / rate);
@@ -383,7 +376,9 @@ export class Clients {
       return false;
     }
     worker.operationCount++;
-    return this.#startOperation(worker, node, worker.isReadOnly, this.#shared);
+    // A restriction to reads does not apply to a worker that has a lock to release.
+    const isReadOnly = worker.isReadOnly || (this.areOnlyReading && !this.#needsCleanup(worker));
+    return this.#startOperation(worker, node, isReadOnly, this.#shared);
   }
 
   /** Asks the workload for an operation, and invokes it. Returns false if there is none. */
@@ -409,7 +404,7 @@ export class Clients {
     this.#requestCounts.set(node, this.requestCount(node) + 1);
     // Count the operation against the write limit now, and take that back on completion unless it
     // was an acknowledged write.
-    const limit = this.#limit;
+    const limit = this.areOnlyReading ? null : this.#limit;
     if (limit !== null) {
       limit.count--;
       this.#pausedSinceNs = this.#ports.clock.nowNs();

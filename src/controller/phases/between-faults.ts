@@ -35,7 +35,7 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   const grace = deadlineAfter(cluster.clock, maxWaitUnderLoadMs);
   const findExcuse = () => (isDisturbed() ? 'interrupted' : undefined);
   const pauseLoad = () => {
-    if (grace.isExpired()) {
+    if (grace.isExpired() && !clients.areOnlyReading) {
       clients.restrict({ nodes: [] });
     }
     return findExcuse();

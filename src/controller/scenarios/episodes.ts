@@ -5,6 +5,7 @@ import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
 import type { NemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults } from '../../planning/allowed-faults.ts';
 import { hasSpareReplica, type Plan, type ScenarioContext, type ScenarioRun } from '../../planning/scenario.ts';
+import { typicalEpisodeMs } from '../spec/run-spec.ts';
 import { mayResize, otherNodeCount } from './other-size.ts';
 
 /**
@@ -15,8 +16,8 @@ export const episodesPerRun = 10;
 const episodesPerQuickRun = 3;
 /** The default time limit of a run, for each episode. Few episodes need a quarter of it. */
 export const maxEpisodeMs = 60_000;
-const seriesTimeLimitMs = 150_000;
-const quickEpisodeMs = 7500;
+/** The length of a run of a series. The time limit only ends one of a slow system. */
+const seriesLength = { episodes: 15, timeLimitMs: 270_000 };
 
 export function allowsEpisodes(context: ScenarioContext): boolean {
   const hasTime = (context.given.timeLimitMs ?? maxEpisodeMs) >= maxEpisodeMs / 3;
@@ -62,11 +63,10 @@ export function episodes(run: ScenarioRun): Plan {
 
 /** Starting and judging a real cluster costs as much as several episodes, so it plays many. */
 function seriesSettings(run: ScenarioRun): Omit<Plan, 'nemeses'> {
-  const { timeLimitMs = seriesTimeLimitMs } = run.given;
+  const { timeLimitMs } = run.given;
   const hasOtherSize = mayResize(run) && run.random.fraction() < 0.15;
   return {
-    timeLimitMs,
-    episodes: Math.ceil(timeLimitMs / quickEpisodeMs),
+    ...(timeLimitMs === undefined ? seriesLength : { episodes: Math.ceil(timeLimitMs / typicalEpisodeMs) }),
     ...(hasOtherSize && { nodeCount: otherNodeCount(run) }),
   };
 }

@@ -41,7 +41,7 @@ export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): numb
   return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
 }
 
-const typicalEpisodeMs = 15_000;
+export const typicalEpisodeMs = 10_000;
 
 /** Estimates how long the load lasts. For episodes, the time limit is only a generous bound. */
 export function expectedLoadMs({ timeLimitMs, episodes }: RunSpec): number {

@@ -183,8 +183,11 @@ function sparseEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
       ...draw.step([writes], ['all'], progress),
       ...draw.step(['silence'], ['all']),
       ...(needsSnapshot ? compact(draw) : []),
+      // Reads test a node that is behind, and keep the leader in touch with it. But in some systems
+      // they append entries.
+      ...draw.maybe(hasLongLog ? 0.2 : 0.65, () => draw.step(['read'], ['all'])),
       ...draw.firstOf(
-        draw.maybe(writes === 'flood' ? 0.5 : 0.15, () => returnAndInterrupt(draw)),
+        draw.maybe(writes === 'flood' ? 0.55 : 0.1, () => returnAndInterrupt(draw)),
         draw.step(['return'], ['focus'], progress),
       ),
       ...draw.step(['settle'], ['all']),

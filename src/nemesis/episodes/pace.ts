@@ -23,11 +23,17 @@ const minLivenessTimeoutMs = 5000;
 /** Polls slow down if they send requests, because those take most of a simulation's CPU time. */
 const pollsPerElection = { first: 32, last: 3 };
 
+/** The shares of the run's rate that clients send. A step that needs many writes uses all of it. */
+export interface LoadShares {
+  /** In a step that needs a few writes. */
+  readonly busy: number;
+  readonly idle: number;
+}
+
 export interface PlayerDeps extends FaultDeps {
   readonly writes: WriteMonitor;
   readonly load: LoadControl;
-  /** Outside the steps that write, clients send only this share of the run's rate. */
-  readonly idleLoadShare: number;
+  readonly loadShares: LoadShares;
   readonly wait: Waits;
   /** The patterns of the file operations and lines of output that clients' requests cause. */
   readonly routine: readonly string[];
@@ -62,11 +68,21 @@ export class Pace {
     }
   }
 
-  async atFullRate<Result>(wait: () => Promise<Result>): Promise<Result> {
+  /** This counts as silence, so it lasts through a `settle`. */
+  allowOnlyReads(nodes: readonly string[]): void {
+    this.#isSilent = true;
+    this.#deps.load.restrict({ nodes, onlyReads: true });
+  }
+
+  atFullRate<Result>(wait: () => Promise<Result>): Promise<Result> {
+    return this.whileWriting(wait, 1);
+  }
+
+  async whileWriting<Result>(wait: () => Promise<Result>, share = this.#deps.loadShares.busy): Promise<Result> {
     this.setSilent(false);
-    this.#deps.load.throttle(1);
+    this.#deps.load.throttle(share);
     const result = await wait();
-    this.#deps.load.throttle(this.#deps.idleLoadShare);
+    this.#deps.load.throttle(this.#deps.loadShares.idle);
     return result;
   }
 
@@ -80,12 +96,12 @@ export class Pace {
   async awaitWrite(): Promise<boolean> {
     const countWrites = this.writeCounter();
     const hasWritten = () => countWrites() > 0;
-    const isQuick = await this.atFullRate(() => this.until(hasWritten, this.timeoutMs('injection')));
+    const isQuick = await this.whileWriting(() => this.until(hasWritten, this.timeoutMs('injection')));
     if (isQuick || (await this.until(hasWritten, this.timeoutMs('progress')))) {
       return true;
     }
     // A few requests could all fail on a driver's dead connections, which is no outage.
-    return this.atFullRate(() => this.until(hasWritten, this.livenessTimeoutMs()));
+    return this.whileWriting(() => this.until(hasWritten, this.livenessTimeoutMs()));
   }
 
   /** Resolves to false on timeout. */

@@ -20,7 +20,7 @@ import { isAbsence, isFaultStep } from './steps.ts';
 const maxWritesPerStep = 8;
 const maxRequestsPerStep = 20;
 /** A flood should outrun the entries that a system keeps behind its snapshot. */
-const floodWrites = { min: 80, max: 200 };
+const floodWrites = { min: 80, max: 180 };
 /** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
@@ -159,7 +159,7 @@ export class EpisodePlayer {
         const endMs = nowMs(cluster.clock) + (needsWrites ? this.#pace.timeoutMs('progress') : timeoutMs);
         const isOver = () => this.#pace.isOver || nowMs(cluster.clock) > endMs;
         const reach = async () => cluster.breakpoints && waitForBreakpoint(cluster, node, point, isOver);
-        const event = await (needsWrites ? this.#pace.atFullRate(reach) : reach());
+        const event = await (needsWrites ? this.#pace.whileWriting(reach) : reach());
         return event && `just ${when} "${quote(event)}"`;
       }
     }
@@ -196,6 +196,9 @@ export class EpisodePlayer {
       case 'silence':
         this.#pace.setSilent(true);
         return 'clients fall silent';
+      case 'read':
+        this.#pace.allowOnlyReads(this.#roles.nodes);
+        return 'clients only read';
       case 'return':
         return this.#injector.bringBack(step);
       case 'settle':
@@ -208,9 +211,11 @@ export class EpisodePlayer {
     const countWrites = this.#pace.writeCounter();
     const goal = 1 + Math.floor(size * size * maxWritesPerStep);
     const countRequests = () => this.#roles.nodes.reduce((sum, node) => sum + this.#deps.load.requestCount(node), 0);
-    const maxRequests = countRequests() + maxRequestsPerStep;
+    // A real leader that is cut off would step down before the next step could reach it.
+    const isUrgent = this.#deps.cluster.backend !== 'sim' && !this.#roles.isLeaderPresent;
+    const maxRequests = countRequests() + (isUrgent ? 2 + goal : maxRequestsPerStep);
     const isDone = () => countWrites() >= goal || countRequests() >= maxRequests;
-    await this.#pace.atFullRate(() => this.#pace.until(isDone, this.#pace.timeoutMs('write')));
+    await this.#pace.whileWriting(() => this.#pace.until(isDone, this.#pace.timeoutMs('write')));
     if (countWrites() === 0 && wait?.for === 'progress') {
       await this.#demandWrite();
     }
@@ -218,12 +223,10 @@ export class EpisodePlayer {
   }
 
   async #flood({ size }: Step): Promise<string> {
-    const { leader, present, hasMajority } = this.#roles;
+    const { isLeaderPresent, hasMajority } = this.#roles;
     const countWrites = this.#pace.writeCounter();
     const goal = floodWrites.min + size * (floodWrites.max - floodWrites.min);
-    const timeoutMs = this.#pace.timeoutMs(
-      hasMajority && present.some((node) => node === leader) ? 'fillLog' : 'request',
-    );
+    const timeoutMs = this.#pace.timeoutMs(hasMajority && isLeaderPresent ? 'fillLog' : 'request');
     await this.#pace.atFullRate(() => this.#pace.until(() => countWrites() >= goal, timeoutMs));
     return describeWrites(countWrites());
   }

@@ -34,6 +34,10 @@ export class Roles {
     return this.nodes.filter((node) => !absent.includes(node));
   }
 
+  get isLeaderPresent(): boolean {
+    return this.present.some((node) => node === this.leader);
+  }
+
   get hasMajority(): boolean {
     return 2 * this.present.filter((node) => this.voters.includes(node)).length > this.voters.length;
   }

@@ -11,7 +11,7 @@ import { recentFailovers } from '../paced/cluster-watch.ts';
 import type { FaultDeps, RunningNemesis } from '../ports.ts';
 import type { Waits } from '../waits.ts';
 import { seesProtocol } from './events.ts';
-import type { PlayerDeps } from './pace.ts';
+import type { LoadShares, PlayerDeps } from './pace.ts';
 import { EpisodePlayer } from './player.ts';
 import type { Vocabulary } from './step-drawer.ts';
 
@@ -26,7 +26,7 @@ const routineTimeoutMs = 2000;
 const maxRoutinePatterns = 30;
 const maxIdleLoadShare = 1 / 8;
 /** More requests a second would take CPU time from the other clusters on the machine. */
-const maxRealIdleRate = 10;
+const maxRealRates = { busy: 50, idle: 6 };
 
 interface EpisodeSettings {
   /** How many episodes to draw, or the episodes themselves. */
@@ -59,22 +59,22 @@ export class EpisodeScheduler implements RunningNemesis {
       ...ports,
       writes: present(ports.writes, 'episodes require a write monitor'),
       load: present(ports.load, 'episodes require control of the load'),
-      idleLoadShare: rate === 'steady' ? 1 : Math.min(maxIdleLoadShare, isReal ? maxRealIdleRate / rate : 1),
+      loadShares: loadSharesOf(rate, isReal),
       wait,
       onFailover: (durationMs) => this.#failoversMs.push(durationMs * timeoutShare),
     };
   }
 
   async run(): Promise<void> {
-    const { load, wait } = this.#deps;
+    const { load, loadShares, wait } = this.#deps;
     const routine = await this.#learnRoutine();
-    load.throttle(this.#deps.idleLoadShare);
+    load.throttle(loadShares.idle);
     for (let number = 1; !wait.isStopped && wait.remainingMs() > 0; number++) {
       if (!(await this.play(number, routine))) {
         break;
       }
     }
-    load.throttle(1);
+    load.throttle(loadShares.busy);
   }
 
   stop(): void {
@@ -128,4 +128,12 @@ export class EpisodeScheduler implements RunningNemesis {
     const repeated = recordings.flatMap((events) => [...countPatterns(events)].filter(([, count]) => count > 1));
     return [...new Set(repeated.map(([pattern]) => pattern))].slice(0, maxRoutinePatterns);
   }
+}
+
+function loadSharesOf(rate: EpisodeSettings['rate'], isReal: boolean): LoadShares {
+  if (rate === 'steady') {
+    return { busy: 1, idle: 1 };
+  }
+  const { busy, idle } = isReal ? maxRealRates : { busy: rate, idle: rate };
+  return { busy: Math.min(1, busy / rate), idle: Math.min(maxIdleLoadShare, idle / rate) };
 }

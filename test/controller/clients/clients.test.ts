@@ -412,12 +412,12 @@ describe('a node that refuses connections', () => {
   });
 });
 
-it('records a restriction to no nodes as a pause', async () => {
-  const load = new Load({}, okAfter(1));
-  load.clients.restrict({ nodes: [] });
+it('only reads under such a limit, and records that as a pause', async () => {
+  const load = new Load({}, okAfter(1), 0, { nextRead: () => ({ f: 'read' }) });
+  load.clients.restrict({ nodes: ['n1'], onlyReads: true });
   load.clients.start();
   await load.clock.run(10 * seconds);
-  expect(load.ofType('ok')).toEqual([]);
+  expect(new Set(load.ofType('ok').map(({ f }) => f))).toEqual(new Set(['read']));
 
   load.clients.restrict(null);
   expect(load.ofType('info')).toMatchObject([{ f: 'load-pause' }]);
@@ -449,11 +449,11 @@ describe('a lock is released', () => {
     return load;
   }
 
-  it('while a nemesis allows no node', async () => {
+  it('while a nemesis allows only reads', async () => {
     const load = contend();
     await load.clock.run(0.09 * seconds);
 
-    load.clients.restrict({ nodes: [] });
+    load.clients.restrict({ nodes: ['n1'], onlyReads: true });
     await load.clock.run(1 * seconds);
     expect(load.ofType('ok').map(({ f }) => f)).toEqual(['acquire', 'release']);
   });
