@@ -68,10 +68,15 @@ async function measureCpu() {
   return { controller, ...cpuS, engineAndKernel };
 }
 
+/** A stuck node may install the same snapshot a thousand times, which counts once. */
+function countInstalled(log) {
+  const precedingTexts = log.split('Installed remote snapshot').slice(0, -1);
+  return new Set(precedingTexts.map((text) => text.match(/snapshots\/\d+-\d+(?=-\d+\.tmp)/g)?.at(-1))).size;
+}
+
 function countRun(runFolder) {
   const { valid, faults = [] } = JSON.parse(readFileSync(join(runFolder, 'results.json'), 'utf8'));
   const { nodes, logOf } = loadRun(runFolder);
-  const countInLogs = (text) => nodes.map(logOf).join('').split(text).length - 1;
   const effective = faults.filter((fault) => fault.effective);
   const requests = effective.filter(({ nemesis }) => ['action', 'transfer', 'membership'].includes(nemesis));
   return {
@@ -80,8 +85,8 @@ function countRun(runFolder) {
     unknown: typeof valid !== 'boolean',
     effectiveFaults: effective.length,
     withoutOperatorRequests: effective.length - requests.length,
-    elections: countInLogs('entering leader state'),
-    installedSnapshots: countInLogs('Installed remote snapshot'),
+    elections: nodes.map(logOf).join('').split('entering leader state').length - 1,
+    installedSnapshots: sum(nodes.map(logOf).map(countInstalled)),
   };
 }
 

@@ -35,8 +35,10 @@ const maxLoadingMs = 20_000;
 const maxClusters = 32;
 /** The share of the CPUs and of the memory that may be in use. */
 const maxUsage = 0.9;
+/** The pool is mostly below its size, because it does not replace a run at once. */
+const maxMeanUsage = 0.97;
 /** A burst may ask for a little more CPU time than there is, which only delays it. */
-const maxBurstUsage = 1.1;
+const maxBurstUsage = 1.25;
 /** A node's memory grows with its log, and a controller's with its history. */
 const memoryGrowth = 1.5;
 /** The share of their time that runs may lose to stalls, which a slow disk causes too. */
@@ -165,6 +167,11 @@ class Forecast {
     const tried = Math.min(...samples.slice(-minSamples).map(({ clusters }) => clusters));
     const maxCount = isStalling ? Math.round(clusterSeconds / samples.length) - 1 : 2 * tried;
     // A run at full speed takes all the CPU time that is left, long before the mean shows that.
-    return count <= maxCount && cpu <= maxBurstUsage && Math.max(count * mean, memory, this.#recentCpu) <= maxUsage;
+    return (
+      count <= maxCount &&
+      cpu <= maxBurstUsage &&
+      count * mean <= maxMeanUsage &&
+      Math.max(memory, this.#recentCpu) <= maxUsage
+    );
   }
 }
