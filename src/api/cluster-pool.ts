@@ -38,7 +38,7 @@ const maxUsage = 0.9;
 /** The pool is mostly below its size, because it does not replace a run at once. */
 const maxMeanUsage = 0.97;
 /** A burst may ask for a little more CPU time than there is, which only delays it. */
-const maxBurstUsage = 1.25;
+const maxBurstUsage = 1.1;
 /** A node's memory grows with its log, and a controller's with its history. */
 const memoryGrowth = 1.5;
 /** The share of their time that runs may lose to stalls, which a slow disk causes too. */
@@ -142,7 +142,9 @@ class Forecast {
     // a large pool is never without one.
     if (working.length > 0 && started.length >= 0.85 * runs.length) {
       const stalled = working.reduce((sum, { stalledShare = 0 }) => sum + stalledShare, 0);
-      this.#samples = [...this.#samples, { ...usage, clusters: working.length, stalled }].slice(-maxSamples);
+      // A full machine hides how much more its clusters would use.
+      const cpu = usage.cpu < 0.995 ? usage.cpu : maxBurstUsage;
+      this.#samples = [...this.#samples, { ...usage, cpu, clusters: working.length, stalled }].slice(-maxSamples);
     }
   }
 

@@ -4,6 +4,7 @@ import type { ApiEvent } from '../../src/api/progress.ts';
 import type { RunResult } from '../../src/api/run-result.ts';
 import { runSeries } from '../../src/api/series.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
+import { seededRandom } from '../../src/base/random.ts';
 import { usageMeter } from '../../src/base/real/machine-usage.ts';
 
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
@@ -13,7 +14,7 @@ const sleep = (seconds: number) => new Promise((resolve) => setTimeout(resolve, 
 
 /** One cluster's shares of the machine. */
 const light = {
-  cpu: (_second: number) => 0.14,
+  cpu: (): number => 0.14,
   memory: 0.01,
   stalledShare: (_clusters: number): number => 0,
   firstStart: { seconds: 5, cpu: 0.3 },
@@ -38,7 +39,7 @@ async function sizesOf(changes: Partial<typeof light>): Promise<readonly number[
     emit({ type: 'phase', phase: 'starting the cluster' } as ApiEvent);
     await sleep(cluster.seconds - 4);
     for (let second = 0; second < 120; second++) {
-      cluster.cpu = cpu(second);
+      cluster.cpu = cpu();
       emit({ type: 'phase', phase: 'running', stalledShare: stalledShare(clusters.size) } as ApiEvent);
       await sleep(1);
     }
@@ -77,7 +78,9 @@ describe('the pool', () => {
   });
 
   it('leaves room for bursts of the same mean', async () => {
-    expect((await sizesOf({ cpu: (second) => (second % 20 < 4 ? 0.7 : 0) })).at(-1)).toBeLessThan(6);
+    const random = seededRandom(1);
+    const sizes = (await sizesOf({ cpu: () => (random.fraction() < 0.2 ? 0.7 : 0) })).slice(100);
+    expect(sizes.reduce((sum, size) => sum + size) / sizes.length).toBeLessThan(6);
   });
 
   it('shrinks when runs stall', async () => {

@@ -52,7 +52,7 @@ async function night(...tests: readonly TestCase[]) {
         await sleep(seconds * 1000);
         shares.docker += (seconds * 1000) / budgetMs / parallel;
       }
-      emit({ type: 'run' } as ApiEvent);
+      emit({ type: 'run', result: { valid: true } } as ApiEvent);
       return { valid: true };
     },
     investigate: async (record) => record,

@@ -109,13 +109,12 @@ describe('the default plan', () => {
     }
   });
 
-  it('has all scenarios in each night of 30 minutes, and all variants in a week', async () => {
+  it('has all scenarios in each night of 30 minutes on four clusters, and all variants in a week', async () => {
     const pastRuns: PastNightly[] = [];
     const tested = new Set<string>();
     while (pastRuns.length < 7) {
       const tests = await plan(etcd, pastRuns);
-      // The hard cases may extend three runs by three and a half minutes each.
-      const batches = schedule(tests, 19);
+      const batches = schedule(tests, 4 * 27);
       expect(batches[0]?.variant?.scenario).toBe('standard');
       expect(new Set(batches.map(({ variant }) => variant?.scenario))).toEqual(plannedOf(tests, 'scenario'));
       for (const { variant } of batches) {
@@ -123,17 +122,30 @@ describe('the default plan', () => {
       }
       pastRuns.push(pastNightlyOf(batches));
     }
-    expect(tested.size).toBe((await plan(etcd))[0]?.queue?.length);
+    expect(tested.size).toBe(new Set((await plan(etcd))[0]?.queue).size);
   });
 
-  it('begins a first night with the standard scenario, and then the most specialized', async () => {
+  it('has all scenarios in a week of such nights on one cluster', async () => {
+    const pastRuns: PastNightly[] = [];
+    const tested: (string | null | undefined)[] = [];
+    while (pastRuns.length < 7) {
+      const batches = schedule(await plan(etcd, pastRuns), 27);
+      tested.push(...batches.map(({ variant }) => variant?.scenario));
+      pastRuns.push(pastNightlyOf(batches));
+    }
+    expect(new Set(tested)).toEqual(plannedOf(await plan(etcd), 'scenario'));
+  });
+
+  it('begins a first night with the standard scenario, and then the most specialized, among episodes', async () => {
     const [test] = await plan({ system: 'examples/rafts/sofajraft/system.ts', backend: 'docker' });
-    expect(test?.queue?.slice(0, 4).map(({ scenario }) => scenario)).toEqual([
-      'standard',
-      'other-size',
-      'thread-pauses',
-      'smallest-cluster',
-    ]);
+    expect(test?.queue?.slice(0, 16).map(({ scenario }) => scenario)).toEqual(
+      ['standard', 'other-size', 'thread-pauses', 'smallest-cluster'].flatMap((scenario) => [
+        scenario,
+        'episodes',
+        'episodes',
+        'episodes',
+      ]),
+    );
   });
 
   it("keeps the user's time limit and workload", async () => {
@@ -146,11 +158,12 @@ describe('the default plan', () => {
     const pastRuns: PastNightly[] = [];
     const workloads: string[] = [];
     while (pastRuns.length < 3) {
-      const batches = schedule(await plan({}, pastRuns), 5);
-      workloads.push(...new Set(batches.map(({ variant }) => variant!.workload)));
+      const batches = schedule(await plan({}, pastRuns), 10);
+      const ofEpisodes = batches.filter(({ variant }) => variant?.scenario === 'episodes');
+      workloads.push(...ofEpisodes.map(({ variant }) => variant!.workload));
       pastRuns.push(pastNightlyOf(batches));
     }
-    expect(workloads.length).toBeGreaterThan(9);
+    expect(workloads.length).toBeGreaterThanOrEqual(9);
     expect(new Set(workloads).size).toBe(workloads.length);
   });
 });

@@ -75,7 +75,6 @@ export const episodeScenario: Scenario = {
  */
 export const seriesScenarios: readonly Scenario[] = [
   fallbacks.single,
-  { ...episodeScenario, needs: [allowsEpisodes], weight: 1 },
   {
     name: 'full-speed',
     summary: 'many busy clients and short-lived keys, without faults',
@@ -97,6 +96,7 @@ export const seriesScenarios: readonly Scenario[] = [
     summary: 'partitions of every shape, and long-lived keys; then each new leader is cut off at once',
     plan: partitions,
   },
+  { ...episodeScenario, needs: [allowsEpisodes], weight: 1 },
   actions,
   {
     name: 'catch-up',

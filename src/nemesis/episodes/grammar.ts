@@ -27,6 +27,8 @@ const slowdowns: Kinds = ['slow-links', 'slow-links', 'slow-disk'];
 const memberChanges: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter'];
 const changes: Kinds = [...memberChanges, 'action', 'action', 'transfer', 'restore-members', 'write'];
 const strikes: Kinds = [...crashes, ...times(3, 'isolate', 'pause'), 'reset-connections', 'write'];
+/** Real systems keep many entries behind a snapshot, so a few writes seldom make one necessary. */
+const realWrites: Kinds = [...times(3, 'flood'), 'write'];
 const anyNode: Targets = ['focus', 'focus', 'leader', 'other'];
 const mostlyFocus: Targets = ['focus', 'focus', 'focus', ...anyNode];
 const mostlyOthers: Targets = ['other', 'other', 'other', 'focus'];
@@ -75,7 +77,7 @@ function change(draw: StepDrawer, lastWait: StepWait): Step[] {
   const restart = () => draw.briefly(next(crashes, ['leader', 'other', 'all']));
   // Without an action, only writes can make the others compact the entries that the focus lacks.
   const compaction = () => [
-    ...next(draw.has('action') ? [...times(24, 'write'), 'fill-log'] : ['write', 'fill-log']),
+    ...next(draw.isRealTime ? realWrites : [...times(draw.has('action') ? 24 : 1, 'write'), 'fill-log']),
     ...draw.maybe(0.9, () => draw.step(['silence'], ['all'])),
     ...draw.step(['action'], ['leader'], lastWait),
   ];

@@ -33,6 +33,10 @@ export class StepDrawer {
     this.#vocabulary = vocabulary;
   }
 
+  get isRealTime(): boolean {
+    return this.#vocabulary.isRealTime;
+  }
+
   has(kind: Step['kind']): boolean {
     return !isFaultStep(kind) || this.#vocabulary.kinds.includes(kind);
   }

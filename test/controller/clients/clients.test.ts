@@ -103,19 +103,6 @@ const mixed: Outcome = ({ value }) => {
   return { afterMs, completion: { type: 'ok', value: -number } };
 };
 
-it.each([
-  { rate: 10, concurrency: 20, size: 1 },
-  { rate: 400, concurrency: 20, size: 4 },
-  { rate: 400, concurrency: 2, size: 2 },
-])('$concurrency clients keep a rate of $rate in batches of $size', async ({ rate, concurrency, size }) => {
-  const load = new Load({ rate, concurrency, mayBatch: true }, okAfter(0));
-  load.clients.start();
-  await load.clock.run((4000 / rate) * seconds);
-  const timesNs = load.ofType('invoke').map(({ atNs }) => atNs);
-  expect(timesNs.length / 4000).toBeCloseTo(1, 1);
-  expect(timesNs.length / new Set(timesNs).size).toBeCloseTo(size);
-});
-
 describe('process numbers', () => {
   it('are kept after ok and fail; after info the worker uses the old number + concurrency', async () => {
     const load = new Load({ rate: 200 }, mixed);
