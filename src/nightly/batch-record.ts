@@ -138,7 +138,9 @@ function summarizeRun(
 
   // An interrupted run is repeated, unless it has already found an anomaly.
   if (result.interrupted === true && valid !== false) {
-    return { ...emptyOutcome, wasInterrupted: true };
+    // Runs are planned to end in time, so a late one may have been waiting for a stuck cluster.
+    const warning = `time ran out before the run in ${run.folder} had a verdict. Its cluster may have been stuck, so repeat it: ${command}`;
+    return { ...emptyOutcome, wasInterrupted: true, warnings: valid === true ? undefined : [warning] };
   }
   const caveats = [
     ...(result.unavailableFaults ?? []).map((unavailable) => `in containers, ${describeUnavailable(unavailable)}`),

@@ -121,6 +121,17 @@ const metadata = {
   command: 'raft-chaos nightly',
 };
 
+it.each([
+  { valid: 'unknown', warnings: 1, invalid: 0 },
+  { valid: false, warnings: 0, invalid: 1 },
+] as const)('does not lose a run that the deadline has stopped: %j', ({ valid, warnings, invalid }) => {
+  const run = { valid, interrupted: true, folder: '/night/runs/late', command: 'raft-chaos run --seed 9' };
+  const late = { ...batch('a', 0, []), index: 1, ...summarizeBatch(run, test('a'), '/night') };
+  const night = triage(metadata, [test('a')], [batch('a', 3, []), late], emptyLedger);
+  expect(night.warnings.filter((warning) => /runs\/late.*--seed 9/.test(warning))).toHaveLength(warnings);
+  expect(night.tests[0]?.counts.invalid).toBe(invalid);
+});
+
 function batch(
   name: string,
   valid: number,
