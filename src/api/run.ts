@@ -86,6 +86,9 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
   refuseShrinking(values, seeds, context);
   const settings = { runsDirectory, keepCluster, ...caller };
   if (count === 1) {
+    if ((values.parallel ?? 1) > 1) {
+      throw new UsageError('bad-option', '--parallel requires --seeds above 1', { remedy: 'Omit --parallel.' });
+    }
     const { scenario } = resolveSpec(request, seeds.firstSeed);
     if (period > 1 && scenario !== undefined) {
       loggerOf(context)(`scenario ${describeScenario(scenario)}. --seeds ${period} runs all scenarios`);

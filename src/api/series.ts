@@ -4,6 +4,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { asChaosError } from '../base/errors.ts';
+import { updateLatest } from '../base/real/latest-run.ts';
 import { builtFolder } from '../base/real/package-folder.ts';
 import { Subprocess } from '../base/subprocess/subprocess.ts';
 import type { Fields } from '../base/value-checks.ts';
@@ -64,6 +65,11 @@ export async function runSeries(series: Series, { interrupt, emit }: Context): P
       flush();
     });
   });
+  // Other runs have usually started after the failing one, and taken the link.
+  const invalid = results.find(({ valid }) => valid === false);
+  if (invalid?.kind === 'checked') {
+    updateLatest(invalid.folder);
+  }
   if (hasFailed && !keepGoing && results.length < count) {
     emit({ type: 'log', message: 'stopped after a failure; --keep-going runs all seeds' });
   }

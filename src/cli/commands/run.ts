@@ -44,10 +44,14 @@ export function configure(command: Command, exit: Exit): void {
         return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
       }
 
-      // `shrink` from the configuration or the environment applies only to swarms.
-      const isFromConfig = command.getOptionValueSource('shrink') !== 'cli';
-      const isSwarm = Number(options.seeds ?? 1) > 1 && options.backend !== 'docker';
-      exit(await runAndPrint(command, isFromConfig && !isSwarm ? { ...options, shrink: undefined } : options));
+      // From the configuration or the environment, `shrink` applies only to swarms, and `parallel`
+      // only to series.
+      const applies = (name: string, otherBackend: string): boolean =>
+        command.getOptionValueSource(name) === 'cli' ||
+        (Number(options.seeds ?? 1) > 1 && options.backend !== otherBackend);
+      const shrink = applies('shrink', 'docker') ? options.shrink : undefined;
+      const parallel = applies('parallel', 'sim') ? options.parallel : undefined;
+      exit(await runAndPrint(command, { ...options, shrink, parallel }));
     });
   addCrashPointsCommand(command, exit);
 }

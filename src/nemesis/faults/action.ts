@@ -33,7 +33,6 @@ export const action: NemesisKind = {
       'the event that the fault precedes, such as "rename */db" or "log *compacted*" (default: each event that the action causes)',
     after: 'the event that the fault follows; use instead of before=',
     nth: 'which occurrence of that event triggers the fault, counted from the start of the action (default: 1)',
-    // The option `case`, which restricts this nemesis to the hard cases that it names.
   },
   create: createChooser,
   missingField: (system) => (nodeActionsOf(system).size > 0 ? null : 'actions.NAME'),

@@ -80,7 +80,6 @@ export const membership: NemesisKind = {
     target: `which nodes to target: ${targets.join(', ')} (default: each of these, in random order); at least one voter always remains`,
     ...nodesOption,
     shape: `one of ${allShapes.join(', ')} (default: each shape that the system's actions allow, except the last two, in random order); wipe brings a node back with an empty disk, and replace swaps voters that keep their data`,
-    // The option `case=`, which names the hard cases that may use this nemesis.
   },
   create: (options, context) => {
     const { random } = context;
