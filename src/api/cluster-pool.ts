@@ -38,7 +38,9 @@ const maxUsage = 0.9;
 /** The pool is mostly below its size, because it does not replace a run at once. */
 const maxMeanUsage = 0.97;
 /** A burst may ask for a little more CPU time than there is, which only delays it. */
-const maxBurstUsage = 1.1;
+const maxBurstUsage = 1.15;
+/** A full machine hides how much more its clusters would use. */
+const saturatedUsage = 1.25;
 /** A node's memory grows with its log, and a controller's with its history. */
 const memoryGrowth = 1.5;
 /** The share of their time that runs may lose to stalls, which a slow disk causes too. */
@@ -142,8 +144,7 @@ class Forecast {
     // a large pool is never without one.
     if (working.length > 0 && started.length >= 0.85 * runs.length) {
       const stalled = working.reduce((sum, { stalledShare = 0 }) => sum + stalledShare, 0);
-      // A full machine hides how much more its clusters would use.
-      const cpu = usage.cpu < 0.995 ? usage.cpu : maxBurstUsage;
+      const cpu = usage.cpu < 0.995 ? usage.cpu : saturatedUsage;
       this.#samples = [...this.#samples, { ...usage, cpu, clusters: working.length, stalled }].slice(-maxSamples);
     }
   }
