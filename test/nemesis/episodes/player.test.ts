@@ -8,6 +8,7 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import type { Episode, Step, StepWait } from '../../../src/history/episode.ts';
 import { lastEvent } from '../../../src/history/events.ts';
+import { clientPairs } from '../../../src/history/operation.ts';
 import { root } from '../../support/pages.ts';
 import { specOf } from '../../support/spec.ts';
 
@@ -111,4 +112,46 @@ it('waits for an election that the cluster owes, which shows a refused candidate
   const broken = first.valid === true ? await playWith('unknown-candidate-refused', choice) : first;
   expect(broken, broken.transcript.join('\n')).toMatchObject({ valid: false, findings: [{ kind: 'no-progress' }] });
   expect((await playWith('none', choice)).valid).toBe(true);
+});
+
+it('floods a cluster, and strikes once the focus has got some of that over a slow link', async () => {
+  const { valid, transcript } = await play('follower', [
+    step('kill', 'focus'),
+    step('flood', 'all'),
+    step('silence', 'all'),
+    step('limit-bandwidth', 'focus'),
+    step('return', 'focus'),
+    step('kill', 'focus', { for: 'data', bytes: 1000 }),
+  ]);
+  expect(valid).toBe(true);
+  expect(transcript[1]).toMatch(/^clients make 13\d writes$/);
+  expect(transcript.at(-1)).toMatch(/^kill .*FOCUS.*, once FOCUS was sent 1 kB$/);
+});
+
+it("writes only about as much as a deposed leader's log is ahead", async () => {
+  const steps = [step('isolate', 'focus'), step('flood', 'all'), step('match-log', 'all', progress)];
+  const { valid, transcript } = await play('leader', steps);
+  expect(valid).toBe(true);
+  expect(transcript[1]).toBe('clients try to write');
+  expect(transcript[2]).toMatch(/^clients make 1?\d writes?$/);
+});
+
+it('lets clients only read', async () => {
+  const steps = [step('kill', 'focus'), step('read', 'all'), step('return', 'focus', { for: 'time', delayMs: 4000 })];
+  const { valid, operations, faults } = await play('leader', steps);
+  const { startTime, stopTime } = faults[0]!;
+  const calls = clientPairs(operations)
+    .map(({ invocation }) => invocation)
+    .filter(({ time }) => time! > startTime + 1e9 && time! < stopTime!);
+  expect(valid).toBe(true);
+  expect(new Set(calls.map(({ f }) => f))).toEqual(new Set(['read-end']));
+});
+
+it('repeats a request about an absent node only after its response', async () => {
+  const request = step('transfer', 'absent', { for: 'response' });
+  const { valid, faults } = await play('leader', [request, step('kill', 'other'), request, request]);
+  const [kill, first, second] = faults;
+  expect(valid).toBe(true);
+  expect(faults.slice(1).map(({ description }) => description)).toEqual(Array(2).fill(`to ${kill!.hit}`));
+  expect(second!.startTime).toBeGreaterThanOrEqual(first!.injectedTime!);
 });
