@@ -48,7 +48,7 @@ const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
     failsOver: () => true,
     closingBatchSize: Infinity,
     mayComeFromLoad: () => true,
-    // In the last episode of a default run, a dependency leaves instead of a replica.
+    // In every tenth episode, a dependency leaves instead of a replica.
     drawEpisode: (random, vocabulary, nth, cluster) =>
       nth % episodesPerRun === 0 && dependenciesOf(cluster.system).size > 0
         ? services.commonRules.drawLongOutage(random, vocabulary, cluster)

@@ -9,6 +9,7 @@ import type { Waits } from '../waits.ts';
 import type { ActiveFault, ActiveFaults } from './active-faults.ts';
 import type { Pace, PlayerDeps } from './pace.ts';
 import type { Roles } from './roles.ts';
+import { crashes } from './step-drawer.ts';
 import { faultStepTable, isAbsence } from './steps.ts';
 
 /** The dependencies that all parts of a player share. */
@@ -126,7 +127,8 @@ export class Injector {
     // A change of members could add a node that is about to be wiped, so even a correct system
     // might lose data.
     const isUnsafe = effect === 'members' && this.#episode.steps.some((other) => other.kind === 'replace');
-    if (nodes.length === 0 || isUnsafe) {
+    const killsAll = crashes.includes(kind) && this.#roles.nodes.every((node) => [...stopped, ...nodes].includes(node));
+    if (nodes.length === 0 || isUnsafe || (killsAll && !this.#deps.mayKillAll)) {
       return [];
     }
 

@@ -35,6 +35,8 @@ export interface PlayerDeps extends FaultDeps {
   readonly load: LoadControl;
   readonly loadShares: LoadShares;
   readonly wait: Waits;
+  /** If false, a crash is skipped if it would leave no node running. */
+  readonly mayKillAll: boolean;
   /** The patterns of the file operations and lines of output that clients' requests cause. */
   readonly routine: readonly string[];
   /** Called with the duration of a failover that nothing has sped up or slowed down. */

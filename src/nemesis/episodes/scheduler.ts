@@ -28,7 +28,7 @@ const maxIdleLoadShare = 1 / 8;
 /** More requests a second would take CPU time from the other clusters on the machine. */
 const maxRealRates = { busy: 50, idle: 6 };
 
-interface EpisodeSettings {
+interface EpisodeSettings extends Partial<Pick<PlayerDeps, 'mayKillAll'>> {
   /** How many episodes to draw, or the episodes themselves. */
   readonly episodes: number | readonly Episode[];
   readonly kinds: readonly FaultStepKind[];
@@ -50,7 +50,7 @@ export class EpisodeScheduler implements RunningNemesis {
   readonly #failoversMs: number[];
 
   constructor(ports: FaultDeps, wait: Waits, settings: EpisodeSettings) {
-    const { rate, failoversMs = [] } = settings;
+    const { rate, failoversMs = [], mayKillAll = true } = settings;
     const isReal = ports.cluster.backend !== 'sim';
     const timeoutShare = isReal ? realTimeoutShare : 1;
     this.#settings = settings;
@@ -61,6 +61,7 @@ export class EpisodeScheduler implements RunningNemesis {
       load: present(ports.load, 'episodes require control of the load'),
       loadShares: loadSharesOf(rate, isReal),
       wait,
+      mayKillAll,
       onFailover: (durationMs) => this.#failoversMs.push(durationMs * timeoutShare),
     };
   }

@@ -198,10 +198,11 @@ export class PacedScheduler {
   }
 
   async #playEpisode(): Promise<void> {
-    const { stepKinds, electionTimeoutMs } = this.#settings;
+    const { stepKinds, electionTimeoutMs, mayKillAll } = this.#settings;
     this.#episodes ??= new EpisodeScheduler(this.#ports, this.#wait, {
       episodes: Number.POSITIVE_INFINITY,
       kinds: stepKinds,
+      mayKillAll,
       // This run is replayed and shrunk by the times of its faults, which cannot name a breakpoint.
       draw: (random, vocabulary) => drawEpisode(random, { ...vocabulary, hasBreakpoints: false }),
       random: this.#random,

@@ -66,6 +66,13 @@ it('goes on with episodes, and still honours the other nemeses and the rate', as
   expect(lastMinute.length).toBeGreaterThan((60 * light.rate) / 3);
 });
 
+it('never kills all nodes in an episode, unless the system is expected to survive that', async () => {
+  const { faults } = await run('kill', { nodeCount: 3, timeLimitMs: 90_000, rate: 15, finalRestart: 'none' });
+  const downAt = (time: number) =>
+    faults.flatMap(({ startTime, stopTime, hit }) => (startTime <= time && time <= stopTime! ? hit : []));
+  expect(Math.max(...faults.map(({ startTime }) => new Set(downAt(startTime)).size))).toBe(2);
+});
+
 it('reports if a case is not reached', async () => {
   const results = await run('kill', { nodeCount: 3, systemOptions: { 'snapshot-every': 'never' } });
   expect(results.hardCases).toContainEqual(expect.objectContaining({ name: 'interrupted-catch-up', reached: false }));
