@@ -65,7 +65,8 @@ describe.skipIf(!(await needsDocker()))('a controller that is killed', () => {
     log(`${what}: nothing left after ${Date.now() - killedMs} ms`);
     expect(await leftovers(docker, bystanderId)).toHaveLength(3);
     expect(await bystander.observe('b1')).toMatchObject({ state: 'running', startCount: 1, connection: 'accepted' });
-    await expect.poll(() => bystander.view.status('b1')).toMatchObject({ node: 'b1', boot: 1 });
+    const status = await until('a status', cleanupTimeoutMs, () => bystander.view.status('b1'));
+    expect(status).toMatchObject({ node: 'b1', boot: 1 });
   };
 
   it('exits after its cluster was stopped', async () => {
