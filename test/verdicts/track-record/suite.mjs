@@ -6,7 +6,7 @@
 //
 //   version           the version that it tests
 //   rows              the bugs whose signatures are tried on its invalid runs
-//   isFirst           whether its result is stored once, and never measured again
+//   isFrozen          whether its result is stored once, and never measured again
 //   loadFind()        for a control, in place of `rows`: returns the find whose run it repeats
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
@@ -48,7 +48,7 @@ function runControl(testCase, runsDir) {
 }
 
 function runNightly(testCase, seed, runsDir) {
-  if (!testCase.isFirst || loadResult(testCase) === undefined) {
+  if (!testCase.isFrozen || loadResult(testCase) === undefined) {
     if (!existsSync(runsDir)) {
       const args = [...testCase.command.split(' ').slice(1), '--seed', seed, '--nightly-dir', runsDir];
       spawnSync(process.execPath, ['dist/cli/main.js', ...args], {

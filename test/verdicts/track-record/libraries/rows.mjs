@@ -4,7 +4,7 @@
 //   system      the folder in examples/rafts
 //   signature   what tells this bug from the others, in words
 //   find        the same as a function of an invalid run (signatures.mjs)
-//   miss        for the `first` and the `final` nightly run, why it missed the bug
+//   miss        for the `first`, `scripted` and `final` nightly run, why it missed the bug
 import * as signatures from './signatures.mjs';
 
 /** The `broken` version has all bugs of its library, and the `control` has none of them. */
@@ -56,8 +56,9 @@ export const rows = [
     find: signatures.committedWithoutQuorum,
     miss: {
       first: 'Not reached. No run had more than three nodes.',
-      final:
+      scripted:
         'Not reached. By our reading, this version needs more than five voters or a joint configuration, because its leader stores each entry before any follower.',
+      final: 'Missed. No run had more than five voters.',
     },
   },
   {
@@ -112,7 +113,7 @@ export const rows = [
     miss: {
       first:
         'Not reached. None of 77 snapshot requests came during a download. The transfers were short, and no connection was reset in one.',
-      final:
+      scripted:
         'Not reached. The only attempt at a reset came 2 s before the transfer, and hit nothing. Such an attempt is now repeated, and the same run then found the bug. We did not repeat the nightly run.',
     },
   },
@@ -125,8 +126,9 @@ export const rows = [
     miss: {
       first:
         'Not reached. The only voter restarted 26 times, but always committed an entry before the server opened its port.',
-      final:
+      scripted:
         'Not reached. It takes a slow disk during the restart of the only voter, which no scenario has. `run --nodes 1 --nemesis kill:target=all:every=write:for=10ms,disk:target=all:fault=slow:delay=500ms:at=1:for=88 --time-limit 90 --rate 300` finds it, and is valid on 1.4.1.',
+      final: 'Not reached. The night had no time for the scenario with one node, and the example claims no slow disk.',
     },
   },
 ];

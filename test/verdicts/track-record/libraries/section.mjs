@@ -5,7 +5,7 @@ import { libraries, rows } from './rows.mjs';
 
 const maxMinutes = 20;
 const newestMinutes = 30;
-const stages = ['first', 'final'];
+const stages = ['first', 'scripted', 'final'];
 
 const commandOf = (system, version, minutes) =>
   `raft-chaos nightly --system examples/rafts/${system}/system.ts --option version=${version} --budget ${minutes}m`;
@@ -19,13 +19,12 @@ function caseOf(stage, system, version = libraries[system].broken) {
     command: commandOf(system, version, version === newest ? newestMinutes : maxMinutes),
     version,
     rows: rows.filter((row) => row.system === system),
-    isFirst: stage === 'first',
+    isFrozen: stage !== 'final',
   };
 }
 
 export const libraryCases = Object.entries(libraries).flatMap(([system, { newest }]) => [
-  caseOf('first', system),
-  caseOf('final', system),
+  ...stages.map((stage) => caseOf(stage, system)),
   ...(newest === undefined ? [] : [caseOf('final', system, newest)]),
 ]);
 
@@ -57,7 +56,7 @@ export function libraryProblems() {
 }
 
 export function librarySection() {
-  const [first, final] = stages.map((stage) => {
+  const [first, , final] = stages.map((stage) => {
     const measured = rows.filter((row) => resultOf(row, stage));
     return `${measured.filter((row) => isFound(row, stage)).length} of ${measured.length}`;
   });
@@ -69,7 +68,7 @@ We chose ${rows.length} public bugs of hashicorp/raft, openraft and SOFAJRaft, a
 
 ${commandBlock(`${commandOf('NAME', 'VERSION', maxMinutes)} --seed 1`)}
 
-Each command below repeats only the run that found its bug.
+Each command below repeats only the run that found its bug. Real time differs between runs, so it may take several tries.
 
 ${entries.join('\n\n')}
 
@@ -99,7 +98,10 @@ export function libraryTables() {
     row.signature,
   ]);
   return {
-    libraryBugs: table(['bug', 'first, before tuning', 'final, after tuning', 'signature'], lines),
+    libraryBugs: table(
+      ['bug', 'first, before tuning', 'with scripts for these bugs', 'final, with tuned episodes', 'signature'],
+      lines,
+    ),
     libraryRuns: nightlyTable(libraryCases),
   };
 }
