@@ -13,7 +13,7 @@ import type { ApiEvent } from './progress.ts';
 /** Starts a run, which passes its events to `emit`. Returns null if there is none to start. */
 type StartRun = (emit: (event: ApiEvent) => void) => Promise<void> | null;
 
-/** What a run has reported last. Empty until its process has loaded. */
+/** A run's latest report. Empty until its process has loaded. */
 type RunState = Partial<Pick<RunProgress, 'phase' | 'stalledShare'>>;
 
 interface Sample extends MachineUsage {
