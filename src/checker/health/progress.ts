@@ -4,7 +4,9 @@
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
+import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
@@ -68,8 +70,9 @@ type AttemptsIn = (period: Period) => Attempt[];
  * and clients must have been sending requests to that majority.
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never
- * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. A
- * restarted node may take `startMs` to respond before it counts as healthy.
+ * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. So it
+ * is if the leader had degraded links. A restarted node may take `startMs` to respond
+ * before it counts as healthy.
  */
 export function checkProgress(
   history: readonly Operation[],
@@ -92,7 +95,8 @@ export function checkProgress(
     windows.flatMap((window) => longestOutage(window, countedIn(window), maxOutageNs, load) ?? []);
 
   const findings = new AnomalyCollector();
-  for (const outage of findOutages(sentIn, machine)) {
+  const outages = findOutages(sentIn, machine);
+  for (const outage of outages.filter((each) => !hasDegradedLeader(each, history, maxOutageNs))) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
@@ -105,6 +109,7 @@ export function checkProgress(
   // harness or its machine, so the verdict is unknown rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
   const doubt =
+    excused(outages, 'the leader had degraded links, and Raft need not replace such a leader') ??
     excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
     excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
     describeAlwaysFailing(attempts);
@@ -324,6 +329,24 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, max
   const outlastsGap = endNs > gap.endNs;
   const electionTimeoutNs = maxOutageNs / 5;
   return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isServed(outcome);
+}
+
+/**
+ * Whether an outage is too long only with the time in which a node with degraded links led. Its
+ * heartbeats and votes may arrive while its appends time out, so that it stays in office or returns
+ * to it. Its time ends once any node reports a later term.
+ */
+function hasDegradedLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
+  const reports = eventsOf(history, 'node-role');
+  const degraded = outage.window.faults.flatMap((fault) => nodesWith(fault, 'degraded'));
+  const elections = reports.filter(({ value }) => value.role === 'leader' && degraded.includes(value.node));
+  const leaderships = elections.map(({ index, time: beginNs = 0, value: leader }) => {
+    const deposes = ({ node, role, term }: NodeRole) =>
+      node === leader.node || role === 'leader' || (term ?? 0) > (leader.term ?? 0);
+    const end = reports.find((report) => report.index > index && deposes(report.value));
+    return { beginNs, endNs: end?.time ?? Number.POSITIVE_INFINITY };
+  });
+  return withoutPeriods([outage], leaderships).every(({ beginNs, endNs }) => endNs - beginNs <= maxOutageNs);
 }
 
 function toAnomaly(outage: Outage, history: readonly Operation[]) {

@@ -47,7 +47,7 @@ export class Roles {
     const faults = this.#faults.with('cut', 'stop', 'slow', 'members').map(({ fault }) => fault);
     const hit = new Set(faults.flatMap((fault) => fault.hit));
     // A slowed leader may send enough heartbeats to stay in office, although its appends time out.
-    // Waiting for a write would prolong that until a correct system is blamed.
+    // Waiting for a write would prolong that until the run has no verdict.
     const isLeaderSlow = this.isLeaderPresent && this.#faults.nodesWith('slow').includes(this.leader!);
     if (isLeaderSlow && this.#cluster.backend !== 'sim') {
       return false;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { checkRunSanity } from '../../../src/checker/analyze.ts';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
+import type { NodeRole } from '../../../src/history/event-values.ts';
 import { recordEvent } from '../../../src/history/events.ts';
 import { NemesisScript } from '../nemesis-script.ts';
 
@@ -89,6 +90,29 @@ describe('no-progress', () => {
     test('is down until it responds', () => expect(verdict(13)).toBe(true));
     test('is healthy once it has responded', () => expect(verdict(6)).toBe(false));
     test('may not start forever', () => expect(verdict(13, 1000)).toBe(false));
+  });
+
+  describe('an outage of 10 s, while a fault hits the leader n1', () => {
+    const verdict = (fault: string, reportsBySecond: Record<number, NodeRole> = {}) => {
+      const script = new NemesisScript().success();
+      const report = (role: NodeRole) => recordEvent((operation) => script.record(operation), 'node-role', role);
+      report({ node: 'n1', role: 'leader', term: 1 });
+      script.start(fault, one);
+      for (let second = 0; second <= 10; second++) {
+        deniedFrom(script, second, second + 1);
+        [reportsBySecond[second] ?? []].flat().forEach(report);
+      }
+      return checkProgress(script.stop(fault).success().history).valid;
+    };
+    const stepDown = { node: 'n1', role: 'follower', term: 1 } as const;
+
+    test('is unknown if n1 stays in office with degraded links', () => expect(verdict('network-1')).toBe('unknown'));
+    test('is unknown if n1 is soon elected again', () =>
+      expect(verdict('network-1', { 4: stepDown, 6: { node: 'n1', role: 'leader', term: 2 } })).toBe('unknown'));
+    test('is invalid if n1 is cut off', () => expect(verdict('partition-1')).toBe(false));
+    test('is invalid if n1 steps down', () => expect(verdict('network-1', { 2: stepDown })).toBe(false));
+    test('is invalid if the others begin a new term', () =>
+      expect(verdict('network-1', { 2: { node: 'n2', role: 'follower', term: 2 } })).toBe(false));
   });
 
   test('operations that succeeded after the outage are not reported as failed', () => {
