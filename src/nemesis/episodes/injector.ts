@@ -89,8 +89,13 @@ export class Injector {
       return null;
     }
     this.#leaderLostMs = null;
-    void this.#faults.heal(absence);
-    return `${formatList(absence.nodes)} ${absence.nodes.length === 1 ? 'returns' : 'return'}`;
+    // A replaced node has no vote until it is added, so that takes a majority of the others.
+    const ended = absence.nemesis === faultStepTable.replace.nemesis ? absences : [absence];
+    for (const fault of ended) {
+      void this.#faults.heal(fault);
+    }
+    const nodes = [...new Set(ended.flatMap((fault) => fault.nodes))];
+    return `${formatList(nodes)} ${nodes.length === 1 ? 'returns' : 'return'}`;
   }
 
   awaitBriefFaults(): Promise<unknown> {

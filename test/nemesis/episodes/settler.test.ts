@@ -74,3 +74,15 @@ it('does not spend a request on each connection that a power cut has left dead',
   const lost = operations.filter(({ error }) => error?.code === 'connection-lost');
   expect(lost.length).toBeLessThanOrEqual(spec.nodes.length);
 });
+
+it('brings back the nodes that must add a replacement', { tags: 'integration' }, async () => {
+  const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/replaced-mirrors.mjs'));
+  const spec = specOf({ backend: 'sim', system, episodes: 1, rate: 5, finalRestart: 'none' }, 1);
+  // The wait outlasts the timeout of a replacement.
+  const steps = [step(0, 'replace'), step(1000, 'kill', 'other'), step(0, 'return'), step(35_000, 'settle')];
+  const plannedEpisodes: Episode[] = [{ focus: 'follower', choice: 0, electionMs: 1000, steps }];
+  const { results, operations } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
+  expect(eventsOf(operations, 'episode')[0]?.value.taken[2]?.sentence).toMatch(/^n\d and n\d return$/);
+  expect(eventsOf(operations, 'not-tried')).toEqual([]);
+  expect(results.valid).toBe(true);
+});
