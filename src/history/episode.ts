@@ -70,9 +70,15 @@ const stepWait = v.variant('for', [
   v.object({ for: v.literal('event'), topic: v.exactOptional(v.picklist(eventTopics)), nth, delayMs: durationMs }),
   /**
    * The focus reaches its nth file operation or line of output. With `isUnusual`, those that every
-   * client's write causes do not count.
+   * client's write causes do not count. With `isDurable`, only syncs and renames count.
    */
-  v.object({ for: v.literal('io'), nth, when: v.picklist(['before', 'after']), isUnusual: v.boolean() }),
+  v.object({
+    for: v.literal('io'),
+    nth,
+    when: v.picklist(['before', 'after']),
+    isUnusual: v.boolean(),
+    isDurable: v.exactOptional(v.literal(true)),
+  }),
 ]);
 export type StepWait = ValueOf<typeof stepWait>;
 

@@ -10,7 +10,8 @@
 //
 // A later step often cures what an earlier one has broken: a restart clears a stuck flag, and a
 // change of members overwrites a stale one. So a *sparse* episode has at most one complication in
-// each part. Simulations play so many episodes that they also get such ones by chance.
+// each part. Simulations play so many episodes that they also get such ones by chance. For the same
+// reason, only real runs get episodes that aim at a catch-up by snapshot.
 //
 // If a bug is missed, widen this grammar by something that any system could do. Do not add a script
 // for that bug. In the lists below, an entry is repeated to make it more likely.
@@ -38,8 +39,13 @@ const response: StepWait = { for: 'response' };
 
 export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
-  const isSparse = random.fork('sparse').fraction() < (vocabulary.isRealTime ? 0.65 : 0.1);
-  return { electionMs: vocabulary.electionMs, ...(isSparse ? sparseEpisode(draw) : crowdedEpisode(draw, random)) };
+  const { electionMs, isRealTime } = vocabulary;
+  const position = random.fork('sparse').fraction();
+  if (position < (isRealTime ? 0.65 : 0.1)) {
+    return { electionMs, ...sparseEpisode(draw) };
+  }
+  const aimsAtSnapshot = isRealTime && position < 0.85 && crashes.some((kind) => draw.has(kind));
+  return { electionMs, ...(aimsAtSnapshot ? snapshotEpisode(draw) : crowdedEpisode(draw, random)) };
 }
 
 function crowdedEpisode(draw: StepDrawer, random: Random): Omit<Episode, 'electionMs'> {
@@ -197,6 +203,42 @@ function sparseEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
       ...draw.maybe(0.65, () => restartAtOnce(draw, [...times(5, 'focus'), 'all'])),
     ],
   };
+}
+
+/**
+ * Does everything that makes a snapshot necessary, and crashes the focus while it installs that.
+ * Many systems keep thousands of entries for a slow follower, and drop them only when they restart.
+ */
+function snapshotEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
+  const restart = draw.step([...crashes, ...times(4, 'terminate')], ['all'], response);
+  const crash = draw.firstOf(draw.crashAtSyncOrRename(5), draw.step(crashes, ['focus'], draw.event('catch-up')));
+  return {
+    focus: draw.pick(['leader', 'follower']),
+    choice: draw.fraction(),
+    steps: [
+      ...draw.firstOf(
+        draw.maybe(0.25, () => leaveDuringAction(draw)),
+        cutOff(draw, 'focus'),
+      ),
+      ...draw.step(['flood'], ['all'], progress),
+      ...draw.step(['silence'], ['all']),
+      ...draw.step(['action'], ['all']),
+      ...restart.map((step) => ({ ...step, forMs: 0 })),
+      ...draw.step(['return'], ['focus'], progress),
+      ...draw.briefly(crash),
+      // Without its sender, the snapshot may stay unfinished until after the next election.
+      ...draw.maybe(0.3, () => draw.step(absences, ['leader'])),
+      ...draw.step(['settle'], ['all'], progress),
+      ...draw.maybe(0.5, () => leadAgain(draw)),
+    ],
+  };
+}
+
+/** The focus will return with the remains of an action, which a slow disk has stretched. */
+function leaveDuringAction(draw: StepDrawer): Step[] {
+  const action = draw.step(['action'], ['focus']);
+  const crash = draw.crashAtSyncOrRename(2);
+  return action.length > 0 && crash.length > 0 ? [...draw.step(['slow-disk'], ['focus']), ...action, ...crash] : [];
 }
 
 function leaveIdle(draw: StepDrawer): Step[] {

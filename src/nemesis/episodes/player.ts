@@ -25,6 +25,7 @@ const floodWrites = { min: 80, max: 180 };
 const maxWritesPerSnapshot = 150;
 /** A node writes its trace all the time, and the harness spares that file in a power cut. */
 const traceWrites = '* /data/trace.jsonl';
+const allButSyncsAndRenames = ['log *', 'write *', 'truncate *', 'remove *'];
 
 export class EpisodePlayer {
   readonly #episode: Episode;
@@ -128,7 +129,7 @@ export class EpisodePlayer {
 
   /** Resolves to the event that has ended the wait, if any. A breakpoint calls `take` by itself. */
   async #await(wait: StepWait, take: () => Promise<unknown>): Promise<string | null> {
-    const { cluster, routine } = this.#deps;
+    const { cluster } = this.#deps;
     const { focus: node } = this.#roles;
     const timeoutMs = this.#pace.timeoutMs(this.#eventTimeout);
     switch (wait.for) {
@@ -151,18 +152,24 @@ export class EpisodePlayer {
         await this.#pace.sleep(wait.delayMs);
         return event && `${wait.delayMs === 0 ? 'as' : `${wait.delayMs} ms after`} ${node} ${event}`;
       }
-      case 'io': {
-        const { when, nth, isUnusual } = wait;
-        const point = { when, nth, event: '*', except: [traceWrites, ...(isUnusual ? routine : [])], onReached: take };
-        // A node that has not been away has no work of its own, unless writes make it compact.
-        const needsWrites = !this.#taken.some(({ index }) => this.#episode.steps[index]?.kind === 'return');
-        const endMs = nowMs(cluster.clock) + (needsWrites ? this.#pace.timeoutMs('progress') : timeoutMs);
-        const isOver = () => this.#pace.isOver || nowMs(cluster.clock) > endMs;
-        const reach = async () => cluster.breakpoints && waitForBreakpoint(cluster, node, point, isOver);
-        const event = await (needsWrites ? this.#pace.whileWriting(reach) : reach());
-        return event && `just ${when} "${quote(event)}"`;
-      }
+      case 'io':
+        return this.#awaitBreakpoint(wait, take);
     }
+  }
+
+  async #awaitBreakpoint(wait: Extract<StepWait, { for: 'io' }>, take: () => Promise<unknown>): Promise<string | null> {
+    const { cluster, routine } = this.#deps;
+    const { when, nth, isUnusual, isDurable } = wait;
+    const except = [traceWrites, ...(isUnusual ? routine : []), ...(isDurable ? allButSyncsAndRenames : [])];
+    const point = { when, nth, event: '*', except, onReached: take };
+
+    // A node that has not been away has no work of its own, unless writes make it compact.
+    const needsWrites = !this.#taken.some(({ index }) => this.#episode.steps[index]?.kind === 'return');
+    const endMs = nowMs(cluster.clock) + this.#pace.timeoutMs(needsWrites ? 'progress' : this.#eventTimeout);
+    const isOver = () => this.#pace.isOver || nowMs(cluster.clock) > endMs;
+    const reach = async () => cluster.breakpoints && waitForBreakpoint(cluster, this.#roles.focus, point, isOver);
+    const event = await (needsWrites ? this.#pace.whileWriting(reach) : reach());
+    return event && `just ${when} "${quote(event)}"`;
   }
 
   async #awaitData(bytes: number): Promise<boolean> {

@@ -54,7 +54,16 @@ export class StepDrawer {
   /** Crashes the focus in the middle of its own work, such as storing a snapshot. */
   crashInside(): Step[] {
     const when = this.pick(['before', 'after'] as const);
-    const wait: StepWait = { for: 'io', when, nth: this.#skewed(8), isUnusual: this.fraction() < 0.7 };
+    return this.#crashAt({ for: 'io', when, nth: this.#skewed(8), isUnusual: this.fraction() < 0.7 });
+  }
+
+  /** A real server logs and writes so much that `crashInside` seldom gets as far as these. */
+  crashAtSyncOrRename(maxNth: number): Step[] {
+    const when = this.pick(['before', 'after'] as const);
+    return this.#crashAt({ for: 'io', when, nth: this.#random.integer(1, maxNth), isUnusual: true, isDurable: true });
+  }
+
+  #crashAt(wait: StepWait): Step[] {
     return this.#vocabulary.hasBreakpoints ? this.step(['kill', 'cut-power', 'cut-power'], ['focus'], wait) : [];
   }
 

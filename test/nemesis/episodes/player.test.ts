@@ -81,17 +81,20 @@ it.each([
   expect(transcript[1]).toMatch(strike);
 });
 
-it('crashes the focus while it stores a received snapshot, without any action', async () => {
+it.each([
+  ['any file operation', { nth: 2 }, /^kill .*FOCUS.*, just before ".*snapshot\.received/],
+  ['a sync or a rename', { nth: 1, isDurable: true }, /^kill .*FOCUS.*, just before "(sync|rename) /],
+] as const)('crashes the focus at %s while it stores a received snapshot', async (_, point, strike) => {
   const { valid, transcript } = await play('follower', [
     step('isolate', 'focus'),
     step('fill-log', 'all'),
     step('silence', 'all'),
     // By then, no old connection can still deliver the missing entries.
     step('return', 'focus', { for: 'time', delayMs: 5000 }),
-    step('kill', 'focus', { for: 'io', when: 'before', nth: 2, isUnusual: true }),
+    step('kill', 'focus', { for: 'io', when: 'before', isUnusual: true, ...point }),
   ]);
   expect(valid).toBe(true);
-  expect(transcript.at(-1)).toMatch(/^kill .*FOCUS.*, just before ".*snapshot\.received/);
+  expect(transcript.at(-1)).toMatch(strike);
 });
 
 it('waits for an election that the cluster owes, which shows a refused candidate', async () => {
