@@ -210,7 +210,8 @@ function sparseEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
  * Many systems keep thousands of entries for a slow follower, and drop them only when they restart.
  */
 function snapshotEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
-  const restart = draw.step([...crashes, ...times(4, 'terminate')], ['all'], response);
+  // Some compact only in a graceful stop. But that may take long, if the others stop too.
+  const restart = draw.step([...crashes, 'terminate'], ['all'], response);
   const crash = draw.firstOf(draw.crashAtSyncOrRename(5), draw.step(crashes, ['focus'], draw.event('catch-up')));
   return {
     focus: draw.pick(['leader', 'follower']),
