@@ -8,6 +8,8 @@
 //   rows              the bugs whose signatures are tried on its invalid runs
 //   isFrozen          whether its result is stored once, and never measured again
 //   loadFind()        for a control, in place of `rows`: returns the find whose run it repeats
+//   module            for a control, its `--system`, if that differs from the find's
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,8 +19,9 @@ import { etcdCases, etcdProblems } from './etcd/section.mjs';
 import { controlCases, libraryCases, libraryProblems } from './libraries/section.mjs';
 import { matchNightly } from './match.mjs';
 import { loadResult, storeResult } from './results.mjs';
+import { unseenCases } from './unseen/section.mjs';
 
-const cases = [...etcdCases, ...libraryCases, ...controlCases].map((testCase) => ({
+const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases].map((testCase) => ({
   ...testCase,
   backend: 'docker',
   seeds: [1],
@@ -31,12 +34,13 @@ function run(testCase, seed, runsDir) {
 }
 
 function runControl(testCase, runsDir) {
-  const { version, loadFind } = testCase;
+  const { version, module, loadFind } = testCase;
   const find = loadFind();
   if (find === undefined) {
     return null;
   }
-  const command = `${find.command.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
+  const repeated = module ? find.command.replace(/--system \S+/, `--system ${module}`) : find.command;
+  const command = `${repeated.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
   const result = runCommand({ command }, find.seed, runsDir);
   const { valid, summary, folder } = result;
   // A valid run says little unless it reached the situation of the bug.

@@ -1,4 +1,4 @@
-// The example for pysyncobj, on any release. This file reveals none of the bugs.
+// The example for pysyncobj, on any release.
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
-// Ten public bugs, chosen without knowledge of the search. DO NOT READ ON before they are measured.
-// Each was verified by reading the source of its version and its fix. None was reproduced.
+// Ten public bugs, chosen without knowledge of the search. docs/method.md has their results.
+// Each was verified by reading the source of its version and its fix. None was reproduced first.
 //
 //   module      the value of `--system`
 //   version     the value of `--option version=`
@@ -9,6 +9,7 @@
 //   signature   what tells this bug from the others, in words
 //   find        the same as a function of an invalid run (signatures.mjs)
 //   caveat      what to consider before counting a find or a miss
+//   miss        why the first nightly run missed the bug
 import * as signatures from './signatures.mjs';
 
 const etcd34 = { system: 'etcd', module: 'systems/etcd.ts', version: '3.4.3' };
@@ -29,6 +30,7 @@ export const rows = [
     signature:
       'a node starts with a `db.tmp`, and either fails in its next defragmentation, or finishes it, restarts, and has other keys at the same revision',
     find: signatures.reusedDefragmentFile,
+    miss: 'Not reached. No node started with a `db.tmp`. The night had no time for the scenario `actions`.',
   },
   {
     ...etcd34,
@@ -39,6 +41,7 @@ export const rows = [
     needs: 'A crash of a follower between saving the hard state and the snapshot that it has received.',
     signature: 'a node crashes after receiving a snapshot, and its next start panics with `state.commit` out of range',
     find: signatures.commitBeforeSnapshot,
+    miss: 'Not reached. All 32 installations of a snapshot completed.',
   },
   {
     ...etcd34,
@@ -49,6 +52,7 @@ export const rows = [
     needs: 'A follower that needs a snapshot while it compacts, as when it resumes a compaction after a crash.',
     signature: 'a node stalls, and logs for at least 5 s after `restoring mvcc store` without finishing that',
     find: signatures.deadlockedRestore,
+    miss: 'Not reached. Only four starts resumed a compaction, and every restore finished.',
   },
   {
     ...etcd35,
@@ -59,6 +63,7 @@ export const rows = [
     needs: "A crash of a follower after it has saved Raft's snapshot, and before it has replaced its database.",
     signature: 'a node recovers its backend from a snapshot, and panics in `ReadConsistentIndex` under `NewServer`',
     find: signatures.closedBackend,
+    miss: 'Not reached. All 16 installations of a snapshot completed.',
   },
   {
     ...nats,
@@ -70,6 +75,7 @@ export const rows = [
     signature:
       'a server ends a catch-up short of the requested sequence, and then another logs `last sequence mismatch`',
     find: signatures.shortCatchUp,
+    miss: 'Not reached. All 14 catch-ups by snapshot completed. It probably takes five nodes.',
     caveat: 'The follower resets its log, and may recover before a client notices.',
   },
   {
@@ -81,6 +87,7 @@ export const rows = [
     needs: 'A catch-up by snapshot, during which the leader goes down and the follower restarts.',
     signature: 'a server aborts or skips a catch-up, and leads the stream before any catch-up is complete',
     find: signatures.leaderWithoutCatchUp,
+    miss: 'Not reached. None of those 14 was interrupted.',
   },
   {
     ...nats,
@@ -92,6 +99,7 @@ export const rows = [
     signature:
       "a server logs `Resetting WAL state` for the stream within 10 s of a catch-up by snapshot, with no error of its log's store",
     find: signatures.resetBehindSnapshot,
+    miss: 'Not reached. No server reset its log.',
     caveat: 'Commit d2ae0116, in 2.11.9, fixes another cause of that line. So the control must not log it.',
   },
   {
@@ -103,6 +111,7 @@ export const rows = [
     needs: 'A reset between the check of a new connection and its first message.',
     signature: 'a node stalls, and has logged that the socket in `__processSend` is None',
     find: signatures.sendWithoutSocket,
+    miss: 'Not reached. No log has the error. The example claims no `network` faults, so only kills reset connections.',
   },
   {
     ...pysyncobj,
@@ -113,6 +122,7 @@ export const rows = [
     needs: 'A follower that has applied an index before the leader names it, as after a reconnection.',
     signature: 'a node stalls, and has failed the assertion `idx > self.__raftLastApplied`',
     find: signatures.lateResponse,
+    miss: 'Not counted, although the assertion failed in seven runs. In each, a restarted majority had just reused a term, so #201 is the likely cause.',
     caveat: 'The lost entries of #201 can also lead to this assertion.',
   },
   {

@@ -1,4 +1,4 @@
-// DO NOT READ ON before the bugs of rows.mjs are measured. Each exported function takes the result
+// The signatures of the bugs in rows.mjs. Each exported function takes the result
 // of `loadRun` for an invalid run, and returns a sentence of evidence, or undefined.
 
 const stallKinds = ['no-recovery', 'no-progress', 'not-converged', 'not-resumed', 'unexplained-timeout', 'stalled'];
