@@ -26,8 +26,8 @@ const faultEffect = v.variant('kind', [
    */
   v.object({ kind: v.picklist(['down', 'restarted']), nodes, by: v.picklist(['kill', 'term', 'power']) }),
   onNodes('paused'),
-  /** All links of the nodes are slow or lossy, or break connections. */
-  onNodes('degraded'),
+  /** All links of the nodes are slow (`isSlow`) or lossy, or break connections. */
+  v.object({ kind: v.literal('degraded'), nodes, isSlow: v.optional(v.literal(true)) }),
   onNodes('slow-disk'),
   /** The disks may fail calls or corrupt files. If that happens, the node is also `damaged`. */
   onNodes('faulty-disk'),

@@ -27,7 +27,11 @@ export class NemesisScript {
   }
 
   beginStart(fault: string, { leavesQuorum = true, reach }: StartOptions = {}): this {
-    const effect = { kill: { kind: 'down', by: 'kill' }, network: { kind: 'degraded' } }[nemesisOf(fault)];
+    const effect = {
+      kill: { kind: 'down', by: 'kill' },
+      delay: { kind: 'degraded', isSlow: true },
+      duplicate: { kind: 'degraded' },
+    }[nemesisOf(fault)];
     const effects = effect === undefined ? [] : [{ ...effect, nodes: reach?.hit ?? [] }];
     const value = { fault, description: `of ${fault}`, effects, leavesQuorum, ...reach, target: {} };
     this.#nemesis('invoke', `start-${nemesisOf(fault)}`, value);

@@ -6,7 +6,6 @@ import { formatElapsed, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
-import { nodesWith } from '../../history/fault-events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
@@ -71,7 +70,7 @@ type AttemptsIn = (period: Period) => Attempt[];
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never
  * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. So it
- * is if the leader had degraded links. A restarted node may take `startMs` to respond
+ * is if the leader had slow links. A restarted node may take `startMs` to respond
  * before it counts as healthy.
  */
 export function checkProgress(
@@ -91,12 +90,11 @@ export function checkProgress(
   const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
   const stats = progressStats(attempts, windows, sentIn);
 
-  const findOutages = (countedIn: AttemptsIn, load?: MachineLoad): Outage[] =>
-    windows.flatMap((window) => longestOutage(window, countedIn(window), maxOutageNs, load) ?? []);
+  const findOutages = (countedIn: AttemptsIn, load?: MachineLoad, counts = (_: Outage) => true): Outage[] =>
+    windows.flatMap((window) => outagesIn(window, countedIn(window), maxOutageNs, load).find(counts) ?? []);
 
   const findings = new AnomalyCollector();
-  const outages = findOutages(sentIn, machine);
-  for (const outage of outages.filter((each) => !hasDegradedLeader(each, history, maxOutageNs))) {
+  for (const outage of findOutages(sentIn, machine, (each) => !hasSlowLeader(each, history, maxOutageNs))) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
@@ -104,12 +102,12 @@ export function checkProgress(
     return { valid: false, reason, ...findings.result(), stats };
   }
 
-  // Look for outages again, first counting the time lost to machine overload, and then also the
-  // operations that were never sent. An outage that appears only now may be the fault of the
-  // harness or its machine, so the verdict is unknown rather than false.
+  // Look for outages again, first under a slowed leader, then counting the time lost to machine
+  // overload, and then also the operations that were never sent. An outage that appears only now
+  // may be the fault of the harness or its machine, so the verdict is unknown rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
   const doubt =
-    excused(outages, 'the leader had degraded links, and Raft need not replace such a leader') ??
+    excused(findOutages(sentIn, machine), 'the leader had slow links, and Raft need not replace such a leader') ??
     excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
     excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??
     describeAlwaysFailing(attempts);
@@ -269,15 +267,15 @@ interface Outage extends Period {
 }
 
 /**
- * Returns the longest period in a window during which one kind of operation went unanswered.
- * Returns null if no such period exceeded `maxOutageNs`, or if too few operations were attempted.
+ * Returns the periods in a window during which one kind of operation went unanswered for more than
+ * `maxOutageNs`, the longest first. Omits those in which too few operations were attempted.
  */
-function longestOutage(
+function outagesIn(
   window: HealthyWindow,
   attempts: readonly Attempt[],
   maxOutageNs: number,
   machine?: MachineLoad,
-): Outage | null {
+): Outage[] {
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
   const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
     !isFaulted(window, invocation.node) && !isFaulted(window, hungAt);
@@ -298,7 +296,7 @@ function longestOutage(
   }
 
   const lengthNs = (outage: Outage): number => outage.endNs - outage.beginNs;
-  return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a))[0] ?? null;
+  return outages.toSorted((a, b) => lengthNs(b) - lengthNs(a));
 }
 
 /**
@@ -332,17 +330,18 @@ function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, max
 }
 
 /**
- * Whether an outage is too long only with the time in which a node with degraded links led. Its
+ * Whether an outage is too long only with the time in which a node with slow links led. Its
  * heartbeats and votes may arrive while its appends time out, so that it stays in office or returns
- * to it. Its time ends once any node reports a later term.
+ * to it. Its time ends with its next change of status, or once any node reports a later term.
  */
-function hasDegradedLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
+function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageNs: number): boolean {
   const reports = eventsOf(history, 'node-role');
-  const degraded = outage.window.faults.flatMap((fault) => nodesWith(fault, 'degraded'));
-  const elections = reports.filter(({ value }) => value.role === 'leader' && degraded.includes(value.node));
+  const effects = outage.window.faults.flatMap((fault) => fault.effects ?? []);
+  const slowed = effects.flatMap((effect) => (effect.kind === 'degraded' && effect.isSlow ? effect.nodes : []));
+  const elections = reports.filter(({ value }) => value.role === 'leader' && slowed.includes(value.node));
   const leaderships = elections.map(({ index, time: beginNs = 0, value: leader }) => {
     const deposes = ({ node, role, term }: NodeRole) =>
-      node === leader.node || role === 'leader' || (term ?? 0) > (leader.term ?? 0);
+      node === leader.node || (role === 'leader' && term === leader.term) || (term ?? 0) > (leader.term ?? 0);
     const end = reports.find((report) => report.index > index && deposes(report.value));
     return { beginNs, endNs: end?.time ?? Number.POSITIVE_INFINITY };
   });

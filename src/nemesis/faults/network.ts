@@ -142,7 +142,7 @@ function createFault(target: LinkFaultSettings, cluster: Cluster): Fault {
   return {
     description: `${fault} on all links of ${nodes.join(' ')}`,
     title: `${verb} ${formatList(nodes.toSorted())}`,
-    effects: [{ kind: 'degraded', nodes }],
+    effects: [{ kind: 'degraded', nodes, ...((fault === 'delay' || fault === 'bandwidth') && { isSlow: true }) }],
     // The links between the other nodes stay healthy, so those nodes can make progress if they form
     // a majority.
     leavesQuorum: leavesQuorum(cluster, nodes),

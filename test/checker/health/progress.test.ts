@@ -106,13 +106,26 @@ describe('no-progress', () => {
     };
     const stepDown = { node: 'n1', role: 'follower', term: 1 } as const;
 
-    test('is unknown if n1 stays in office with degraded links', () => expect(verdict('network-1')).toBe('unknown'));
+    test('is unknown if n1 stays in office with slow links', () => expect(verdict('delay-1')).toBe('unknown'));
     test('is unknown if n1 is soon elected again', () =>
-      expect(verdict('network-1', { 4: stepDown, 6: { node: 'n1', role: 'leader', term: 2 } })).toBe('unknown'));
+      expect(verdict('delay-1', { 4: stepDown, 6: { node: 'n1', role: 'leader', term: 2 } })).toBe('unknown'));
+    test('is unknown although an older leader still claims its office', () =>
+      expect(verdict('delay-1', { 2: { node: 'n3', role: 'leader', term: 0 } })).toBe('unknown'));
+    test('is invalid if packets are only duplicated', () => expect(verdict('duplicate-1')).toBe(false));
     test('is invalid if n1 is cut off', () => expect(verdict('partition-1')).toBe(false));
-    test('is invalid if n1 steps down', () => expect(verdict('network-1', { 2: stepDown })).toBe(false));
+    test('is invalid if n1 steps down', () => expect(verdict('delay-1', { 2: stepDown })).toBe(false));
     test('is invalid if the others begin a new term', () =>
-      expect(verdict('network-1', { 2: { node: 'n2', role: 'follower', term: 2 } })).toBe(false));
+      expect(verdict('delay-1', { 2: { node: 'n2', role: 'follower', term: 2 } })).toBe(false));
+  });
+
+  test('an outage under a slowed leader does not hide a shorter one under its successor', () => {
+    const script = new NemesisScript().success();
+    const elect = (node: string, term: number) =>
+      recordEvent((operation) => script.record(operation), 'node-role', { node, role: 'leader', term });
+    elect('n1', 1);
+    deniedFrom(script.start('delay-1', one), 0, 12).success();
+    elect('n2', 2);
+    expect(checkProgress(deniedFrom(script, 12, 20).stop('delay-1').history).valid).toBe(false);
   });
 
   test('operations that succeeded after the outage are not reported as failed', () => {
