@@ -6,6 +6,7 @@ import { runSeries } from '../../src/api/series.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { usageMeter } from '../../src/base/real/machine-usage.ts';
+import { advanceUntilSettled } from '../support/fake-timers.ts';
 
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
 afterEach(() => void vi.useRealTimers());
@@ -46,10 +47,8 @@ async function sizesOf(changes: Partial<typeof light>): Promise<readonly number[
     clusters.delete(cluster);
   };
   const machine = { measure, capacity: async () => capacity };
-  await Promise.all([
-    runInPool(size, (emit) => (Date.now() < 300_000 ? run(emit) : null), machine),
-    vi.runAllTimersAsync(),
-  ]);
+  const done = runInPool(size, (emit) => (Date.now() < 300_000 ? run(emit) : null), machine);
+  await Promise.all([done, advanceUntilSettled(done)]);
   return sizes.slice(0, 300);
 }
 
@@ -130,6 +129,6 @@ it.each([
     },
     { interrupt: new Interrupt(), emit: (event) => event.type === 'run' && reported.push(event.result.seed) },
   );
-  await vi.runAllTimersAsync();
+  await advanceUntilSettled(results);
   expect([reported, (await results).map(({ seed }) => seed)]).toEqual([seeds, seeds]);
 });

@@ -3,6 +3,7 @@ import type { ApiEvent } from '../../src/api/progress.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { executeSchedule } from '../../src/nightly/execute.ts';
 import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
+import { advanceUntilSettled } from '../support/fake-timers.ts';
 
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
 afterEach(() => void vi.useRealTimers());
@@ -58,7 +59,7 @@ async function night(...tests: readonly TestCase[]) {
     investigate: async (record) => record,
     onBatch: () => expect(Date.now()).toBeLessThanOrEqual(budgetMs),
   });
-  await Promise.all([done, vi.runAllTimersAsync()]);
+  await Promise.all([done, advanceUntilSettled(done)]);
   return shares;
 }
 
