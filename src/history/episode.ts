@@ -70,15 +70,15 @@ const stepWait = v.variant('for', [
   v.object({ for: v.literal('event'), topic: v.exactOptional(v.picklist(eventTopics)), nth, delayMs: durationMs }),
   /**
    * The focus reaches its nth file operation or line of output. With `isUnusual`, those that every
-   * client's write causes do not count. With `isDurable`, only syncs and renames count.
+   * client's write causes do not count.
    */
-  v.object({
-    for: v.literal('io'),
-    nth,
-    when: v.picklist(['before', 'after']),
-    isUnusual: v.boolean(),
-    isDurable: v.exactOptional(v.literal(true)),
-  }),
+  v.object({ for: v.literal('io'), nth, when: v.picklist(['before', 'after']), isUnusual: v.boolean() }),
+  /**
+   * The previous step brings the focus to an unusual sync or rename, of a kind at which this
+   * episode has not yet stopped it. So repeated crashes advance through its work, one file at a
+   * time.
+   */
+  v.object({ for: v.literal('sync') }),
 ]);
 export type StepWait = ValueOf<typeof stepWait>;
 

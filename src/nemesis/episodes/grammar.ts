@@ -212,7 +212,10 @@ function sparseEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
 function snapshotEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
   // Some compact only in a graceful stop. But that may take long, if the others stop too.
   const restart = draw.step([...crashes, 'terminate'], ['all'], response);
-  const crash = draw.firstOf(draw.crashAtSyncOrRename(5), draw.step(crashes, ['focus'], draw.event('catch-up')));
+  const attempt = () => [
+    ...draw.step(['return'], ['focus'], progress),
+    ...draw.firstOf(draw.crashAtSyncOrRename(), draw.step(crashes, ['focus'], draw.event('catch-up'))),
+  ];
   return {
     focus: draw.pick(['leader', 'follower']),
     choice: draw.fraction(),
@@ -225,21 +228,22 @@ function snapshotEpisode(draw: StepDrawer): Omit<Episode, 'electionMs'> {
       ...draw.step(['silence'], ['all']),
       ...draw.step(['action'], ['all']),
       ...restart.map((step) => ({ ...step, forMs: 0 })),
-      ...draw.step(['return'], ['focus'], progress),
-      ...draw.briefly(crash),
+      // The node starts over after a crash, so one long preparation serves several crash points.
+      ...draw.some(3, 7, attempt),
       // Without its sender, the snapshot may stay unfinished until after the next election.
       ...draw.maybe(0.3, () => draw.step(absences, ['leader'])),
+      ...draw.step(['return'], ['focus']),
       ...draw.step(['settle'], ['all'], progress),
       ...draw.maybe(0.5, () => leadAgain(draw)),
     ],
   };
 }
 
-/** The focus will return with the remains of an action, which a slow disk has stretched. */
+/** The focus will return with the remains of an action. */
 function leaveDuringAction(draw: StepDrawer): Step[] {
   const action = draw.step(['action'], ['focus']);
-  const crash = draw.crashAtSyncOrRename(2);
-  return action.length > 0 && crash.length > 0 ? [...draw.step(['slow-disk'], ['focus']), ...action, ...crash] : [];
+  const crash = draw.crashAtSyncOrRename();
+  return action.length > 0 && crash.length > 0 ? [...action, ...crash] : [];
 }
 
 function leaveIdle(draw: StepDrawer): Step[] {

@@ -37,6 +37,8 @@ export class EpisodePlayer {
   readonly #injector: Injector;
   readonly #settler: Settler;
   readonly #taken: PlayedEpisode['taken'][number][] = [];
+  /** The patterns of the syncs and renames at which the focus has been stopped. */
+  readonly #reachedSyncs: string[] = [];
   readonly #beginNs: number;
   /** The first event may wait for TCP to recover. After a wait in vain, the next one is short. */
   #eventTimeout: Timeout = 'progress';
@@ -69,7 +71,8 @@ export class EpisodePlayer {
     this.#roles.chooseFocus(episode);
 
     for (const [index, step] of episode.steps.entries()) {
-      if (!this.#pace.isOver) {
+      // The wait for a sync plays the previous step itself.
+      if (!this.#pace.isOver && episode.steps[index + 1]?.wait?.for !== 'sync') {
         await this.#play(step, index);
       }
     }
@@ -94,7 +97,7 @@ export class EpisodePlayer {
     if (this.#deps.cluster.backend !== 'sim') {
       await this.#followStarts(step);
     }
-    const moment = step.wait === undefined ? null : await this.#await(step.wait, take);
+    const moment = step.wait === undefined ? null : await this.#await(step.wait, index, take);
     if (step.wait?.for === 'progress' && isAbsence(step.kind)) {
       await this.#settler.endUndoneChanges();
     }
@@ -128,7 +131,7 @@ export class EpisodePlayer {
   }
 
   /** Resolves to the event that has ended the wait, if any. A breakpoint calls `take` by itself. */
-  async #await(wait: StepWait, take: () => Promise<unknown>): Promise<string | null> {
+  async #await(wait: StepWait, index: number, take: () => Promise<unknown>): Promise<string | null> {
     const { cluster } = this.#deps;
     const { focus: node } = this.#roles;
     const timeoutMs = this.#pace.timeoutMs(this.#eventTimeout);
@@ -154,13 +157,15 @@ export class EpisodePlayer {
       }
       case 'io':
         return this.#awaitBreakpoint(wait, take);
+      case 'sync':
+        return this.#awaitSync(index - 1, take);
     }
   }
 
   async #awaitBreakpoint(wait: Extract<StepWait, { for: 'io' }>, take: () => Promise<unknown>): Promise<string | null> {
     const { cluster, routine } = this.#deps;
-    const { when, nth, isUnusual, isDurable } = wait;
-    const except = [traceWrites, ...(isUnusual ? routine : []), ...(isDurable ? allButSyncsAndRenames : [])];
+    const { when, nth, isUnusual } = wait;
+    const except = [traceWrites, ...(isUnusual ? routine : [])];
     const point = { when, nth, event: '*', except, onReached: take };
 
     // A node that has not been away has no work of its own, unless writes make it compact.
@@ -170,6 +175,35 @@ export class EpisodePlayer {
     const reach = async () => cluster.breakpoints && waitForBreakpoint(cluster, this.#roles.focus, point, isOver);
     const event = await (needsWrites ? this.#pace.whileWriting(reach) : reach());
     return event && `just ${when} "${quote(event)}"`;
+  }
+
+  /** A node can finish its work before a breakpoint is set, so that happens before the cause. */
+  async #awaitSync(causeIndex: number, take: () => Promise<unknown>): Promise<string | null> {
+    const { cluster, routine } = this.#deps;
+    const cause = this.#episode.steps[causeIndex];
+    let endMs = Number.POSITIVE_INFINITY;
+    const playCause = async (): Promise<void> => {
+      try {
+        await (cause && this.#play(cause, causeIndex));
+      } finally {
+        endMs = nowMs(cluster.clock) + this.#pace.timeoutMs('progress');
+      }
+    };
+    let playing: Promise<void> | undefined;
+    const trigger = () => (playing ??= playCause());
+    // A simulated node is held only until the first `await`.
+    const onReached = () => (Number.isFinite(endMs) ? take() : trigger().then(take));
+
+    const except = [traceWrites, ...allButSyncsAndRenames, ...routine, ...this.#reachedSyncs];
+    const point = { when: 'before', event: '*', except, trigger, onReached } as const;
+    const isOver = () => this.#pace.isOver || nowMs(cluster.clock) > endMs;
+    const event = cluster.breakpoints && (await waitForBreakpoint(cluster, this.#roles.focus, point, isOver));
+    await trigger();
+    if (event !== null) {
+      // `tmp123` must become `tmp*`. A bare `*` would also exclude all files beside it.
+      this.#reachedSyncs.push(event.replace(/(\b[a-f]*)?\d[a-z\d]*|[^ -~]+/gi, '*'));
+    }
+    return event && `just before "${quote(event)}"`;
   }
 
   async #awaitData(bytes: number): Promise<boolean> {

@@ -58,9 +58,8 @@ export class StepDrawer {
   }
 
   /** A real server logs and writes so much that `crashInside` seldom gets as far as these. */
-  crashAtSyncOrRename(maxNth: number): Step[] {
-    const when = this.pick(['before', 'after'] as const);
-    return this.#crashAt({ for: 'io', when, nth: this.#random.integer(1, maxNth), isUnusual: true, isDurable: true });
+  crashAtSyncOrRename(): Step[] {
+    return this.#crashAt({ for: 'sync' });
   }
 
   #crashAt(wait: StepWait): Step[] {

@@ -81,20 +81,36 @@ it.each([
   expect(transcript[1]).toMatch(strike);
 });
 
-it.each([
-  ['any file operation', { nth: 2 }, /^kill .*FOCUS.*, just before ".*snapshot\.received/],
-  ['a sync or a rename', { nth: 1, isDurable: true }, /^kill .*FOCUS.*, just before "(sync|rename) /],
-] as const)('crashes the focus at %s while it stores a received snapshot', async (_, point, strike) => {
-  const { valid, transcript } = await play('follower', [
-    step('isolate', 'focus'),
-    step('fill-log', 'all'),
-    step('silence', 'all'),
-    // By then, no old connection can still deliver the missing entries.
-    step('return', 'focus', { for: 'time', delayMs: 5000 }),
-    step('kill', 'focus', { for: 'io', when: 'before', isUnusual: true, ...point }),
-  ]);
+const returnForSnapshot = [
+  step('isolate', 'focus'),
+  step('fill-log', 'all'),
+  step('silence', 'all'),
+  // By then, no old connection can still deliver the missing entries.
+  step('return', 'focus', { for: 'time', delayMs: 5000 }),
+];
+
+it('crashes the focus while it stores a received snapshot', async () => {
+  const crash = step('kill', 'focus', { for: 'io', when: 'before', isUnusual: true, nth: 2 });
+  const { valid, transcript } = await play('follower', [...returnForSnapshot, crash]);
   expect(valid).toBe(true);
-  expect(transcript.at(-1)).toMatch(strike);
+  expect(transcript.at(-1)).toMatch(/^kill .*FOCUS.*, just before ".*snapshot\.received/);
+});
+
+it('crashes the focus at another sync or rename each time it returns', async () => {
+  const crash = step('kill', 'focus', { for: 'sync' });
+  const retry = [step('return', 'focus', progress), crash];
+  const { valid, transcript } = await play('follower', [...returnForSnapshot, crash, ...retry, ...retry]);
+  expect(valid).toBe(true);
+  expect(transcript.slice(3)).toMatchInlineSnapshot(`
+    [
+      "FOCUS returns",
+      "kill FOCUS, just before "sync /data/snapshot.received"",
+      "FOCUS returns",
+      "kill FOCUS, just before "rename /data/wal"",
+      "FOCUS returns",
+      "kill FOCUS, just before "sync /data"",
+    ]
+  `);
 });
 
 it('waits for an election that the cluster owes, which shows a refused candidate', async () => {
