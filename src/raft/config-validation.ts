@@ -11,17 +11,11 @@ import { closestMatch } from '../base/errors.ts';
 import { type Address, addressRemedy, parseAddress, type TlsOptions, tlsKeys } from '../base/ports/network.ts';
 import { isNumber } from '../base/value-checks.ts';
 import type { CallOptions, ChangeOptions } from './config.ts';
-import {
-  type AnyStateMachine,
-  type Compaction,
-  defaultCompaction,
-  type Membership,
-  type RaftConfig,
-  type StopOptions,
-} from './config.ts';
+import { type Compaction, defaultCompaction, type Membership, type RaftConfig, type StopOptions } from './config.ts';
 import { defaultTiming, type Timing } from './driver/timers.ts';
 import { RaftError } from './errors.ts';
 import type { Configuration, Member, NodeId, SessionLimits, SessionStamp } from './protocol/messages.ts';
+import type { StateMachine } from './state-machine.ts';
 
 /**
  * All keys of `RaftConfig`. If you add a key, also say in docs/raft/library.md whether its value
@@ -89,11 +83,10 @@ export function resolveConfig(config: RaftConfig) {
     timing,
     clusterId,
     join,
-    hasStateMachine: config.stateMachine !== undefined,
     requestTimeoutMs,
     listen: parseAddressOption('listen', config.listen ?? address),
     clientAddress: config.clientAddress ?? null,
-    compaction: resolveCompaction(config.compaction),
+    compaction: resolveCompaction(config),
     sessions: resolveSessionLimits(config.sessions),
     secret: resolveSecret(config),
     tls: config.tls === undefined ? null : loadTls(config.tls),
@@ -350,7 +343,10 @@ function resolveSeed(seed: number | null): number | null {
   return seed;
 }
 
-function resolveCompaction(compaction: Compaction | null = defaultCompaction): Compaction | null {
+function resolveCompaction({ compaction, stateMachine }: RaftConfig): Compaction | null {
+  if (compaction === undefined) {
+    return stateMachine === undefined ? null : defaultCompaction;
+  }
   if (compaction === null) {
     return null;
   }
@@ -363,6 +359,11 @@ function resolveCompaction(compaction: Compaction | null = defaultCompaction): C
   checkInteger('compaction.keptEntries', keptEntries, { min: 0 });
   if (keptBytes !== undefined) {
     checkInteger('compaction.keptBytes', keptBytes, { min: 0 });
+  }
+  if (stateMachine === undefined) {
+    const remedy =
+      'Only the snapshots of a state machine can replace messages. Set `stateMachine`, or omit `compaction`.';
+    throw badConfig('compaction', 'set without a stateMachine', remedy);
   }
   return { ...compaction };
 }
@@ -393,27 +394,23 @@ function checkInteger(option: string, value: unknown, { min }: { readonly min: n
   check(isIntegerAtLeast(value, min), option, value, `Pass an integer >= ${min}.`);
 }
 
-/**
- * Checks that a state machine has the required methods. A *streamed* state machine reads its
- * snapshots in chunks, with `restoreFrom` instead of `restore`.
- */
-function checkStateMachine(machine: AnyStateMachine | undefined): void {
+function checkStateMachine(machine: StateMachine | undefined): void {
   if (machine === undefined) {
     return;
   }
   // `Object` makes it safe to look up methods on null or a primitive.
   const methods: Record<string, unknown> = Object(machine);
-  const isStreamed = typeof machine === 'object' && 'restoreFrom' in methods;
-  for (const name of ['apply', 'snapshot', isStreamed ? 'restoreFrom' : 'restore']) {
-    const method = methods[name];
-    const remedy = 'A state machine must implement apply, snapshot and restore.';
-    check(typeof method === 'function', `stateMachine.${name}`, method, remedy);
+  const has = (name: string) => methods[name] !== undefined;
+  const required = [has('applyBatch') ? 'applyBatch' : 'apply', 'snapshot', 'restore'];
+  for (const name of [...required, ...['storedPosition', 'storedResult'].filter(has)]) {
+    const remedy = 'Pass a function. A state machine must implement apply or applyBatch, snapshot and restore.';
+    check(typeof methods[name] === 'function', `stateMachine.${name}`, methods[name], remedy);
   }
-  for (const name of ['storedPosition', 'storedResult']) {
-    if (!isStreamed && methods[name] !== undefined) {
-      const remedy = 'A state machine with its own storage must implement `StreamedStateMachine`.';
-      throw badConfig(`stateMachine.${name}`, 'set without restoreFrom', remedy);
-    }
+  if (has('apply') && has('applyBatch')) {
+    throw badConfig('stateMachine.apply', 'set beside applyBatch', 'Implement only one of them.');
+  }
+  if (has('storedResult') && !has('storedPosition')) {
+    throw badConfig('stateMachine.storedResult', 'set without storedPosition', 'Implement both, or neither.');
   }
 }
 

@@ -1,9 +1,9 @@
 import type { ChaosError } from '../base/errors.ts';
 import type { TlsOptions } from '../base/ports/network.ts';
-import type { DeliveredMessage } from './deliveries.ts';
 import type { Timing } from './driver/timers.ts';
 import type { NoticeCode } from './notices.ts';
 import type { NodeId, SessionLimits, SessionStamp } from './protocol/messages.ts';
+import type { StateMachine } from './state-machine.ts';
 
 export interface RaftConfig<Result = unknown> {
   /**
@@ -45,13 +45,13 @@ export interface RaftConfig<Result = unknown> {
   readonly join?: boolean;
   /**
    * The state machine that applies messages. If omitted, read messages from `deliveries` instead;
-   * in that case, the log grows until you call `trim`.
+   * in that case, there are no snapshots, and the whole log stays in memory and on disk.
    */
-  readonly stateMachine?: AnyStateMachine<Result> | undefined;
+  readonly stateMachine?: StateMachine<Result> | undefined;
   /**
    * Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults
    * to a snapshot every 50,000 entries, after which the last 5,000 entries stay in memory. Set to
-   * null to disable snapshots.
+   * null to disable snapshots. Anything else requires a `stateMachine`.
    */
   readonly compaction?: Compaction | null;
   /**
@@ -190,71 +190,4 @@ export interface StopOptions {
    * true.
    */
   readonly graceful?: boolean;
-}
-
-/**
- * A replicated state machine. It must be deterministic: the same messages lead to the same state on
- * every node. If one of its methods throws, the node stops with `state-machine-failed`.
- */
-export interface StateMachine<Result = unknown> {
-  /**
-   * Applies a message. Called once per message, in order. Must not return a promise. If the message
-   * was broadcast on this node, the result is returned to the caller of `Raft.apply` or
-   * `Session.apply`. The result of a session's message is kept for retries, so it must be plain
-   * data: primitives, arrays, plain objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`.
-   */
-  apply(message: DeliveredMessage): Result;
-  /** Returns the entire state. The returned bytes must not be modified afterward. */
-  snapshot(): Uint8Array;
-  /**
-   * Replaces the state with a snapshot taken after the message at `position`. Positions number the
-   * delivered messages from 1. The snapshot may come from any node.
-   */
-  restore(snapshot: Uint8Array, position: number): void;
-}
-
-export type AnyStateMachine<Result = unknown> = StateMachine<Result> | StreamedStateMachine<Result>;
-
-/**
- * Like `StateMachine`, but snapshots are streamed in chunks while the node keeps running. Use this
- * if two copies of the state would not fit in memory, or if the state has its own on-disk storage.
- */
-export interface StreamedStateMachine<Result = unknown> {
-  apply(message: DeliveredMessage): Result;
-  /**
-   * Returns the state as of this call, in chunks of any size. Messages continue to be applied while
-   * the chunks are read, and must not affect them. Copy data before modifying it, or use a database
-   * read transaction.
-   */
-  snapshot(): AsyncIterable<Uint8Array>;
-  /** Like `StateMachine.restore`. No messages are applied until the promise resolves. */
-  restoreFrom(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void>;
-  /**
-   * For a state machine with its own on-disk storage, returns the position of the last stored
-   * message, or 0 if there is none. Called at startup; messages up to that position are not
-   * reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
-   * different log. Until that is checked, no other method is called, and reads and broadcasts wait.
-   */
-  storedPosition?(): number | StoredPosition;
-  /**
-   * Returns what `apply` returned for a stored message, or undefined if that is not known.
-   *
-   * The library keeps the results of session messages in order to answer retries. After a restart,
-   * it does not apply the messages up to `storedPosition` again, so it gets their results from this
-   * method. If the method is missing, a retry of such a message may reject with `result-unknown`.
-   *
-   * Results need not be stored forever. When `snapshot` is called, you can delete those from before
-   * the previous call of `snapshot`, provided that the process has not restarted in between.
-   */
-  storedResult?(position: number): Result | undefined;
-}
-
-/** The position of the last message that a state machine has persisted in its own storage. */
-export interface StoredPosition {
-  readonly position: number;
-  /**
-   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the
-   * node reliably detect a position that belongs to a different cluster.
-   */
-  readonly logId: number | null;
 }

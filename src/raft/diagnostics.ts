@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
-import type { AnyStateMachine } from './config.ts';
 import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { Environment } from './environment.ts';
+import type { StateMachine } from './state-machine.ts';
 
 /** Each new `Raft` is published on this channel, so that tests can observe unmodified programs. */
 export const creationChannelName = 'raft-chaos:raft:create';
@@ -14,7 +14,7 @@ const creationChannel = channel(creationChannelName);
  */
 export interface Creation<Node> {
   readonly raft: Node;
-  readonly stateMachine: AnyStateMachine | undefined;
+  readonly stateMachine: StateMachine | undefined;
   settings: ResolvedRaftConfig;
   environment: Environment;
 }

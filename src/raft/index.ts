@@ -3,7 +3,6 @@
 export { ChaosError } from '../base/errors.ts';
 export type { TlsOptions } from '../base/ports/network.ts';
 export type {
-  AnyStateMachine,
   BroadcastOptions,
   CallOptions,
   ChangeOptions,
@@ -12,10 +11,7 @@ export type {
   Membership,
   Notice,
   RaftConfig,
-  StateMachine,
   StopOptions,
-  StoredPosition,
-  StreamedStateMachine,
 } from './config.ts';
 export type { DeliveredMessage } from './deliveries.ts';
 export type { StalledDiskCall } from './driver/disk-watchdog.ts';
@@ -28,4 +24,5 @@ export type { SessionStamp } from './protocol/messages.ts';
 export { Raft } from './raft.ts';
 export { type Recovery, type RecoveryConfig, recoverCluster } from './recovery.ts';
 export type { Session, SessionMessage } from './requests/session.ts';
+export type { CallContext, SnapshotReader, StateMachine, StoredPosition } from './state-machine.ts';
 export type { ChangeStatus, FollowerStatus, RaftStatus } from './status.ts';

@@ -6,15 +6,18 @@
 // up to the *stored position* are then not applied a second time.
 
 import { type Clock, nowMs } from '../base/ports/clock.ts';
+import { type Awaitable, andThen, isPromiseLike } from './awaitable.ts';
 import { decodePlainData } from './codec/plain-data.ts';
-import type { AnyStateMachine, StoredPosition } from './config.ts';
+import { setDeadline } from './deadline.ts';
 import { Deliveries } from './deliveries.ts';
-import type { Application } from './driver/application-queue.ts';
+import type { Application, SnapshotData } from './driver/application-queue.ts';
 import { GuardedStateMachine } from './driver/guarded-state-machine.ts';
+import { StateLock } from './driver/state-lock.ts';
 import { RaftError, throwIfAborted } from './errors.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Waiters } from './requests/waiters.ts';
 import { SessionResults } from './session-results.ts';
+import type { CallContext, StateMachine, StoredPosition } from './state-machine.ts';
 
 /** The result of applying a message on the node that broadcast it. */
 export interface AppliedMessage<Result> {
@@ -30,25 +33,15 @@ export interface AppliedMessage<Result> {
 export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly sessionResults = new SessionResults();
-  /** Restores a snapshot from a stream. Present only if the state machine supports that. */
-  readonly restoreFrom?: NonNullable<Application['restoreFrom']>;
+  readonly lock: StateLock;
+  readonly #stopping = new AbortController();
+  readonly #context: CallContext = { signal: this.#stopping.signal };
   readonly #clock: Clock;
   readonly #machine: GuardedStateMachine<Result> | null;
-  /** The callers waiting for a message to be applied or for `trim` to be called. */
+  /** The callers waiting for a message to be applied. */
   readonly #waiters: Waiters;
   /** The position of the last message in the state machine's own storage at startup. */
   #stored: StoredPosition = { position: 0, logId: null };
-  /**
-   * The highest position passed to `trim`. The user no longer needs the messages up to this
-   * position. Used only when there is no state machine.
-   */
-  #trimmedPosition = 0;
-  #endError: RaftError | null = null;
-  /**
-   * Whether the state machine is safe to read. It is not during a streamed restore, or after a
-   * failure, which may have left an update half done.
-   */
-  #isStateWhole = true;
   /**
    * The broadcasts whose callers are waiting for the state machine's result, oldest first.
    * `startPosition` is the position of the last applied message when the broadcast began.
@@ -61,35 +54,12 @@ export class LocalApplication<Result> implements Application {
    */
   readonly #results = new Map<number, Result>();
 
-  constructor(clock: Clock, stateMachine: AnyStateMachine<Result> | null) {
+  constructor(clock: Clock, stateMachine: StateMachine<Result> | null) {
     this.#clock = clock;
     this.deliveries = new Deliveries(clock);
     this.#waiters = new Waiters(clock);
-    this.#machine = stateMachine === null ? null : new GuardedStateMachine(stateMachine);
-
-    const restoreFrom = this.#machine?.restoreFrom ?? null;
-    if (restoreFrom === null) {
-      return;
-    }
-    this.restoreFrom = async (chunks, position) => {
-      const state = await this.sessionResults.restoreFrom(chunks);
-      // Do not call the state machine after the node has stopped: the user may have closed its
-      // storage.
-      if (this.#endError !== null) {
-        throw this.#endError;
-      }
-      // A state machine whose own storage already has these messages needs no snapshot.
-      if (position > this.#stored.position) {
-        this.#isStateWhole = false;
-        await restoreFrom(state, position);
-        this.#isStateWhole = true;
-      }
-      this.#onRestored(position);
-    };
-  }
-
-  get isStateless(): boolean {
-    return this.#machine === null;
+    this.lock = new StateLock(clock);
+    this.#machine = stateMachine && new GuardedStateMachine(stateMachine, this.lock, this.#context);
   }
 
   /** The position of the last message applied on this node or covered by a restored snapshot. */
@@ -101,98 +71,112 @@ export class LocalApplication<Result> implements Application {
    * Reads the position that the state machine has persisted in its own storage. Called at startup,
    * before any other method.
    */
-  loadStoredPosition(): StoredPosition {
-    this.#stored = this.#machine?.storedPosition() ?? this.#stored;
-    return this.#stored;
+  loadStoredPosition(): Awaitable<StoredPosition> {
+    const loading = this.lock.run('read', () => this.#machine?.storedPosition() ?? this.#stored);
+    return andThen(loading, (stored) => {
+      this.#stored = stored;
+      return stored;
+    });
   }
 
-  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): number {
-    const count = this.#machine === null ? deliveries.length : this.#apply(this.#machine, deliveries, shouldYield);
-    this.deliveries.add(count === deliveries.length ? deliveries : deliveries.slice(0, count));
-    this.#waiters.check();
-    return count;
+  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): Awaitable<number> {
+    const machine = this.#machine;
+    // This happens under the lock, so that a query's position matches the state.
+    const publish = (count: number): number => {
+      this.deliveries.add(count === deliveries.length ? deliveries : deliveries.slice(0, count));
+      this.#waiters.check();
+      return count;
+    };
+    return machine === null
+      ? publish(deliveries.length)
+      : this.lock.run('apply', () => andThen(this.#applyFrom(0, machine, deliveries, shouldYield), publish));
   }
 
-  /**
-   * Applies messages in order until `shouldYield` returns true. Returns the number of applied
-   * messages.
-   */
-  #apply(machine: GuardedStateMachine<Result>, deliveries: readonly Delivery[], shouldYield: () => boolean): number {
-    let count = 0;
-    for (const delivery of deliveries) {
-      count++;
-
-      // The state machine stored this message before the restart.
-      if (delivery.position <= this.#stored.position) {
-        this.#recallResult(machine, delivery);
-        continue;
+  /** Applies messages until `shouldYield` returns true. Returns the offset of the next one. */
+  #applyFrom(
+    start: number,
+    machine: GuardedStateMachine<Result>,
+    deliveries: readonly Delivery[],
+    shouldYield: () => boolean,
+  ): Awaitable<number> {
+    let offset = start;
+    while (offset < deliveries.length && (offset === 0 || !shouldYield())) {
+      const delivery = deliveries[offset]!;
+      const isStored = delivery.position <= this.#stored.position;
+      if (machine.appliesBatches && !isStored) {
+        return andThen(this.#applyBatch(machine, deliveries.slice(offset)), () => deliveries.length);
       }
-      const result = machine.apply(delivery);
-      if (delivery.isInSession) {
-        this.sessionResults.add(delivery.position, result);
-      }
-      if (this.#calls.size > 0) {
-        this.#results.set(delivery.position, result);
-      }
-      if (shouldYield()) {
-        break;
+      const applying = isStored
+        ? this.#recallResult(machine, delivery)
+        : andThen(machine.apply(delivery), (result) => this.#keepResult(delivery, result));
+      offset++;
+      if (isPromiseLike(applying)) {
+        return applying.then(() => this.#applyFrom(offset, machine, deliveries, shouldYield));
       }
     }
-    return count;
+    return offset;
+  }
+
+  #applyBatch(machine: GuardedStateMachine<Result>, batch: readonly Delivery[]): Awaitable<void> {
+    return andThen(machine.applyBatch(batch), (results) => {
+      for (const [offset, delivery] of batch.entries()) {
+        this.#keepResult(delivery, results[offset] as Result);
+      }
+    });
+  }
+
+  #keepResult({ position, isInSession }: Delivery, result: Result): void {
+    if (isInSession) {
+      this.sessionResults.add(position, result);
+    }
+    if (this.#calls.size > 0) {
+      this.#results.set(position, result);
+    }
   }
 
   /** Fetches a session message's result from the state machine's storage, to answer retries. */
-  #recallResult(machine: GuardedStateMachine<Result>, { position, isInSession }: Delivery): void {
-    const result = isInSession ? machine.storedResult(position) : undefined;
-    if (result !== undefined) {
-      this.sessionResults.add(position, result);
-    }
+  #recallResult(machine: GuardedStateMachine<Result>, { position, isInSession }: Delivery): Awaitable<void> {
+    return andThen(isInSession ? machine.storedResult(position) : undefined, (result) => {
+      if (result !== undefined) {
+        this.sessionResults.add(position, result);
+      }
+    });
   }
 
-  snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null {
+  snapshot(): Awaitable<SnapshotData | null> {
+    const machine = this.#machine;
     // Take no snapshot while the state machine's own storage is ahead of this node. The snapshot
     // would contain messages beyond its declared position.
-    if (this.position < this.#stored.position) {
+    if (machine === null || this.position < this.#stored.position) {
       return null;
     }
-    return this.#machine === null
-      ? this.#emptySnapshotAfterTrim(this.position)
-      : this.sessionResults.snapshot(this.#machine.snapshot(this.position));
-  }
-
-  trim(position: number): void {
-    if (this.#machine !== null) {
-      throw new RaftError(
-        'bad-config',
-        '`trim` cannot be used with a stateMachine, whose snapshots compact the log',
-        true,
-        {
-          remedy: 'Remove the call to `trim`.',
-        },
-      );
-    }
-    this.#trimmedPosition = Math.max(this.#trimmedPosition, position);
-    this.#waiters.check();
+    const taking = this.lock.run('snapshot', () => machine.snapshot(this.position));
+    return andThen(taking, (state) => this.sessionResults.snapshot(state));
   }
 
   /**
-   * Yields an empty snapshot, which lets a node without a state machine compact its log. The real
-   * state is in the user's own database. Compaction discards the messages up to `position`, so this
-   * first waits until the user has released them by calling `trim`.
+   * A store needs no snapshot that it is already beyond. But the same position proves nothing: an
+   * interrupted restore may have written the position, and only some of the data.
+   *
+   * No marker on disk is needed for that. A snapshot is durable before its restore begins, and
+   * every start comes here with the newest one. Only applying takes a store beyond it, and that
+   * happens only after a whole restore.
    */
-  async *#emptySnapshotAfterTrim(position: number): AsyncGenerator<Uint8Array> {
-    await this.#waiters.until(() => this.#trimmedPosition >= position || null);
-    yield new Uint8Array();
-  }
-
-  restore(data: Uint8Array, position: number): void {
-    this.#machine?.restore(this.sessionResults.restore(data), position);
-    this.#onRestored(position);
-  }
-
-  #onRestored(position: number): void {
-    this.deliveries.skipTo(position);
-    this.#waiters.check();
+  async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
+    const machine = this.#machine;
+    if (machine === null) {
+      throw new RaftError('bad-config', 'this node has a snapshot, but no stateMachine to restore it', true, {
+        remedy: 'Set `stateMachine` on all nodes of a cluster, or on none.',
+      });
+    }
+    const state = await this.sessionResults.restore(chunks);
+    await this.lock.run('restore', async () => {
+      if (position >= this.#stored.position) {
+        await machine.restore(state, position);
+      }
+      this.deliveries.skipTo(position);
+      this.#waiters.check();
+    });
   }
 
   /**
@@ -207,9 +191,7 @@ export class LocalApplication<Result> implements Application {
       if (target <= this.position) {
         return true;
       }
-      if (this.#endError !== null) {
-        throw this.#endError;
-      }
+      this.#context.signal.throwIfAborted();
       return null;
     };
     const onTimeout = () => {
@@ -221,32 +203,33 @@ export class LocalApplication<Result> implements Application {
     await this.#waiters.until(poll, { timeoutMs, signal, onTimeout });
   }
 
-  /**
-   * Calls `query` as soon as no snapshot is being restored. Waiting keeps a read linearizable,
-   * because a restore only makes the state newer.
-   */
-  async query<Value>(query: (position: number) => Value, timeoutMs: number, signal?: AbortSignal): Promise<Value> {
-    const deadlineMs = nowMs(this.#clock) + timeoutMs;
-    const onTimeout = () => {
-      throwIfAborted(signal, true);
-      throw new RaftError('timeout', 'the read timed out while this node was restoring a snapshot', true);
+  /** Waiting for the lock keeps a read linearizable, because the state only gets newer. */
+  query<Value>(
+    query: (position: number, context: CallContext) => Awaitable<Value>,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Awaitable<Value> {
+    let withdraw = (): void => {};
+    const onQueued = (cancel: () => void): void => {
+      withdraw = cancel;
     };
-    while (!this.#isStateWhole) {
-      if (this.#endError !== null) {
-        throw this.#endError;
-      }
-      const poll = () => this.#isStateWhole || this.#endError;
-      await this.#waiters.until(poll, { timeoutMs: deadlineMs - nowMs(this.#clock), signal, onTimeout });
+    const result = this.lock.run('read', () => query(this.position, this.#context), onQueued);
+    if (!isPromiseLike(result)) {
+      return result;
     }
 
-    const value = query(this.position);
-    if (value instanceof Promise) {
-      value.catch(() => {});
-      throw new RaftError('bad-config', 'the function passed to `read` returned a promise', true, {
-        remedy: 'Read the state without `await`, because a restore may begin at any time afterwards.',
-      });
-    }
-    return value;
+    const deadline = this.#clock.promise<void>((resolve) => {
+      const timer = setDeadline(this.#clock, Math.max(0, timeoutMs), signal, resolve);
+      const cancel = () => timer.cancel();
+      result.then(cancel, cancel);
+    });
+    const timeOut = (): never => {
+      withdraw();
+      throwIfAborted(signal, true);
+      const holders = this.lock.holders.join(', ');
+      throw new RaftError('timeout', `the read timed out while the state machine was busy with: ${holders}`, true);
+    };
+    return Promise.race([result, deadline.then(timeOut)]);
   }
 
   /** Broadcasts a message and resolves to the state machine's result. */
@@ -312,8 +295,8 @@ export class LocalApplication<Result> implements Application {
    * error has a `cause` if the node failed, and none if the user stopped it.
    */
   end(error: RaftError): void {
-    this.#endError ??= error;
-    this.#isStateWhole &&= error.cause === undefined;
+    this.lock.close(error);
+    this.#stopping.abort(error);
     this.deliveries.end(error);
     this.#waiters.check();
   }

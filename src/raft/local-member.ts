@@ -12,6 +12,7 @@ import { asChaosError, ChaosError } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
 import { formatAddress } from '../base/ports/network.ts';
 import { timeScaleOf } from '../base/time-scale.ts';
+import { isPromiseLike } from './awaitable.ts';
 import { wrapCallbacks } from './callbacks.ts';
 import { Certificates } from './certificates.ts';
 import type { ChangeOptions, LeaderChange, RaftConfig, StopOptions } from './config.ts';
@@ -154,10 +155,11 @@ export class LocalMember {
 
   async #startDriver(): Promise<void> {
     const { clock } = this.#ports;
-    const positionCheck = new StoredPositionCheck(clock, this.#application.loadStoredPosition());
+    const stored = this.#application.loadStoredPosition();
+    const positionCheck = new StoredPositionCheck(clock, isPromiseLike(stored) ? await stored : stored);
     this.#positionCheck = positionCheck;
     const tlsSource = this.#tlsSource;
-    if (tlsSource !== undefined) {
+    if (tlsSource !== undefined && !this.#stopped) {
       this.#certificates?.startReloading(() => loadTls(tlsSource));
     }
 
@@ -331,6 +333,7 @@ export class LocalMember {
     }
     this.#markStopped(null);
     await this.#diskWatchdog.rejectIfStalled(this.#close());
+    await this.#application.lock.waitUntilIdle();
   }
 
   async #close(): Promise<void> {

@@ -161,9 +161,7 @@ export async function assembleMember(
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes,
     fixedIntervalEntries,
-    // Without a state machine, the log has no size limit. Compaction then waits for `trim`, which
-    // the user may never call.
-    maxCommittedBytes: config.hasStateMachine ? 2 * snapshotBytes + 4 * maxUnappliedBytes : Number.POSITIVE_INFINITY,
+    maxCommittedBytes: 2 * snapshotBytes + 4 * maxUnappliedBytes,
     maxChunkBytes: maxChunkBytesFor(limits.chunkBytes),
     maxUnappliedBytes,
   };

@@ -41,10 +41,7 @@ export interface RaftMetrics {
   readonly pendingBytes: number;
   /** The number of snapshots taken by this node. */
   readonly snapshotsTotal: number;
-  /**
-   * How long the last snapshot took. If there is no state machine, this includes the time spent
-   * waiting for the application to call `trim`, which allows old entries to be deleted.
-   */
+  /** How long the last snapshot took. */
   readonly snapshotSeconds: number;
   /** The number of completed writes and syncs. */
   readonly diskWritesTotal: number;

@@ -47,6 +47,7 @@ import { planAddition, planReplacement, planRole } from './requests/membership.t
 import { copyPayload } from './requests/message-bytes.ts';
 import type { RequestOptions } from './requests/retry.ts';
 import { Session } from './requests/session.ts';
+import type { CallContext } from './state-machine.ts';
 import type { RaftStatus } from './status.ts';
 import { aheadOfLogError, readWithRetries } from './stored-position-check.ts';
 
@@ -240,30 +241,24 @@ export class Raft<Result = unknown> {
   }
 
   /**
-   * Tells this node that the application has durably stored the messages up to `position` in its
-   * own database and no longer needs them. Use this on nodes without a `stateMachine`. The node
-   * deletes that part of its log at the next `compaction`. Other nodes keep their copies until
-   * `trim` is called on them.
-   */
-  trim(position: number): void {
-    checkPosition('position', position, 0);
-    this.#application.trim(position);
-  }
-
-  /**
    * A linearizable read. Calls `query` once this node has applied every message that was committed
-   * on any node when `read` was called, and never while a snapshot is being restored. `query` gets
-   * the position of the last applied message, and must not return a promise. Resolves to its
-   * result, or rejects with what it throws or with a `RaftError`.
+   * on any node when `read` was called. `query` gets the position of the last applied message.
+   * Resolves to its result, or rejects with what it throws or with a `RaftError`.
+   *
+   * `query` may return a promise. The state does not change until that settles, even after a
+   * timeout. So it should be short, and must not wait for another request to this node.
    */
-  read<Value>(query: (position: number) => Value, options?: CallOptions): Promise<Value>;
+  read<Value>(query: (position: number, context: CallContext) => Value, options?: CallOptions): Promise<Awaited<Value>>;
   /**
    * Reads only the position, for readiness probes and readers of `deliveries`. To read a state
    * machine, pass a `query` instead: by the time this promise resolves, the node may be in the
    * middle of restoring a snapshot.
    */
   read(options?: CallOptions): Promise<number>;
-  async read(query?: CallOptions | ((position: number) => unknown), options: CallOptions = {}): Promise<unknown> {
+  async read(
+    query?: CallOptions | ((position: number, context: CallContext) => unknown),
+    options: CallOptions = {},
+  ): Promise<unknown> {
     if (typeof query !== 'function') {
       return await this.read((position) => position, query);
     }

@@ -10,7 +10,7 @@
 import { ByteReader, ByteWriter, concatBytes, readU32 } from '../base/bytes.ts';
 import { encodePlainData } from './codec/plain-data.ts';
 import { list, optional, record, text, u53 } from './codec/values.ts';
-import { RaftError } from './errors.ts';
+import type { SnapshotData } from './driver/application-queue.ts';
 import type { SessionRecord } from './protocol/messages.ts';
 
 const resultsCodec = list(record((field) => ({ position: field(u53), encoded: field(optional(text)) })));
@@ -58,7 +58,7 @@ export class SessionResults {
   }
 
   /** Returns the data of a snapshot: the current results, and then `state`. */
-  snapshot(state: Uint8Array | AsyncIterable<Uint8Array>): Uint8Array | AsyncIterable<Uint8Array> {
+  snapshot(state: SnapshotData): SnapshotData {
     this.#sweep();
     const results = Array.from(this.#encoded, ([position, encoded]) => ({ position, encoded }));
     const writer = new ByteWriter();
@@ -67,21 +67,8 @@ export class SessionResults {
     return state instanceof Uint8Array ? concatBytes([header, state]) : prepend(header, state);
   }
 
-  /** Loads the results from a snapshot's data, and returns a copy of the state machine's bytes. */
-  restore(data: Uint8Array): Uint8Array {
-    if (data.length === 0) {
-      throw new RaftError('bad-config', 'the snapshot comes from a node without a stateMachine', true, {
-        remedy: 'Set `stateMachine` on all nodes of a cluster from its first start, or on none.',
-      });
-    }
-    const reader = new ByteReader(data);
-    const results = resultsCodec.read(new ByteReader(reader.bytes()));
-    this.#encoded = new Map(results.map(({ position, encoded }) => [position, encoded]));
-    return new Uint8Array(reader.rest());
-  }
-
-  /** Like `restore`, but reads only as many chunks as the results take. */
-  async restoreFrom(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
+  /** Loads the results from a snapshot's first chunks, and returns the state machine's bytes. */
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<AsyncIterable<Uint8Array>> {
     const iterator = chunks[Symbol.asyncIterator]();
     let start: Uint8Array = new Uint8Array();
     while (start.length < lengthBytes || start.length < lengthBytes + readU32(start, 0)) {
@@ -91,14 +78,16 @@ export class SessionResults {
       }
       start = concatBytes([start, next.value]);
     }
-    return prepend(this.restore(start), { [Symbol.asyncIterator]: () => iterator });
+    const reader = new ByteReader(start);
+    const results = resultsCodec.read(new ByteReader(reader.bytes()));
+    this.#encoded = new Map(results.map(({ position, encoded }) => [position, encoded]));
+    return prepend(new Uint8Array(reader.rest()), { [Symbol.asyncIterator]: () => iterator });
   }
 }
 
 /**
  * Yields `first`, and then the chunks of `rest`. It starts reading `rest` before it yields
- * anything, for two reasons: `rest` must be closed if the reader stops early, and the user's
- * snapshot generator must start before further messages are applied.
+ * anything, so that `rest` is closed if the reader stops early.
  */
 async function* prepend(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const pending = [first];

@@ -1,11 +1,11 @@
 import { type Clock, sleep } from '../base/ports/clock.ts';
-import type { StoredPosition } from './config.ts';
 import type { Application } from './driver/application-queue.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
 import { databaseMismatchError, RaftError } from './errors.ts';
 import type { Effect, Event } from './protocol/events.ts';
 import type { State } from './protocol/state.ts';
 import { Waiters } from './requests/waiters.ts';
+import type { StoredPosition } from './state-machine.ts';
 
 /**
  * A state machine with its own database reports a *stored position* at startup: the number of
@@ -93,9 +93,7 @@ export class StoredPositionCheck {
    * checked against the cluster.
    */
   guard(application: Application): Application {
-    const { restoreFrom } = application;
-    // Only a state machine with `restoreFrom` has a stored position.
-    if (this.hasPassed || restoreFrom === undefined) {
+    if (this.hasPassed) {
       return application;
     }
     return {
@@ -103,13 +101,12 @@ export class StoredPositionCheck {
       // Until the node reaches the database's stored position, a snapshot would contain messages
       // beyond its declared position.
       snapshot: () => (this.hasPassed ? application.snapshot() : null),
-      restore: (data, position) => application.restore(data, position),
-      restoreFrom: async (chunks, position) => {
+      restore: async (chunks, position) => {
         // The node's own snapshot is restored at startup, before the first step.
         if (!this.#isLogChecked) {
           await this.#waiters.until(() => this.#isLogChecked || null);
         }
-        await restoreFrom(chunks, position);
+        await application.restore(chunks, position);
       },
     };
   }

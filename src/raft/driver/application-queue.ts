@@ -1,5 +1,5 @@
-import { concatBytes } from '../../base/bytes.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
+import { type Awaitable, andThen, isPromiseLike } from '../awaitable.ts';
 import type { Delivery } from '../protocol/events.ts';
 
 /**
@@ -14,20 +14,29 @@ const maxBatchSize = 1000;
 /** The approximate memory that a waiting message takes apart from its payload, in bytes. */
 export const deliveryOverheadBytes = 256;
 
+/** Something that is due once `after` messages and barriers are done. */
+interface Task<Outcome> {
+  readonly after: number;
+  readonly run: () => Outcome;
+}
+
 /**
- * The queue between the protocol and the application. It keeps messages, snapshot restores and
- * responses in order, even when reading a snapshot or delivering a large batch is slow.
+ * The queue between the protocol and the application. It calls the application in log order, and
+ * waits for each call. A *barrier* takes or restores a snapshot, exactly between two messages. A
+ * response also waits for everything before it, but a batch may reach beyond it. Otherwise every
+ * client would split the batches.
  */
 export class ApplicationQueue {
   readonly #application: Application;
   readonly #clock: Clock;
-  /** Calls a function and stops the node if that function throws. */
+  /** Calls a function, unless the node has stopped, and stops the node if that function throws. */
   readonly #runGuarded: (task: () => void) => void;
-  #queued: (() => void)[] = [];
-  /**
-   * Whether the application is behind the protocol, because a batch of messages or a snapshot
-   * restore is unfinished. Further work is queued in the meantime.
-   */
+  readonly #messages: Delivery[] = [];
+  readonly #barriers: Task<Awaitable<void>>[] = [];
+  readonly #responses: Task<void>[] = [];
+  #addedCount = 0;
+  #doneCount = 0;
+  /** Whether the queue waits for the application, or for the next event loop turn. */
   paused = false;
   /** The position of the last message that the application has applied or restored. */
   position = 0;
@@ -45,112 +54,110 @@ export class ApplicationQueue {
     this.#runGuarded = runGuarded;
   }
 
-  snapshot(): ReturnType<Application['snapshot']> {
-    return this.#application.snapshot();
-  }
-
   deliver(deliveries: readonly Delivery[]): void {
     this.unappliedBytes += memoryOf(deliveries, deliveries.length);
-    this.enqueue(() => this.#deliverFrom(deliveries, 0));
-  }
-
-  /**
-   * Calls `cancel` to end any snapshot that is still reading the application's state, and pauses
-   * the queue until that snapshot has ended. Does nothing without a state machine: such a snapshot
-   * reads no state, and may wait indefinitely for the user to allow compaction by calling
-   * `Raft.trim`.
-   */
-  endSnapshot(cancel: (done: () => void) => void): void {
-    if (this.#application.isStateless) {
-      return;
+    this.#addedCount += deliveries.length;
+    for (const delivery of deliveries) {
+      this.#messages.push(delivery);
     }
-    this.enqueue(() => {
-      this.paused = true;
-      cancel(() => this.#runGuarded(() => this.#resume()));
+    this.#work();
+  }
+
+  /** Takes a snapshot of the messages so far. `save` gets null if none can be taken now. */
+  snapshot(save: (data: SnapshotData | null) => void): void {
+    this.#addBarrier(() => andThen(this.#application.snapshot(), (data) => this.#runGuarded(() => save(data))));
+  }
+
+  /** Calls `restore` in its turn. It must restore the snapshot after the message at `position`. */
+  restore(position: number, restore: (application: Application) => Promise<void>): void {
+    this.#addBarrier(async () => {
+      await restore(this.#application);
+      this.position = position;
     });
   }
 
-  /**
-   * Restores a snapshot, which was taken after the message at `position`, and then calls
-   * `onRestored`.
-   */
-  restore(position: number, chunks: AsyncIterable<Uint8Array>, onRestored: () => void): void {
-    const { restoreFrom } = this.#application;
-    // Both handlers are guarded, so they do nothing if the node has stopped in the meantime.
-    const onRead = (data: Uint8Array | null): void =>
-      this.#runGuarded(() => {
-        if (data !== null) {
-          this.#application.restore(data, position);
-        }
-        this.position = position;
-        this.#resume();
-        onRestored();
-      });
-    const onError = (error: unknown): void =>
-      this.#runGuarded(() => {
-        throw error;
-      });
-
-    this.enqueue(() => {
-      this.paused = true;
-      // `restoreFrom` restores while it reads. Without it, collect the chunks for `restore`.
-      const reading = restoreFrom === undefined ? readAll(chunks) : restoreFrom(chunks, position).then(() => null);
-      reading.then(onRead, onError);
-    });
-  }
-
-  /** Calls `task` once the application has received all earlier messages and snapshots. */
-  enqueue(task: () => void): void {
-    if (this.paused) {
-      this.#queued.push(task);
+  /** Calls `respond` once the application has all earlier messages and snapshots. */
+  whenApplied(respond: () => void): void {
+    if (this.#doneCount === this.#addedCount && this.#responses.length === 0) {
+      respond();
     } else {
-      task();
+      this.#responses.push({ after: this.#addedCount, run: respond });
     }
   }
 
-  /**
-   * Delivers messages from offset `start`. Those that exceed the batch size or the time slice are
-   * left to the next event loop turn.
-   */
-  #deliverFrom(deliveries: readonly Delivery[], start: number): void {
+  #addBarrier(run: () => Awaitable<void>): void {
+    this.#barriers.push({ after: this.#addedCount++, run });
+    this.#work();
+  }
+
+  #work(): void {
+    while (!this.paused && this.#doneCount < this.#addedCount) {
+      const count = (this.#barriers[0]?.after ?? this.#addedCount) - this.#doneCount;
+      if (count > 0) {
+        this.#deliverUpTo(count);
+      } else {
+        this.#await(this.#barriers.shift()!.run(), () => this.#advance(1));
+      }
+    }
+  }
+
+  /** Messages that exceed the batch size or the time slice are left to the next event loop turn. */
+  #deliverUpTo(maxCount: number): void {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
     const shouldYield = (): boolean => nowMs(this.#clock) >= endMs;
+    const batch = this.#messages.slice(0, Math.min(maxCount, maxBatchSize));
 
-    const fitsInOneBatch = start === 0 && deliveries.length <= maxBatchSize;
-    const batch = fitsInOneBatch ? deliveries : deliveries.slice(start, start + maxBatchSize);
-    const deliveredCount = startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield);
-    const next = start + deliveredCount;
-    this.position += deliveredCount;
-    this.unappliedBytes -= memoryOf(batch, deliveredCount);
+    this.#await(startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield), (count) => {
+      this.#messages.splice(0, count);
+      this.position += count;
+      this.unappliedBytes -= memoryOf(batch, count);
+      this.#advance(count);
 
-    // Record when this event loop turn's time slice for applying messages ends, so that later
-    // batches in the turn share it. Skip this if applying took no time, which is always the case on
-    // a simulated clock.
-    if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
-      this.#sliceEndMs = endMs;
-      this.#clock.soon(() => {
-        this.#sliceEndMs = null;
-      });
-    }
-
-    if (next >= deliveries.length) {
-      if (this.paused) {
-        this.#resume();
+      // Later batches in this turn share the time slice. That also holds after a promise, which may
+      // have taken only microtasks.
+      if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
+        this.#sliceEndMs = endMs;
+        this.#clock.soon(() => {
+          this.#sliceEndMs = null;
+        });
       }
+      if (count < maxCount) {
+        this.paused = true;
+        this.#clock.soon(() => this.#resume(() => {}));
+      }
+    });
+  }
+
+  #advance(count: number): void {
+    this.#doneCount += count;
+    const firstWaiting = this.#responses.findIndex(({ after }) => after > this.#doneCount);
+    for (const { run } of this.#responses.splice(0, firstWaiting < 0 ? this.#responses.length : firstWaiting)) {
+      run();
+    }
+  }
+
+  #await<Value>(result: Awaitable<Value>, onDone: (value: Value) => void): void {
+    if (!isPromiseLike(result)) {
+      onDone(result);
       return;
     }
     this.paused = true;
-    this.#clock.soon(() => this.#runGuarded(() => this.#deliverFrom(deliveries, next)));
+    result.then(
+      (value) => this.#resume(() => onDone(value)),
+      (error: unknown) =>
+        this.#runGuarded(() => {
+          throw error;
+        }),
+    );
   }
 
-  #resume(): void {
-    this.paused = false;
-    const queued = this.#queued;
-    this.#queued = [];
-    for (const task of queued) {
-      this.enqueue(task);
-    }
+  #resume(first: () => void): void {
+    this.#runGuarded(() => {
+      this.paused = false;
+      first();
+      this.#work();
+    });
   }
 }
 
@@ -163,38 +170,25 @@ function memoryOf(deliveries: readonly Delivery[], count: number): number {
   return bytes;
 }
 
-async function readAll(chunks: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) {
-    parts.push(chunk);
-  }
-  return concatBytes(parts);
-}
+export type SnapshotData = Uint8Array | AsyncIterable<Uint8Array>;
 
 /** The receiver of the committed messages and snapshots that the driver delivers. */
 export interface Application {
-  /** Whether there is no state machine, so that snapshots are empty. */
-  readonly isStateless?: boolean;
   /**
    * Applies committed messages in order and returns how many were applied, which is always at least
    * one. Stops early if `shouldYield` returns true after a message. The remaining messages are
    * redelivered later.
    */
-  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): number;
+  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): Awaitable<number>;
   /**
    * Returns the serialized application state, reflecting all messages applied so far. Later
    * messages must not modify the returned bytes. Returns null if a snapshot cannot be taken right
    * now.
    */
-  snapshot(): Uint8Array | AsyncIterable<Uint8Array> | null;
+  snapshot(): Awaitable<SnapshotData | null>;
   /**
    * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
    * from any node.
    */
-  restore(data: Uint8Array, position: number): void;
-  /**
-   * Restores a snapshot from a stream of chunks. If defined, this method is called instead of
-   * `restore`. No messages are delivered until the promise resolves.
-   */
-  readonly restoreFrom?: (chunks: AsyncIterable<Uint8Array>, position: number) => Promise<void>;
+  restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void>;
 }

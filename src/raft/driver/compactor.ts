@@ -80,9 +80,8 @@ export class Compactor {
     // Queue the snapshot behind the messages that it covers. Waiting until the queue is empty would
     // not work, because a slow application may never catch up.
     this.#isQueued = true;
-    this.#application.enqueue(() => {
+    this.#application.snapshot((data) => {
       this.#isQueued = false;
-      const data = this.#application.snapshot();
       if (data === null) {
         return;
       }

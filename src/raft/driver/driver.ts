@@ -544,7 +544,7 @@ export class RaftDriver {
     // reported at once, or a slow application could turn a definite failure into a timeout.
     if (reply.ok) {
       this.#pendingCalls.confirm(requestId);
-      this.#application.enqueue(() => this.#pendingCalls.complete(requestId, reply));
+      this.#application.whenApplied(() => this.#pendingCalls.complete(requestId, reply));
     } else {
       this.#pendingCalls.complete(requestId, reply);
     }
@@ -580,8 +580,13 @@ export class RaftDriver {
 
   #restore({ index, position }: SnapshotMeta): void {
     this.#snapshots.hold();
-    this.#application.endSnapshot((done) => this.#snapshots.cancelSave(done));
-    this.#application.restore(position, this.#snapshots.readChunksOrFail(index), () => this.#snapshots.release());
+    this.#application.restore(position, async (application) => {
+      if (this.#snapshots.saving) {
+        await this.#ports.clock.promise<void>((resolve) => this.#snapshots.cancelSave(resolve));
+      }
+      await application.restore(this.#snapshots.readChunksOrFail(index), position);
+    });
+    this.#application.whenApplied(() => this.#snapshots.release());
   }
 
   #onSnapshotStored(snapshot: SnapshotMeta, origin: 'local' | 'leader'): void {

@@ -1,146 +1,214 @@
-import { assert } from '../../base/assert.ts';
+import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import type { AnyStateMachine, StoredPosition } from '../config.ts';
+import { type Awaitable, andThen, isPromiseLike } from '../awaitable.ts';
 import { isIntegerAtLeast } from '../config-validation.ts';
 import type { DeliveredMessage } from '../deliveries.ts';
+import { stoppedError } from '../errors.ts';
+import type { CallContext, SnapshotReader, StateMachine, StoredPosition } from '../state-machine.ts';
+import type { SnapshotData } from './application-queue.ts';
+import type { StateLock } from './state-lock.ts';
 
-/** Calls the user's state machine and annotates its errors with the operation that failed. */
+/**
+ * Calls the user's state machine, checks what it returns, and annotates its errors with the
+ * operation that failed. The caller holds the lock.
+ */
 export class GuardedStateMachine<Result> {
-  readonly #machine: AnyStateMachine<Result>;
-  /**
-   * Restores a snapshot from a stream of chunks. Null if the state machine only implements
-   * `restore`, which accepts the whole snapshot at once.
-   */
-  readonly restoreFrom: ((chunks: AsyncIterable<Uint8Array>, position: number) => Promise<void>) | null;
+  readonly #machine: StateMachine<Result>;
+  readonly #lock: StateLock;
+  readonly #context: CallContext;
 
-  constructor(machine: AnyStateMachine<Result>) {
+  constructor(machine: StateMachine<Result>, lock: StateLock, context: CallContext) {
     this.#machine = machine;
-    this.restoreFrom =
-      'restoreFrom' in machine
-        ? (chunks, position) => guardAsync(restoreAction(position), () => machine.restoreFrom(chunks, position))
-        : null;
+    this.#lock = lock;
+    this.#context = context;
   }
 
-  /**
-   * Returns the position of the last message that the state machine has persisted in its own
-   * storage, or position 0 if there is none.
-   */
-  storedPosition(): StoredPosition {
-    const machine = this.#machine;
-    if (!('restoreFrom' in machine) || machine.storedPosition === undefined) {
-      return { position: 0, logId: null };
-    }
+  get appliesBatches(): boolean {
+    return this.#machine.applyBatch !== undefined;
+  }
 
+  /** Returns position 0 if the state machine has no storage of its own. */
+  storedPosition(): Awaitable<StoredPosition> {
     const action = () => 'report its stored position';
-    const stored: unknown = guardSync(action, () => machine.storedPosition?.());
-    const fields = isRecord(stored) ? stored : { position: stored };
-    const { position, logId = null } = fields as Partial<StoredPosition>;
-    if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) {
-      return { position, logId };
-    }
-    throw stateMachineError(
-      action(),
-      new Error('it must return a position or 0, or an object with `position` and `logId`'),
-    );
+    const call = () => (this.#machine.storedPosition === undefined ? 0 : this.#machine.storedPosition());
+    return andThen(this.#guard(action, call), (stored: unknown) => {
+      const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
+      return isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))
+        ? { position, logId }
+        : this.#fail(action, 'it must return a position or 0, or an object with `position` and `logId`');
+    });
   }
 
-  /**
-   * Returns what `apply` once returned for a message that the state machine has persisted, or
-   * undefined if the state machine does not know.
-   */
-  storedResult(position: number): Result | undefined {
-    const machine = this.#machine;
+  storedResult(position: number): Awaitable<Result | undefined> {
     const action = () => `report the stored result at position ${position}`;
-    const result = 'restoreFrom' in machine ? guardSync(action, () => machine.storedResult?.(position)) : undefined;
-    rejectPromiseResult(action, result);
-    return result;
+    return this.#guard(action, () => this.#machine.storedResult?.(position));
   }
 
-  apply({ position, payload }: DeliveredMessage): Result {
-    // Copy the payload, so that the user may keep or modify it. The original may be a view into a
-    // socket's or a file's buffer, and may still have to be sent or written.
-    const message = { position, payload: new Uint8Array(payload) };
-    const action = () => `apply the message at position ${position}`;
-    const result = guardSync(action, () => this.#machine.apply(message));
-    rejectPromiseResult(action, result);
-    return result;
+  apply(message: DeliveredMessage): Awaitable<Result> {
+    const action = () => `apply the message at position ${message.position}`;
+    return this.#guard(action, () => this.#machine.apply!(copyOf(message), this.#context));
   }
 
-  snapshot(position: number): Uint8Array | AsyncIterable<Uint8Array> {
+  applyBatch(messages: readonly DeliveredMessage[]): Awaitable<readonly Result[]> {
+    const action = () => `apply the messages at positions ${messages[0]?.position} to ${messages.at(-1)?.position}`;
+    const call = () => this.#machine.applyBatch!(messages.map(copyOf), this.#context);
+    return andThen(this.#guard(action, call), (results) => {
+      if (!Array.isArray(results) || results.length !== messages.length) {
+        this.#fail(action, 'it must return an array with one result for each message');
+      }
+      // This comes from `messages.map(async ...)`, which applies all messages at the same time.
+      return results.some(isPromiseLike)
+        ? Promise.allSettled(results).then(() =>
+            this.#fail(action, 'a result is a promise; await each message in turn'),
+          )
+        : results;
+    });
+  }
+
+  /** Resolves once later messages can no longer affect the snapshot. */
+  snapshot(position: number): Awaitable<SnapshotData> {
     const action = () => `take a snapshot after the message at position ${position}`;
-    const bytes: unknown = guardSync(action, () => this.#machine.snapshot());
-    if (bytes instanceof Uint8Array) {
-      return bytes;
-    }
-    if (isAsyncIterable(bytes)) {
-      return validateChunks(action, bytes);
-    }
-    throw stateMachineError(action(), new Error('it must return a Uint8Array or an async iterable of them'));
-  }
-
-  restore(snapshot: Uint8Array, position: number): void {
-    const machine = this.#machine;
-    assert('restore' in machine, 'the state machine must implement `restore`');
-    const action = restoreAction(position);
-    const result = guardSync(action, (): unknown => machine.restore(snapshot, position));
-    rejectPromiseResult(action, result);
-  }
-}
-
-function restoreAction(position: number): () => string {
-  return () => `restore the snapshot that was taken after the message at position ${position}`;
-}
-
-function isAsyncIterable(value: unknown): value is AsyncIterable<unknown> {
-  return typeof value === 'object' && value !== null && Symbol.asyncIterator in value;
-}
-
-/** Passes on the chunks of the user's snapshot, and checks that each is a Uint8Array. */
-async function* validateChunks(action: () => string, chunks: AsyncIterable<unknown>): AsyncGenerator<Uint8Array> {
-  const iterator = chunks[Symbol.asyncIterator]();
-  try {
-    for (;;) {
-      const next = await guardAsync(action, async () => await iterator.next());
-      if (next.done === true) {
-        return;
+    const call = () => this.#machine.snapshot(this.#context);
+    return andThen(this.#guard(action, call), (state: unknown): Awaitable<SnapshotData> => {
+      if (state instanceof Uint8Array) {
+        return state;
       }
-      if (!(next.value instanceof Uint8Array)) {
-        throw stateMachineError(action(), new Error('each chunk must be a Uint8Array'));
-      }
-      yield next.value;
-    }
-  } finally {
-    await iterator.return?.();
+      return isIterable(state)
+        ? this.#openStream(action, state)
+        : this.#fail(action, 'it must return a Uint8Array or an iterable of them');
+    });
   }
-}
 
-async function guardAsync<T>(action: () => string, call: () => Promise<T>): Promise<T> {
-  try {
-    return await call();
-  } catch (error) {
-    throw stateMachineError(action(), error);
+  /** Resolves after the first chunk, because a generator does nothing until it is asked for one. */
+  async #openStream(action: () => string, state: AnyIterable): Promise<AsyncIterable<Uint8Array>> {
+    const { signal } = this.#context;
+    const release = this.#lock.holdStream();
+    // The stream's reader may be waiting for the disk, so a stop does not leave this to the reader.
+    const close = () => void chunks.return(undefined).catch(() => {});
+    const chunks = checkChunks(action, state, () => {
+      signal.removeEventListener('abort', close);
+      release();
+    });
+    const reading = chunks.next();
+    if (signal.aborted) {
+      close();
+    }
+    signal.addEventListener('abort', close);
+    const first = await reading;
+
+    return (async function* () {
+      try {
+        yield first.value ?? new Uint8Array();
+        yield* chunks;
+        // A stream that was closed early must not be stored as a whole snapshot.
+        signal.throwIfAborted();
+      } finally {
+        await chunks.return(undefined);
+      }
+    })();
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
+    const action = () => `restore the snapshot that was taken after the message at position ${position}`;
+    const reader = new ChunkReader(chunks, this.#context.signal);
+    await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
+    if (reader.isCollecting) {
+      this.#fail(action, 'it returned before it had read the snapshot; await `bytes` or `text`');
+    }
+  }
+
+  /** Calls user code. `action` describes the call, and is evaluated only if the call fails. */
+  #guard<Value>(action: () => string, call: () => Awaitable<Value>): Awaitable<Value> {
+    this.#context.signal.throwIfAborted();
+    try {
+      const result = call();
+      return isPromiseLike(result) ? Promise.resolve(result).catch((error) => this.#fail(action, error)) : result;
+    } catch (error) {
+      return this.#fail(action, error);
+    }
+  }
+
+  /** An update may be half done, so the reads that wait for the lock must not get it. */
+  #fail(action: () => string, thrown: unknown): never {
+    const error = stateMachineError(action(), thrown);
+    this.#lock.close(stoppedError(error, true));
+    throw error;
   }
 }
 
 /**
- * Throws if a state machine method returned a promise. The types do not rule this out, and the node
- * would otherwise treat the operation as complete too early.
+ * The user may keep or modify a payload. The original may be a view into a socket's or a file's
+ * buffer, and may still have to be sent or written.
  */
-function rejectPromiseResult(action: () => string, result: unknown): void {
-  if (!(result instanceof Promise)) {
-    return;
-  }
-  result.catch(() => {});
-  throw stateMachineError(action(), new Error('it must not return a promise'));
+function copyOf({ position, payload }: DeliveredMessage): DeliveredMessage {
+  return { position, payload: new Uint8Array(payload) };
 }
 
-/** Calls user code. `action` describes the call, and is evaluated only if the call throws. */
-function guardSync<T>(action: () => string, call: () => T): T {
+type AnyIterable = Iterable<unknown> | AsyncIterable<unknown>;
+
+function isIterable(value: unknown): value is AnyIterable {
+  return typeof value === 'object' && value !== null && (Symbol.asyncIterator in value || Symbol.iterator in value);
+}
+
+/**
+ * Passes on the chunks of the user's snapshot. Calls `onEnd` once the user's iterator has ended.
+ */
+async function* checkChunks(
+  action: () => string,
+  chunks: AnyIterable,
+  onEnd: () => void,
+): AsyncGenerator<Uint8Array, undefined> {
   try {
-    return call();
+    for await (const chunk of chunks) {
+      if (!(chunk instanceof Uint8Array)) {
+        throw new Error('each chunk must be a Uint8Array');
+      }
+      yield chunk;
+    }
   } catch (error) {
     throw stateMachineError(action(), error);
+  } finally {
+    onEnd();
+  }
+}
+
+class ChunkReader implements SnapshotReader {
+  /** Whether a call of `bytes` or `text` is in progress. */
+  isCollecting = false;
+  #chunks: AsyncIterable<Uint8Array> | null;
+  readonly #signal: AbortSignal;
+
+  constructor(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal) {
+    this.#chunks = chunks;
+    this.#signal = signal;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
+    const chunks = this.#chunks;
+    if (chunks === null) {
+      throw new Error('a snapshot can be read only once');
+    }
+    this.#chunks = null;
+    for await (const chunk of chunks) {
+      this.#signal.throwIfAborted();
+      yield chunk;
+    }
+  }
+
+  async bytes(): Promise<Uint8Array> {
+    const parts: Uint8Array[] = [];
+    this.isCollecting = true;
+    for await (const chunk of this) {
+      parts.push(chunk);
+    }
+    this.isCollecting = false;
+    return concatBytes(parts);
+  }
+
+  async text(): Promise<string> {
+    // A leading byte order mark is a part of the state.
+    return new TextDecoder('utf-8', { ignoreBOM: true }).decode(await this.bytes());
   }
 }
 

@@ -1,0 +1,85 @@
+import type { Awaitable } from './awaitable.ts';
+import type { DeliveredMessage } from './deliveries.ts';
+
+/**
+ * A replicated state machine. It must be deterministic: the same messages lead to the same state on
+ * every node. It has either `apply` or `applyBatch`.
+ *
+ * Every method may return a promise. If one throws or rejects, the node stops with
+ * `state-machine-failed`. No two calls overlap, and none that changes the state overlaps with a
+ * query of `Raft.read`. So a method must not wait for a request to its own node.
+ */
+export interface StateMachine<Result = unknown> {
+  /**
+   * Applies a message. Called once per message, in order. If the message was broadcast on this
+   * node, the result is returned to the caller of `Raft.apply` or `Session.apply`. The result of a
+   * session's message is kept for retries, so it must be plain data: primitives, arrays, plain
+   * objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`.
+   */
+  apply?(message: DeliveredMessage, context: CallContext): Awaitable<Result>;
+  /**
+   * Like `apply`, but gets all messages that are waiting, from 1 to 1,000, so that a store can
+   * commit them in one transaction. Returns one result for each. Nodes split the log into different
+   * batches, so a message must see the effects of those before it, and must not change their
+   * results.
+   */
+  applyBatch?(messages: readonly DeliveredMessage[], context: CallContext): Awaitable<readonly Result[]>;
+  /**
+   * Returns the entire state, as bytes that are not modified afterward, or in chunks of any size.
+   * Messages are applied again after the first chunk, and must not affect the later ones. So begin
+   * a read transaction before the first chunk, or copy data before modifying it.
+   */
+  snapshot(context: CallContext): Awaitable<Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>>;
+  /**
+   * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
+   * from any node. A store may restore in place, and write `position` at any time: if the node
+   * stops or crashes meanwhile, its next start restores again. The restored state must be durable
+   * before any later position is.
+   */
+  restore(snapshot: SnapshotReader, position: number, context: CallContext): Awaitable<unknown>;
+  /**
+   * For a state machine with its own on-disk storage, returns the position of the last stored
+   * message, or 0 if there is none. Called at startup; messages up to that position are not
+   * reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
+   * different log. Until that is checked, the state is not touched, and reads and broadcasts wait.
+   */
+  storedPosition?(): Awaitable<number | StoredPosition>;
+  /**
+   * Returns the result of a stored message, or undefined if that is not known.
+   *
+   * The library keeps the results of session messages in order to answer retries. After a restart,
+   * it does not apply the messages up to `storedPosition` again, so it gets their results from this
+   * method. If the method is missing, a retry of such a message may reject with `result-unknown`.
+   *
+   * Results need not be stored forever. When `snapshot` is called, you can delete those from before
+   * the previous call of `snapshot`, provided that the process has not restarted in between.
+   */
+  storedResult?(position: number): Awaitable<Result | undefined>;
+}
+
+/** The last argument of a state machine's methods, and of a query. */
+export interface CallContext {
+  /** Aborted when the node stops. `Raft.stop` waits for the call, which may then reject. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * The bytes of a snapshot. Like the body of a `Response`, they can be read once: whole, or in
+ * chunks with `for await`. The chunks are not those that `snapshot` yielded. Reading throws if the
+ * node stops.
+ */
+export interface SnapshotReader extends AsyncIterable<Uint8Array> {
+  bytes(): Promise<Uint8Array>;
+  /** Decodes the bytes as UTF-8. */
+  text(): Promise<string>;
+}
+
+/** The position of the last message that a state machine has persisted in its own storage. */
+export interface StoredPosition {
+  readonly position: number;
+  /**
+   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the
+   * node reliably detect a position that belongs to a different cluster.
+   */
+  readonly logId: number | null;
+}
