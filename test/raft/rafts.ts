@@ -116,7 +116,7 @@ export function recorder() {
       texts.push(text);
     },
     snapshot: () => bytes(JSON.stringify(texts)),
-    restore: (snapshot) => void texts.splice(0, texts.length, ...JSON.parse(new TextDecoder().decode(snapshot))),
+    restore: async (snapshot) => texts.splice(0, Number.POSITIVE_INFINITY, ...JSON.parse(await snapshot.text())),
   };
   return { texts, machine };
 }
