@@ -10,9 +10,9 @@ import { openSync, writeSync } from 'node:fs';
 import { type ApiRequest, type ApiResponse, rejectionResponse } from '../base/ports/network.ts';
 import { realClock } from '../base/real/clock.ts';
 import { httpRequestServer } from '../base/real/request-server.ts';
-import type { AnyStateMachine } from '../raft/config.ts';
 import type { ResolvedRaftConfig } from '../raft/config-validation.ts';
 import type { Creation } from '../raft/diagnostics.ts';
+import type { StateCopy } from '../raft/local-application.ts';
 import type { Raft } from '../raft/raft.ts';
 import { type LibrarySetup, type ProbedSnapshot, probePort, simulatedTraceKey } from '../system/probe-protocol.ts';
 import { addTracer, onCreation } from './creation.ts';
@@ -40,6 +40,8 @@ const trace: TraceSink = Reflect.get(process, simulatedTraceKey) ?? {
  * the same directory.
  */
 let current: Creation<Raft> | undefined;
+/** The copy of the state that is being taken. Concurrent requests share it. */
+let copying: Promise<StateCopy> | undefined;
 
 // This runs whenever the program constructs a `Raft`, and may still replace its settings.
 onCreation((creation) => {
@@ -51,17 +53,13 @@ onCreation((creation) => {
     return;
   }
   current = creation;
-  // Force snapshots only if a state machine saves the program's state in them. Otherwise they would
-  // just discard messages that the program may still need.
-  if (creation.stateMachine !== undefined) {
-    creation.settings = withEarlySnapshots(settings);
-  }
+  creation.settings = withEarlySnapshots(settings);
   addTracer(creation, trace, summarize);
 });
 
 /**
  * Makes snapshots frequent, because a test is too short for the default interval. Changes nothing
- * if the program has disabled snapshots.
+ * if the program has disabled snapshots, or has no state machine.
  */
 function withEarlySnapshots(settings: ResolvedRaftConfig): ResolvedRaftConfig {
   const { compaction } = settings;
@@ -88,7 +86,7 @@ function serve(): void {
 }
 
 async function handle(creation: Creation<Raft>, request: ApiRequest): Promise<ApiResponse> {
-  const { raft, settings, stateMachine, environment } = creation;
+  const { raft, settings, copyState, environment } = creation;
   const name = `${request.method} ${request.path}`;
   if (name === 'GET /setup') {
     const { self, addresses } = settings;
@@ -96,25 +94,18 @@ async function handle(creation: Creation<Raft>, request: ApiRequest): Promise<Ap
       self,
       addresses,
       paths: [...paths],
-      stateMachine: kindOf(stateMachine),
+      hasStateMachine: copyState !== undefined,
     } satisfies LibrarySetup);
   }
-  if (name === 'GET /snapshot') {
-    const { position } = raft.status();
-    // The cast is safe: the harness does not use this route if the state machine streams its
-    // snapshots.
-    const base64 = Buffer.from(stateMachine?.snapshot() as Uint8Array).toString('base64');
-    return okResponse({ position, base64 } satisfies ProbedSnapshot);
+  if (name === 'GET /snapshot' && copyState !== undefined) {
+    copying ??= copyState().finally(() => {
+      copying = undefined;
+    });
+    const { position, chunks } = await copying;
+    return okResponse({ position, base64: Buffer.concat(chunks).toString('base64') } satisfies ProbedSnapshot);
   }
   const context = { raft, clock: environment.ports.clock, adminTimeoutMs };
   return (await probeRoutes[name]?.(context, request)) ?? rejectionResponse(404, 'not-found', `unknown route ${name}`);
-}
-
-function kindOf(stateMachine: AnyStateMachine | undefined): LibrarySetup['stateMachine'] {
-  if (stateMachine === undefined) {
-    return 'none';
-  }
-  return 'restoreFrom' in stateMachine ? 'streamed' : 'plain';
 }
 
 /**

@@ -1,7 +1,7 @@
 import { channel } from 'node:diagnostics_channel';
 import type { ResolvedRaftConfig } from './config-validation.ts';
 import type { Environment } from './environment.ts';
-import type { StateMachine } from './state-machine.ts';
+import type { StateCopy } from './local-application.ts';
 
 /** Each new `Raft` is published on this channel, so that tests can observe unmodified programs. */
 export const creationChannelName = 'raft-chaos:raft:create';
@@ -14,7 +14,8 @@ const creationChannel = channel(creationChannelName);
  */
 export interface Creation<Node> {
   readonly raft: Node;
-  readonly stateMachine: StateMachine | undefined;
+  /** See `LocalApplication.copyState`. Undefined if the node has no state machine. */
+  readonly copyState: (() => Promise<StateCopy>) | undefined;
   settings: ResolvedRaftConfig;
   environment: Environment;
 }

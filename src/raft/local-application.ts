@@ -26,6 +26,12 @@ export interface AppliedMessage<Result> {
   readonly result: Result;
 }
 
+/** The bytes of the state machine's snapshot after the message at `position`. */
+export interface StateCopy {
+  readonly position: number;
+  readonly chunks: readonly Uint8Array[];
+}
+
 /**
  * Hands committed messages to user code: the state machine, readers of `deliveries`, and callers
  * waiting for a message.
@@ -152,6 +158,32 @@ export class LocalApplication<Result> implements Application {
     }
     const taking = this.lock.run('snapshot', () => machine.snapshot(this.position));
     return andThen(taking, (state) => this.sessionResults.snapshot(state));
+  }
+
+  /**
+   * Takes a snapshot that is not stored, so that a test can compare replicas. Messages queue behind
+   * whoever waits for a stream. So this rejects rather than wait for one, or make the node wait.
+   */
+  async copyState(snapshotPosition: number): Promise<StateCopy> {
+    const busy = 'the node is busy with a snapshot of its own';
+    if (this.position < Math.max(snapshotPosition, this.#stored.position)) {
+      throw new Error('the node has yet to reach the position of its snapshot or its store');
+    }
+    if (this.lock.holders.some((access) => access === 'snapshot' || access === 'stream')) {
+      throw new Error(busy);
+    }
+
+    const { position, state } = await this.lock.run('snapshot', () =>
+      andThen(this.#machine!.snapshot(this.position), (state) => ({ position: this.position, state })),
+    );
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of state instanceof Uint8Array ? [state] : state) {
+      if (this.lock.isBlockedBy('stream')) {
+        throw new Error(busy);
+      }
+      chunks.push(new Uint8Array(chunk));
+    }
+    return { position, chunks };
   }
 
   /**

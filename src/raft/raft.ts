@@ -75,7 +75,7 @@ export class Raft<Result = unknown> {
     const configured = resolveConfig(config);
     const { settings, environment } = publishCreation({
       raft: this,
-      stateMachine: config.stateMachine,
+      copyState: config.stateMachine ? () => this.#application.copyState(this.status().snapshotPosition) : undefined,
       settings: configured,
       environment: createEnvironment(ports, configured),
     });

@@ -51,8 +51,7 @@ export interface StateMachine<Result = unknown> {
    * it does not apply the messages up to `storedPosition` again, so it gets their results from this
    * method. If the method is missing, a retry of such a message may reject with `result-unknown`.
    *
-   * Results need not be stored forever. When `snapshot` is called, you can delete those from before
-   * the previous call of `snapshot`, provided that the process has not restarted in between.
+   * Results need not be stored forever. You can delete those up to `status().snapshotPosition`.
    */
   storedResult?(position: number): Awaitable<Result | undefined>;
 }

@@ -42,6 +42,8 @@ export interface RaftStatus {
   readonly position: number;
   /** The last index covered by the stored snapshot, or 0 if there is no snapshot. */
   readonly snapshotIndex: number;
+  /** The position of the last message in the stored snapshot. A restart continues from there. */
+  readonly snapshotPosition: number;
   /**
    * The members of the latest configuration in this node's log. A configuration takes effect even
    * before it is committed.
@@ -135,6 +137,7 @@ export function statusOf(state: State, { clientAddressOf, isConnected, ...contex
     durableIndex: state.durableIndex,
     commitIndex,
     snapshotIndex: snapshot?.index ?? 0,
+    snapshotPosition: snapshot?.position ?? 0,
     members: copyMembers(latestConfiguration(state)),
     clientAddresses: Object.fromEntries(clientAddresses),
     membersAreCommitted: configurations.length === 1,

@@ -14,8 +14,7 @@ export interface LibrarySetup {
   readonly addresses: Readonly<Record<string, string>>;
   /** The data directories of all nodes that the process has created. */
   readonly paths: readonly string[];
-  /** A `plain` state machine restores a snapshot from one buffer, a `streamed` one from chunks. */
-  readonly stateMachine: 'none' | 'plain' | 'streamed';
+  readonly hasStateMachine: boolean;
 }
 
 /** The response to `GET /snapshot` has the state after the message at `position`. */

@@ -129,7 +129,7 @@ export function requireProbeable(
     );
   }
 
-  const { self, addresses, paths, stateMachine } = setup;
+  const { self, addresses, paths, hasStateMachine } = setup;
   if (paths.length > 1) {
     throw refusal(
       `has created several Raft nodes, in ${paths.join(' and ')}, but only one can be observed`,
@@ -152,12 +152,9 @@ export function requireProbeable(
     );
   }
 
-  if (stateMachine !== 'plain' && digestOf(system) !== false) {
-    // To compare replicas, the probe takes extra snapshots. That is safe only for a plain
-    // `StateMachine`. In a `StreamedStateMachine`, taking a snapshot may have side effects, such as
-    // holding a database transaction open, so an extra one could break a correct program.
+  if (!hasStateMachine && digestOf(system) !== false) {
     throw refusal(
-      `has ${stateMachine === 'none' ? 'no' : 'a streamed'} state machine, so its replicas cannot be compared by snapshots`,
+      'has no state machine, so its replicas cannot be compared by snapshots',
       'Set `raftLibrary: { digest: false }`. To compare them in another way, report `applied` in a `status` of your own.',
     );
   }

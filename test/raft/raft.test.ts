@@ -71,6 +71,7 @@ describe('messages', () => {
         expect(raft.status()).toMatchObject({
           commitIndex: expect.toSatisfy((index) => index > 2 * half),
           snapshotIndex: 0,
+          snapshotPosition: 0,
         });
       });
     },

@@ -132,7 +132,10 @@ export class GuardedStateMachine<Result> {
   /** An update may be half done, so the reads that wait for the lock must not get it. */
   #fail(action: () => string, thrown: unknown): never {
     const error = stateMachineError(action(), thrown);
-    this.#lock.close(stoppedError(error, true));
+    // A snapshot updates nothing, and the node goes on if the one for `copyState` fails.
+    if (!this.#lock.holders.includes('snapshot')) {
+      this.#lock.close(stoppedError(error, true));
+    }
     throw error;
   }
 }

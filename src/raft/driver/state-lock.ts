@@ -40,6 +40,11 @@ export class StateLock {
     return (Object.keys(conflicts) as Access[]).filter((access) => this.#holders[access] > 0);
   }
 
+  /** Whether a waiting caller cannot start while this access is in progress. */
+  isBlockedBy(access: Access): boolean {
+    return [...this.#queue].some((waiter) => conflicts[waiter.access].includes(access));
+  }
+
   /**
    * Calls `task`, at once if possible, and holds the lock until its result has settled. While it
    * waits, `onQueued` has a function that withdraws it, after which the result never settles.
