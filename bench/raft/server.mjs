@@ -25,7 +25,8 @@ const counter = {
     view.setUint32(8, counter.hash);
     return bytes;
   },
-  restore: (bytes) => {
+  restore: async (snapshot) => {
+    const bytes = await snapshot.bytes();
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     counter.count = view.getFloat64(0);
     counter.hash = view.getUint32(8);

@@ -234,15 +234,15 @@ describe('the state machine', () => {
     );
   });
 
-  it('gives the same replies after restoring a snapshot', () => {
-    fc.assert(
-      fc.property(steps, fc.nat(60), (all, cut) => {
+  it('gives the same replies after restoring a snapshot', async () => {
+    await fc.assert(
+      fc.asyncProperty(steps, fc.nat(60), async (all, cut) => {
         const original = new StoreMachine();
         const restored = new StoreMachine();
         let wallMs = 0;
         for (const [index, { line, passedMs }] of all.entries()) {
           if (index === cut) {
-            restored.restore(original.snapshot());
+            await restored.restore({ bytes: async () => original.snapshot() });
           }
           wallMs += passedMs;
           const replies = apply(original, index + 1, line, wallMs);
@@ -251,7 +251,7 @@ describe('the state machine', () => {
           }
         }
         if (cut >= all.length) {
-          restored.restore(original.snapshot());
+          await restored.restore({ bytes: async () => original.snapshot() });
         }
         expect([...restored.store.entries()]).toEqual([...original.store.entries()]);
         expect(restored.store.timeMs).toBe(original.store.timeMs);

@@ -21,7 +21,13 @@ describe('a program with raftLibrary', () => {
     expect(file('nodes/n1/trace.jsonl')).toContain('"boot":2,"event":"snapshot"');
   });
 
-  it('takes none if it has disabled them', { tags: 'slow' }, async () => {
+  it('has its replicas compared if its state machine is asynchronous', async () => {
+    const args = '--nemesis kill:every=2:for=1 --time-limit 5';
+    const { json } = await expectVerdict(run('asynchronous', undefined, args), true);
+    expect(json.checkers['replicas']?.valid).toBe(true);
+  });
+
+  it('takes no snapshots if it has disabled them', { tags: 'slow' }, async () => {
     const { file } = await expectVerdict(run('no-compaction'), true);
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');
   });
@@ -76,7 +82,6 @@ describe('raftLibrary refuses', () => {
     ['addresses-as-names', 'calls itself n1:7000'],
     ['only-itself', 'lists only n1'],
     ['no-state-machine', 'digest: false'],
-    ['streamed', 'digest: false'],
     ['worker', '--backend docker'],
   ])('a program of the style %s', (style, message) => expectUsageError(run(style), message));
 

@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type DeliveredMessage, Raft, type StateMachine } from 'raft-chaos/raft';
+import { type DeliveredMessage, Raft, type SnapshotReader, type StateMachine } from 'raft-chaos/raft';
 import { freeAddresses } from '../addresses.ts';
 
 type Change = { readonly set: string; readonly to: number } | { readonly add: number; readonly to: string };
@@ -41,8 +41,8 @@ class Values implements StateMachine<number> {
     return new TextEncoder().encode(JSON.stringify([...this.#values]));
   }
 
-  restore(snapshot: Uint8Array): void {
-    this.#values = new Map(JSON.parse(new TextDecoder().decode(snapshot)) as [string, number][]);
+  async restore(snapshot: SnapshotReader): Promise<void> {
+    this.#values = new Map(JSON.parse(await snapshot.text()) as [string, number][]);
     this.snapshotsRestored++;
   }
 }

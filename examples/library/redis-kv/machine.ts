@@ -1,4 +1,4 @@
-import type { DeliveredMessage, StateMachine } from 'raft-chaos/raft';
+import type { DeliveredMessage, SnapshotReader, StateMachine } from 'raft-chaos/raft';
 import { parseCommand } from './commands.ts';
 import { decodeMessage } from './message.ts';
 import { readSnapshot, writeSnapshot } from './snapshot.ts';
@@ -18,8 +18,8 @@ export class StoreMachine implements StateMachine<string> {
     return writeSnapshot(this.store);
   }
 
-  restore(snapshot: Uint8Array): void {
-    readSnapshot(snapshot, this.store);
+  async restore(snapshot: Pick<SnapshotReader, 'bytes'>): Promise<void> {
+    readSnapshot(await snapshot.bytes(), this.store);
   }
 
   #execute(argv: readonly string[]): string {

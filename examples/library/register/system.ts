@@ -20,8 +20,8 @@ export default defineSystem({
     const stateMachine: StateMachine = {
       apply: ({ payload }) => Object.assign(values, decode(payload)),
       snapshot: () => encode(values),
-      restore: (snapshot) => {
-        values = decode(snapshot);
+      restore: async (snapshot) => {
+        values = decode(await snapshot.bytes());
       },
     };
     const peers = Object.fromEntries(cluster.nodes.map(({ name, host }) => [name, `${host}:7000`]));

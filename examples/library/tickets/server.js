@@ -16,8 +16,8 @@ const raft = new Raft({
   stateMachine: {
     apply: () => ++count,
     snapshot: () => new TextEncoder().encode(String(count)),
-    restore: (bytes) => {
-      count = Number(new TextDecoder().decode(bytes));
+    restore: async (snapshot) => {
+      count = Number(await snapshot.text());
     },
   },
   onFailure: (error) => {

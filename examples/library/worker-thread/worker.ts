@@ -10,8 +10,8 @@ const stateMachine: StateMachine<number> = {
     return count;
   },
   snapshot: () => encode(count),
-  restore: (snapshot) => {
-    count = decode(snapshot);
+  restore: async (snapshot) => {
+    count = decode(await snapshot.bytes());
   },
 };
 const raft = new Raft<number>({ ...workerData, stateMachine });

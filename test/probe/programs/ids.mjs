@@ -1,5 +1,6 @@
 // This program hands out unique IDs with the Raft library. STYLE selects how it uses the library.
 import { createServer } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isMainThread, Worker } from 'node:worker_threads';
 import { Raft } from 'raft-chaos/raft';
 
@@ -9,8 +10,33 @@ let count = 0;
 const stateMachine = {
   apply: () => ++count,
   snapshot: () => Buffer.from(STYLE === 'signed-snapshots' ? `${count} by ${NODE_NAME}` : `${count}`),
-  restore: (bytes) => {
-    count = Number.parseInt(Buffer.from(bytes).toString(), 10);
+  restore: async (snapshot) => {
+    count = Number.parseInt(await snapshot.text(), 10);
+  },
+};
+/** Its count does not match its position during a call, and it allows one snapshot at a time. */
+const asynchronous = {
+  isStreaming: false,
+  apply: () => sleep(5, ++count),
+  async *snapshot() {
+    if (this.isStreaming) {
+      process.exit(1);
+    }
+    this.isStreaming = true;
+    try {
+      await sleep(5);
+      for (const digit of `${count}`) {
+        yield Buffer.from(digit);
+        await sleep(30);
+      }
+    } finally {
+      this.isStreaming = false;
+    }
+  },
+  async restore(snapshot) {
+    count = 0;
+    await sleep(200);
+    count = Number(await snapshot.text());
   },
 };
 const peers = Object.fromEntries(NODES.split(',').map((name) => [name, `${name}:7000`]));
@@ -19,7 +45,7 @@ const changes = {
   'only-itself': { peers: { [NODE_NAME]: peers[NODE_NAME] } },
   'no-compaction': { compaction: null },
   'no-state-machine': { stateMachine: undefined },
-  streamed: { stateMachine: { apply: () => {}, async *snapshot() {}, restoreFrom: async () => {} } },
+  asynchronous: { stateMachine: asynchronous },
 };
 const config = { peers, self: NODE_NAME, listen: '0.0.0.0:7000', path: '/data/raft', stateMachine, ...changes[STYLE] };
 

@@ -20,8 +20,8 @@ const stateMachine = {
     // JSON.stringify turns a Map into {}.
     return encode(MISTAKE === 'empty-snapshot' ? rows : Object.fromEntries(rows));
   },
-  restore(bytes) {
-    rows = new Map(Object.entries(decode(bytes)));
+  async restore(snapshot) {
+    rows = new Map(Object.entries(decode(await snapshot.bytes())));
   },
 };
 

@@ -18,8 +18,8 @@ async function simulate({ node, incarnation, cluster, clock, disk, network, rand
       lists[key] = [...(lists[key] ?? []), value];
     },
     snapshot: () => encode(lists),
-    restore: (snapshot) => {
-      lists = decode(snapshot);
+    restore: async (snapshot) => {
+      lists = decode(await snapshot.bytes());
     },
   };
   const peers = Object.fromEntries(cluster.nodes.map(({ name, host }) => [name, `${host}:7000`]));

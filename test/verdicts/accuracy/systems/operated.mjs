@@ -19,8 +19,8 @@ export async function simulate(machine, { snapshotEvery = 20, padding = '', step
       lists[key] = [...(lists[key] ?? []), value];
     },
     snapshot: () => new TextEncoder().encode(JSON.stringify(lists) + padding),
-    restore: (snapshot) => {
-      lists = decode(snapshot);
+    restore: async (snapshot) => {
+      lists = decode(await snapshot.bytes());
     },
   };
   const peers = addressesOf(cluster.nodes);
