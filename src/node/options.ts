@@ -105,7 +105,8 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     parseOption(`--option ${name}`, type, rawValue(name));
 
   const hasLeases = rawValue('lease-clock-drift') !== 'none';
-  const snapshotEvery = rawValue('snapshot-every') === 'never' ? null : parse('snapshot-every', snapshotEveryType);
+  const hasSnapshots = rawValue('snapshot-every') !== 'never' && rawValue('application') !== 'deliveries';
+  const snapshotEvery = hasSnapshots ? parse('snapshot-every', snapshotEveryType) : null;
   return {
     bug: rawValue('bug') === 'none' ? null : rawValue('bug'),
     timing: {
@@ -151,7 +152,7 @@ const minElectionSpreadMs = 5;
  * cluster. Such a run would raise false alarms.
  */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
-  const { timing, application, bug, applyDelayMs, streamDelayMs } = raftSettings(options);
+  const { timing, application, bug } = raftSettings(options);
 
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw badOption(
@@ -159,12 +160,19 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
       'Omit --option application.',
     );
   }
-  if (application === 'deliveries' && applyDelayMs + streamDelayMs > 0) {
-    const name = applyDelayMs > 0 ? 'apply-delay' : 'stream-delay';
+  const name = stateMachineOption(options);
+  if (application === 'deliveries' && name !== undefined) {
     throw badOption(`${name} requires a state machine, which application=deliveries lacks`, 'Omit one of them.');
   }
   validateTiming(timing);
   validateRunConditions(timing, run);
+}
+
+/** Returns an option that is set, and that has no effect without a state machine. */
+export function stateMachineOption(options: SystemOptions): string | undefined {
+  return (['apply-delay', 'stream-delay', 'snapshot-every'] as const).find(
+    (name) => ![undefined, 'never', raftOptions[name].default].includes(options[name]),
+  );
 }
 
 /** Checks that heartbeats, leases and election timeouts fit each other. */

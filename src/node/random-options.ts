@@ -9,7 +9,7 @@
 
 import type { Random } from '../base/random.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
-import { raftOptions, raftSettings } from './options.ts';
+import { raftOptions, raftSettings, stateMachineOption } from './options.ts';
 import { type ApplicationKind, formatLimits, type Limits } from './program/settings.ts';
 
 type Nemeses = SwarmRunInfo['nemeses'];
@@ -33,7 +33,8 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
   // buggy code.
   const application = bug === null ? randomApplication(random.fork('application'), run) : 'memory';
   const paddingBytes = randomPaddingBytes(random.fork('padding'), operations, run);
-  const snapshotEvery = randomSnapshotEvery(random.fork('snapshots'), operations, run);
+  const snapshotEvery =
+    application === 'deliveries' ? null : randomSnapshotEvery(random.fork('snapshots'), operations, run);
   const limits = formatLimits(randomLimits(random.fork('limits'), run, application, paddingBytes));
 
   // `snapshot-every` is always set. Every other option is set only if it differs from its default.
@@ -83,25 +84,25 @@ function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions 
  */
 function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   const { nemeses, options } = run;
-  const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
+  const { application: given } = raftSettings(options);
   // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
   // which application will really run.
   if (given !== raftOptions.application.default) {
     return given;
   }
-  // These delays slow down the state machine, which `deliveries` does not have.
-  if (applyDelayMs + streamDelayMs > 0) {
-    return random.pick(weightedApplications.filter((application) => application !== 'deliveries'));
-  }
+  const needsStateMachine = stateMachineOption(options) !== undefined || hasSnapshotTrigger(nemeses);
+  const candidates = weightedApplications.filter((application) => application !== 'deliveries' || !needsStateMachine);
   const stressesDisk = waitsForSnapshots(run) || nemeses.some(({ name }) => name === 'disk');
-  return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(weightedApplications);
+  return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(candidates);
 }
 
 /** Whether any fault may be triggered by a node taking or receiving a snapshot. */
 function waitsForSnapshots(run: SwarmRunInfo): boolean {
-  return (
-    hasDenseFaults(run) || run.nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up')
-  );
+  return hasDenseFaults(run) || hasSnapshotTrigger(run.nemeses);
+}
+
+function hasSnapshotTrigger(nemeses: Nemeses): boolean {
+  return nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up');
 }
 
 /** The faults of episodes are as short as dense ones, and also strike at steps of the protocol. */
@@ -118,7 +119,6 @@ const weightedApplications: readonly ApplicationKind[] = [
   'backups',
   'disk',
   'disk',
-  'deliveries',
   'deliveries',
 ];
 

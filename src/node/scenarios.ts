@@ -121,7 +121,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     // A snapshot transfer takes so long that the leader takes further snapshots meanwhile.
     {
       name: 'slow-catch-up',
-      weight: 4,
+      weight: hasStateMachine ? 4 : 0,
       faults: [
         [
           'partition:shape=isolate-one',

@@ -179,10 +179,7 @@ export function checkDefiniteFailure(node: string, hasUncertainAttempt: boolean)
   return { rule: 'premature-ack', nodes: [node], sentence };
 }
 
-/**
- * Checks that a node discards messages only after its application has saved them, either in a
- * complete snapshot or in its own database.
- */
+/** Checks that a node discards messages only once it has a complete snapshot of them. */
 export function checkCompaction(node: string, position: number, persisted: number): Verdict {
   if (position <= persisted) {
     return null;

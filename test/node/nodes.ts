@@ -38,11 +38,11 @@ export class Nodes {
 
   /** Resolves to a function that stops the node gracefully. */
   async start(node: string): Promise<() => Promise<void>> {
-    const { requestServer: server, requestClient: client, ...ports } = this.world.host(node).start();
+    const { requestServer: server, ...ports } = this.world.host(node).start();
     const exit = (error: Error) => {
       throw error;
     };
-    const overrides = { server, client, log: () => {}, trace: null, observer: null, exit };
+    const overrides = { server, log: () => {}, trace: null, observer: null, exit };
     return startNode({ ...this.#settings, node }, { ...ports, ...overrides });
   }
 

@@ -10,7 +10,12 @@ import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { AppliedState } from '../../raft/protocol/state.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
-import type { ApplicationObserver } from '../program/node-observer.ts';
+import type { Access, ApplicationObserver } from '../program/node-observer.ts';
+
+/** The table of docs/raft/library.md, stated independently of the library's lock. */
+function mayOverlap(access: Access, other: Access): boolean {
+  return access === 'read' ? other !== 'apply' && other !== 'restore' : access === 'apply' && other === 'stream';
+}
 
 export class ApplicationMonitor {
   readonly #onViolation: (violation: RuleViolation) => void;
@@ -41,17 +46,10 @@ export class ApplicationMonitor {
   }
 
   /** Creates the observer for a node that is starting. */
-  observer(node: NodeId): ApplicationObserver {
+  observer(node: NodeId, onRestoring: (isRestoring: boolean) => void): ApplicationObserver {
     const report = (rule: ProtocolRule, problem: string): void =>
       this.#onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
-    let isRestoring = false;
-    // The number of snapshots that the library is currently reading from the state machine.
-    let openStreams = 0;
-    const checkOverlap = (): void => {
-      if (isRestoring && openStreams > 0) {
-        report('application', 'restores a snapshot while it is reading one from its state machine');
-      }
-    };
+    const accesses: Access[] = [];
     /**
      * The positions of each session's messages, in call order. A position is 0 until it is known.
      */
@@ -68,18 +66,17 @@ export class ApplicationMonitor {
         }
       },
 
-      onRestoring: (hasBegun) => {
-        isRestoring = hasBegun;
-        checkOverlap();
-      },
-      onStreaming: (hasBegun) => {
-        openStreams += hasBegun ? 1 : -1;
-        checkOverlap();
-      },
-      onQuery: () => {
-        if (isRestoring) {
-          report('fresh-read', 'serves a read while its state machine is restoring a snapshot');
+      onAccess: (access) => {
+        const other = accesses.find((active) => !mayOverlap(access, active) && !mayOverlap(active, access));
+        if (other !== undefined) {
+          report('application', `lets its state machine's ${access} overlap with its ${other}`);
         }
+        accesses.push(access);
+        onRestoring(accesses.includes('restore'));
+        return () => {
+          accesses.splice(accesses.indexOf(access), 1);
+          onRestoring(accesses.includes('restore'));
+        };
       },
 
       // A session's messages must be delivered in the order in which they were sent. The returned

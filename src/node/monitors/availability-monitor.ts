@@ -231,12 +231,9 @@ export class AvailabilityMonitor {
             this.#excuse(node, applyDelayMs);
           }
         },
-        onRestoring: (hasBegun) => {
-          protocol.application.onRestoring(hasBegun);
-          if (streamDelayMs > 0) {
-            this.#preparing[hasBegun ? 'add' : 'delete'](node);
-            this.#excuse(node, 0);
-          }
+        onAccess: (access) => {
+          const onEnd = protocol.application.onAccess(access);
+          return access === 'restore' && streamDelayMs > 0 ? this.#excuseUntil(node, onEnd) : onEnd;
         },
       },
       onRequest: (message) => {
@@ -257,6 +254,17 @@ export class AvailabilityMonitor {
         this.#checkRetention(event, from, to, id);
       },
       onCall: (route) => this.#onCall(node, route),
+    };
+  }
+
+  /** Treats a node as unhealthy until the returned function is called, which calls `onEnd`. */
+  #excuseUntil(node: NodeId, onEnd: () => void): () => void {
+    this.#preparing.add(node);
+    this.#excuse(node, 0);
+    return () => {
+      onEnd();
+      this.#preparing.delete(node);
+      this.#excuse(node, 0);
     };
   }
 

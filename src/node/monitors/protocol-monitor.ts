@@ -156,7 +156,7 @@ export class ProtocolMonitor {
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
     this.#membership.onRestoring(node, false);
-    const application = this.#applications.observer(node);
+    const application = this.#applications.observer(node, (hasBegun) => this.#membership.onRestoring(node, hasBegun));
     const offered = new Map<number, number>();
 
     return {
@@ -194,13 +194,7 @@ export class ProtocolMonitor {
       onDurable: (write) => this.#durableWrites.set(node, write),
       onMembershipCall: (call) => this.#membership.onCall(node, call),
       onWrite: (parts) => lateRequests.onWrite(parts),
-      application: {
-        ...application,
-        onRestoring: (hasBegun) => {
-          application.onRestoring(hasBegun);
-          this.#membership.onRestoring(node, hasBegun);
-        },
-      },
+      application,
       leadership,
       onRequest: (message) => {
         const onResult = this.#callers.onRequest(node, message);

@@ -1,11 +1,9 @@
 import type { Clock } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
-import type { Network, RequestClient } from '../../base/ports/network.ts';
+import type { Network } from '../../base/ports/network.ts';
 import type { Random } from '../../base/random.ts';
-import type { StateMachine } from '../../raft/config.ts';
-import type { ChangeResult } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
-import type { NodeState } from './node-state.ts';
+import type { NodeState, ReplicatedState } from './node-state.ts';
 import type { NodeSettings } from './settings.ts';
 
 /**
@@ -19,16 +17,12 @@ export interface ApplicationContext {
     readonly disk: Disk;
     readonly network: Network;
     readonly random?: Random;
-    readonly client: RequestClient;
     readonly log: (line: string) => void;
     readonly observer: NodeObserver | null;
   };
   readonly state: NodeState;
-  /**
-   * The node's replicated state, wrapped as a state machine for the Raft library. If a snapshot bug
-   * is planted, this is the faulty version.
-   */
-  readonly machine: StateMachine<ChangeResult>;
+  /** Changes `state`. If a snapshot bug is planted, this is the faulty version. */
+  readonly machine: ReplicatedState;
   /** Exits the process after the node has failed. */
   readonly onFatalError: (error: Error) => void;
 }

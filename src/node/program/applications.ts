@@ -1,33 +1,32 @@
 // The ways in which the built-in node can use the Raft library, so that runs test all of its API.
 // These *applications* all keep their data in a `NodeState`, and look the same to clients:
 //
-//   memory       a plain `StateMachine`
-//   disk         a `StreamedStateMachine` with its own file; it broadcasts in a client session
-//   deliveries   no state machine: it reads `Raft.deliveries`, and trims the log itself
+//   memory       a synchronous state machine
+//   disk         a state machine with its own file; it broadcasts in a client session
+//   deliveries   no state machine: it reads `Raft.deliveries`, and the log is never compacted
 //   leader       like `memory`, but a job that runs only on the leader broadcasts (leader-job.ts)
 //   backups      like `memory`, and it takes and restores backups (restore-drill.ts)
 //
 // `disk` and `deliveries` also save that data in a `StoredState`, the node's own database. A *page*
 // is one chunk of a streamed snapshot.
 
-import { ByteReader, ByteWriter, concatBytes } from '../../base/bytes.ts';
-import { type Clock, nowMs, sleep, toPromise } from '../../base/ports/clock.ts';
-import { type ApiResponse, formatAddress, parseAddress, type RequestClient } from '../../base/ports/network.ts';
+import { ByteReader, ByteWriter } from '../../base/bytes.ts';
+import { nowMs } from '../../base/ports/clock.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
-import type { AnyStateMachine, StateMachine, StreamedStateMachine } from '../../raft/config.ts';
+import type { Awaitable } from '../../raft/awaitable.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
 import { unknownResultError } from '../../raft/local-application.ts';
 import type { SessionStamp } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { Waiters } from '../../raft/requests/waiters.ts';
+import type { StateMachine } from '../../raft/state-machine.ts';
 import type { ApplicationContext } from './application-context.ts';
 import type { ChangeResult } from './commands.ts';
 import { leaderJobAccess } from './leader-job.ts';
-import { encodeSnapshot, type Snapshot } from './node-state.ts';
 import { runRestoreDrills } from './restore-drill.ts';
 import type { ApplicationKind } from './settings.ts';
-import { clientPort, type NodeTimeouts, nodeTimeouts } from './settings.ts';
+import { type NodeTimeouts, nodeTimeouts } from './settings.ts';
 import { directAccess, type StateAccess, sessionAccess } from './state-access.ts';
 import { StoredState } from './stored-state.ts';
 import { streamPauses } from './stream-delays.ts';
@@ -37,7 +36,7 @@ import { streamPauses } from './stream-delays.ts';
  * library's API in a different way.
  */
 export interface NodeApplication {
-  readonly stateMachine: AnyStateMachine<ChangeResult> | null;
+  readonly stateMachine: StateMachine<ChangeResult> | null;
   /** Called when the node has started. Returns the object through which clients read and write. */
   started(raft: Raft<ChangeResult>): StateAccess;
   /** Called when the node has stopped. */
@@ -55,32 +54,30 @@ export const applicationFactories: Record<ApplicationKind, ApplicationFactory> =
 };
 
 async function memoryApplication({ machine, ports, settings }: ApplicationContext): Promise<NodeApplication> {
-  const plain: StateMachine<ChangeResult> = {
+  const pause = streamPauses(settings, ports.clock);
+  const stateMachine: StateMachine<ChangeResult> = {
     apply: (message) => {
       const result = machine.apply(message);
       // Overwrite the payload, to test that the library has passed a copy and not the log's bytes.
       message.payload.fill(0);
       return result;
     },
-    snapshot: () => machine.snapshot(),
-    restore: (snapshot, position) => machine.restore(snapshot, position),
+    snapshot: () => {
+      const bytes = machine.snapshot();
+      return settings.streamDelayMs > 0
+        ? pagesOf([bytes.subarray(0, 1), bytes.subarray(1)], maxPageBytes, pause)
+        : bytes;
+    },
+    restore: async (snapshot) => {
+      const bytes = await snapshot.bytes();
+      await pause();
+      machine.restore(bytes);
+    },
   };
   return {
-    stateMachine: settings.streamDelayMs > 0 ? withSlowStreams(plain, streamPauses(settings, ports.clock)) : plain,
+    stateMachine,
     started: (raft) => directAccess(raft, ports.observer?.application),
     stopped: async () => {},
-  };
-}
-
-/** Makes a state machine stream its snapshots, and await `pause` as it writes or restores one. */
-function withSlowStreams(
-  machine: StateMachine<ChangeResult>,
-  pause: () => Promise<void>,
-): StreamedStateMachine<ChangeResult> {
-  return {
-    apply: (message) => machine.apply(message),
-    snapshot: () => pagesOf([machine.snapshot()], maxPageBytes, pause),
-    restoreFrom: async (chunks, position) => machine.restore(await readPages(chunks, pause), position),
   };
 }
 
@@ -121,26 +118,10 @@ async function diskApplication(context: ApplicationContext): Promise<NodeApplica
 }
 
 async function deliveriesApplication(context: ApplicationContext): Promise<NodeApplication> {
-  let node: Raft<ChangeResult> | null = null;
-  const stored = await StoredState.open({
-    ...storageOptions(context),
-    onDurable: (position) => {
-      context.ports.observer?.onPersisted(position);
-      node?.trim(position);
-    },
-    onError: context.onFatalError,
-  });
-
+  const stored = await StoredState.open({ ...storageOptions(context), onError: context.onFatalError });
   return {
     stateMachine: null,
     started: (raft) => {
-      node = raft;
-      // Report the stored position and trim the log up to it now. The previous process may have
-      // written these messages to its database and exited before it could do either.
-      if (stored.position > 0) {
-        context.ports.observer?.onPersisted(stored.position);
-        raft.trim(stored.position);
-      }
       const consumer = new DeliveryConsumer(raft, context, stored);
       consumer.consume().catch(context.onFatalError);
       return consumer;
@@ -169,7 +150,7 @@ function createStreamedMachine(
   { settings, machine, state, ports }: ApplicationContext,
   stored: StoredState,
   readLogId: () => number | null,
-): StreamedStateMachine<ChangeResult> {
+): StateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
   const pause = streamPauses(settings, ports.clock);
   const storedPosition = { position: stored.position, logId: stored.logId };
@@ -195,14 +176,15 @@ function createStreamedMachine(
       return pagesOf(parts, pageBytes, () => pause().then(() => stored.read()));
     },
 
-    restoreFrom: async (chunks, position) => {
+    restore: async (snapshot) => {
       // Clear the state first, like an application that has no memory for two copies. A read that
       // is wrongly served during the restore then returns a wrong value.
       state.clearValues();
-      const reader = new ByteReader(await readPages(chunks, pause));
+      const reader = new ByteReader(await snapshot.bytes());
+      await pause();
       const key = reader.u8();
       reader.bytes(); // Skips the filler.
-      machine.restore(scramble(reader.rest(), key), position);
+      machine.restore(scramble(reader.rest(), key));
       await stored.replace();
     },
     storedPosition: () => storedPosition,
@@ -210,18 +192,9 @@ function createStreamedMachine(
   };
 }
 
-async function readPages(chunks: AsyncIterable<Uint8Array>, pause: () => Promise<void>): Promise<Uint8Array> {
-  const received: Uint8Array[] = [];
-  for await (const chunk of chunks) {
-    received.push(chunk);
-  }
-  await pause();
-  return concatBytes(received);
-}
-
 /**
  * Streams `parts` in chunks of `pageBytes`. It awaits `load` before the last part, so that the
- * stream can stall or fail halfway.
+ * stream can stall or fail halfway. Before the first chunk, a stall would hold up `apply`.
  */
 async function* pagesOf(
   parts: readonly Uint8Array[],
@@ -289,15 +262,7 @@ class DeliveryConsumer implements StateAccess {
   /** Applies delivered messages to the node's database until the node stops. */
   async consume(): Promise<void> {
     try {
-      for (;;) {
-        // If the next message has been compacted, continue from a copy of another node's state.
-        await this.#applyAll().catch((error: RaftError) => {
-          if (error.code !== 'compacted') {
-            throw error;
-          }
-        });
-        await this.#copyFromPeer();
-      }
+      await this.#applyAll();
     } catch (error) {
       if (!(error instanceof RaftError) || error.code !== 'stopped') {
         throw error;
@@ -321,7 +286,7 @@ class DeliveryConsumer implements StateAccess {
     return this.#raft.broadcast(payload, { stamp });
   }
 
-  async read<Value>(query: () => Value): Promise<Value> {
+  async read<Value>(query: () => Awaitable<Value>): Promise<Value> {
     const deadlineMs = this.#deadlineMs();
     await this.#waitUntilApplied(await this.#raft.read(), deadlineMs);
     return query();
@@ -350,57 +315,6 @@ class DeliveryConsumer implements StateAccess {
     const trueOnceApplied = () => (this.#context.state.position >= position ? true : null);
     return this.#waiters.until(trueOnceApplied, limit);
   }
-
-  /**
-   * Copies another member's state. This is needed when this node's log no longer contains the next
-   * messages to apply.
-   */
-  async #copyFromPeer(): Promise<void> {
-    const { state, ports, settings } = this.#context;
-    const { clock, client } = ports;
-    for (;;) {
-      // Try the client addresses that the members have announced, then those in the settings. Do
-      // not use the member addresses in the Raft log: if this cluster was started from a copy of
-      // another cluster's data, they point to that other cluster.
-      const addresses = [
-        ...Object.values(this.#raft.status().clientAddresses),
-        ...settings.members.map(({ host }) => formatAddress({ host, port: clientPort })),
-      ];
-
-      for (const address of new Set(addresses)) {
-        const response = await fetchState(clock, client, address, this.#timeouts.copyMs);
-        const copy = response?.body as StateCopy | null | undefined;
-        // The body of an error response has no `state`.
-        if (copy?.state === undefined || copy.position <= state.position) {
-          continue;
-        }
-        state.restore(encodeSnapshot(copy.state));
-        await this.#stored.replace();
-        this.#waiters.check();
-        return;
-      }
-      await sleep(clock, this.#timeouts.copyRetryMs);
-    }
-  }
 }
 
-/** The body of a successful `GET /state`. */
-interface StateCopy {
-  readonly position: number;
-  readonly state: Snapshot;
-}
-
-const missingResultReason = "this node did not apply the message in time, or replaced its state with a peer's copy";
-
-/** Fetches the state of the node at `address`. Resolves to null if the node does not respond. */
-function fetchState(
-  clock: Clock,
-  client: RequestClient,
-  address: string,
-  timeoutMs: number,
-): Promise<ApiResponse | null> {
-  const request = { method: 'GET', path: '/state' } as const;
-  return toPromise<ApiResponse>(clock, (done) => client.call(parseAddress(address), request, timeoutMs, done)).catch(
-    () => null,
-  );
-}
+const missingResultReason = 'this node did not apply the message in time';

@@ -6,14 +6,13 @@
 import { unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
-import type { StateMachine } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Step } from '../../raft/protocol/events.ts';
 import type { ProcedureExecutor } from './api-context.ts';
 import { executeProcedure } from './client-api.ts';
-import { type ChangeResult, encodeCommand, type MicroOperation } from './commands.ts';
+import { encodeCommand, type MicroOperation } from './commands.ts';
 import { ListStore } from './list-store.ts';
-import { decodeSnapshot, encodeSnapshot, type Snapshot } from './node-state.ts';
+import { decodeSnapshot, encodeSnapshot, type ReplicatedState, type Snapshot } from './node-state.ts';
 import { type BugDescription, type ProtocolBug, protocolBugs, unanimousQuorum } from './protocol-bugs.ts';
 import type { NodeSettings } from './settings.ts';
 import type { TransactionPlanner } from './transaction-plan.ts';
@@ -169,7 +168,7 @@ const staleAddresses: AddressBug = {
 /** A bug in how a node snapshots its state. */
 interface SnapshotBug extends BugDescription {
   readonly target: 'snapshots';
-  plant(state: StateMachine<ChangeResult>): StateMachine<ChangeResult>;
+  plant(state: ReplicatedState): ReplicatedState;
 }
 
 /**
@@ -187,7 +186,7 @@ const staleSnapshot: SnapshotBug = {
     let copied: Snapshot['values'] = [];
     return {
       apply: (message) => state.apply(message),
-      restore: (snapshot, position) => state.restore(snapshot, position),
+      restore: (snapshot) => state.restore(snapshot),
       snapshot: () => {
         const current = decodeSnapshot(state.snapshot());
         const stale = { ...current, values: copied };

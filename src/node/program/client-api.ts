@@ -10,7 +10,6 @@ import { RaftError } from '../../raft/errors.ts';
 import { type ApiContext, type ProcedureExecutor, queryOf, type Route, readState } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';
-import { decodeSnapshot } from './node-state.ts';
 import { procedures } from './procedures.ts';
 
 /**
@@ -130,13 +129,6 @@ const deliveries: Route = async ({ raft, state }, { path }) => {
 const readEnd: Route = async (context) => {
   return await readState(context, () => okResponse({ position: context.state.position }));
 };
-
-/**
- * `GET /state` returns this node's full application state. Another node fetches it to catch up when
- * the messages that it needs next have been compacted out of its log.
- */
-const getState: Route = async ({ state }) =>
-  okResponse({ position: state.position, state: decodeSnapshot(state.snapshot()) });
 
 /** `GET /read?key=KEY` is a linearizable read. */
 const read: Route = async (context, { path }) => {
@@ -263,7 +255,6 @@ export const routes: Readonly<Record<string, Route>> = {
   'POST /sessions': openSession,
   'GET /deliveries': deliveries,
   'GET /end': readEnd,
-  'GET /state': getState,
   'POST /write': write,
   'POST /cas': cas,
   'GET /read': read,

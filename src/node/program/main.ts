@@ -4,7 +4,6 @@ import { batchedAppender } from '../../base/real/batched-file.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { realDisk } from '../../base/real/disk.ts';
 import { tcpNetwork } from '../../base/real/network.ts';
-import { httpRequestClient } from '../../base/real/request-client.ts';
 import { httpRequestServer } from '../../base/real/request-server.ts';
 import { startNode } from './node.ts';
 import type { NodeSettings } from './settings.ts';
@@ -26,7 +25,6 @@ async function main(): Promise<void> {
     network: tcpNetwork(),
     eventLoop: { block: (durationMs) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, durationMs) },
     server: httpRequestServer(),
-    client: httpRequestClient(clock),
     log,
     trace: { nowNs: () => clock.nowNs(), append: batchedAppender(`${settings.dataDirectory}/trace.jsonl`) },
     observer: null,

@@ -3,8 +3,10 @@
 
 import type { Network } from '../../base/ports/network.ts';
 import type { MembershipListener } from '../../probe/context.ts';
-import type { AnyStateMachine, LeaderChange } from '../../raft/config.ts';
+import { type Awaitable, andThen, isPromiseLike } from '../../raft/awaitable.ts';
+import type { LeaderChange } from '../../raft/config.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
+import type { SnapshotData } from '../../raft/driver/application-queue.ts';
 import type { DriverTrace } from '../../raft/driver/driver-ports.ts';
 import type { Leadership } from '../../raft/driver/leadership.ts';
 import type { RaftError } from '../../raft/errors.ts';
@@ -12,6 +14,7 @@ import type { AppliedMessage } from '../../raft/local-application.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { StateMachine } from '../../raft/state-machine.ts';
 import type { NodeSettings } from './settings.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
@@ -56,10 +59,7 @@ export interface ProtocolObserver extends DriverTrace {
   beforeApply(): void;
   /** The state machine failed to apply a message, so the node must stop. */
   onApplyError(): void;
-  /**
-   * The application has saved all messages up to this position, either in a complete snapshot or in
-   * its own database.
-   */
+  /** The library has got a complete snapshot of the messages up to this position. */
   onPersisted(position: number): void;
 }
 
@@ -79,23 +79,19 @@ export function observeNetwork(network: Network, observer: NodeObserver): Networ
   };
 }
 
+/** A call that uses the state. A `snapshot` becomes a `stream` with its first chunk. */
+export type Access = 'apply' | 'read' | 'snapshot' | 'stream' | 'restore';
+
 /** Observes what the application gets from the Raft library. */
 export interface ApplicationObserver {
   onApplied(message: DeliveredMessage, result: unknown): void;
-  /**
-   * Called with true when the state machine begins to restore a snapshot from a stream of chunks,
-   * and with false when it has finished.
-   */
-  onRestoring(hasBegun: boolean): void;
-  /** Called with true when the library begins to read a snapshot, and with false when it stops. */
-  onStreaming(hasBegun: boolean): void;
+  /** Called when the library calls the application. Returns a callback for when that has ended. */
+  onAccess(access: Access): () => void;
   /**
    * Called when a client session sends a new message. Returns a callback that receives the
    * message's position if the first attempt succeeds.
    */
   onSessionMessage(session: number): (position: number) => void;
-  /** Called when the query function of a linearizable read runs. */
-  onQuery(): void;
   /** A call of `Raft.apply`, which broadcasts a message and returns its result, has resolved. */
   onResult(applied: AppliedMessage<unknown>): void;
   /** A call of `Raft.apply` has rejected with `result-unknown`. */
@@ -124,69 +120,92 @@ export interface LeadershipObserver {
   onJobEnd(): void;
 }
 
+/** Calls `call`, and then `onEnd` once its result has settled. */
+export function whenSettled<Value>(
+  onEnd: (hasFailed: boolean) => void,
+  call: () => Awaitable<Value>,
+): Awaitable<Value> {
+  const succeed = (value: Value): Value => {
+    onEnd(false);
+    return value;
+  };
+  const fail = (error: unknown): never => {
+    onEnd(true);
+    throw error;
+  };
+  try {
+    const result = call();
+    return isPromiseLike(result) ? result.then(succeed, fail) : succeed(result);
+  } catch (error) {
+    return fail(error);
+  }
+}
+
 /** Wraps `machine` so that every call from the Raft library is reported to `observer`. */
 export function observeStateMachine<Result>(
-  machine: AnyStateMachine<Result>,
+  machine: StateMachine<Result>,
+  state: { readonly position: number },
   observer: NodeObserver,
-): AnyStateMachine<Result> {
-  let lastPosition = 0;
-
-  const apply: AnyStateMachine<Result>['apply'] = (message) => {
+): StateMachine<Result> {
+  const { application } = observer;
+  const applying = <Value>(call: () => Awaitable<Value>): Awaitable<Value> => {
     observer.beforeApply();
-    try {
-      const result = machine.apply(message);
-      observer.application.onApplied(message, result);
-      lastPosition = message.position;
-      observer.onApplied(lastPosition);
-      return result;
-    } catch (error) {
-      observer.onApplyError();
-      throw error;
-    }
+    const onEnd = application.onAccess('apply');
+    return whenSettled((hasFailed) => {
+      onEnd();
+      if (hasFailed) {
+        observer.onApplyError();
+      }
+    }, call);
+  };
+  const applied = (message: DeliveredMessage, result: Result): Result => {
+    application.onApplied(message, result);
+    observer.onApplied(message.position);
+    return result;
   };
 
-  if ('restore' in machine) {
-    return {
-      apply,
-      snapshot: () => {
-        observer.onSnapshot();
-        const bytes = machine.snapshot();
-        observer.onPersisted(lastPosition);
-        return bytes;
-      },
-      restore: (snapshot, position) => {
-        machine.restore(snapshot, position);
-        lastPosition = position;
-      },
-    };
-  }
-
-  // A streamed snapshot is complete only once the library has read all of its chunks.
-  const stored = machine.storedPosition?.() ?? 0;
-  lastPosition = typeof stored === 'number' ? stored : stored.position;
+  const { apply, applyBatch } = machine;
   return {
     ...machine,
-    apply,
-    snapshot: () => {
+    ...(apply && {
+      apply: (message, context) =>
+        applying(() => andThen(apply(message, context), (result) => applied(message, result))),
+    }),
+    ...(applyBatch && {
+      applyBatch: (messages, context) =>
+        applying(async () => (await applyBatch(messages, context)).map((result, at) => applied(messages[at]!, result))),
+    }),
+    snapshot: (context) => {
+      const { position } = state;
       observer.onSnapshot();
-      return notifyWhenConsumed(machine.snapshot(), lastPosition, observer);
+      const taking = whenSettled(application.onAccess('snapshot'), () => machine.snapshot(context));
+      return andThen(taking, (data): SnapshotData => {
+        if (!(data instanceof Uint8Array)) {
+          return observeChunks(data, position, observer);
+        }
+        observer.onPersisted(position);
+        return data;
+      });
     },
-    restoreFrom: async (chunks, position) => {
-      observer.application.onRestoring(true);
-      await machine.restoreFrom(chunks, position);
-      observer.application.onRestoring(false);
-      lastPosition = position;
-    },
-    storedPosition: () => stored,
+    restore: (...args) => whenSettled(application.onAccess('restore'), () => machine.restore(...args)),
   };
 }
 
-async function* notifyWhenConsumed(chunks: AsyncIterable<Uint8Array>, position: number, observer: NodeObserver) {
-  observer.application.onStreaming(true);
+/** A streamed snapshot is complete only once the library has read all of its chunks. */
+async function* observeChunks(
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  position: number,
+  observer: NodeObserver,
+): AsyncGenerator<Uint8Array> {
+  let onEnd = observer.application.onAccess('snapshot');
   try {
-    yield* chunks;
+    for await (const chunk of chunks) {
+      onEnd();
+      onEnd = observer.application.onAccess('stream');
+      yield chunk;
+    }
   } finally {
-    observer.application.onStreaming(false);
+    onEnd();
   }
   observer.onPersisted(position);
 }

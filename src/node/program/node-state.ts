@@ -1,11 +1,13 @@
 import { assert, present, unreachable } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import type { Scalar } from '../../base/value-checks.ts';
-import type { StateMachine } from '../../raft/config.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import { type Change, type ChangeResult, decodeCommand, type ProcedureCall, type ProcedureResult } from './commands.ts';
 import { ListStore } from './list-store.ts';
 import { procedures, type Store } from './procedures.ts';
+
+/** The operations from which an application builds its state machine. */
+export type ReplicatedState = Pick<NodeState, 'apply' | 'snapshot' | 'restore'>;
 
 const emptyEncoding = { count: 0, bytes: new Uint8Array() };
 
@@ -14,7 +16,7 @@ const emptyEncoding = { count: 0, bytes: new Uint8Array() };
  * transactions. Each message is a command: either plain text, or a change to the map or the lists.
  * A message's position is its number in the order of delivery, starting at 1.
  */
-export class NodeState implements StateMachine<ChangeResult> {
+export class NodeState {
   readonly lists = new ListStore();
   readonly #values: Store = new Map();
   /** The text of every applied command, in order, starting at position 1. */

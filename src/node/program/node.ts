@@ -8,11 +8,11 @@ import { errorCode } from '../../base/errors.ts';
 import { type Clock, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
-import { formatAddress, type Network, type RequestClient, type RequestServer } from '../../base/ports/network.ts';
+import { formatAddress, type Network, type RequestServer } from '../../base/ports/network.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import { addTracer, onCreation } from '../../probe/creation.ts';
 import type { TraceSink } from '../../probe/tracer.ts';
-import type { LeaderChange, RaftConfig, StateMachine } from '../../raft/config.ts';
+import type { LeaderChange, RaftConfig } from '../../raft/config.ts';
 import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Step } from '../../raft/protocol/events.ts';
@@ -23,7 +23,7 @@ import { type PlantedBug, plantedBug } from './bugs.ts';
 import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeNetwork, observeStateMachine } from './node-observer.ts';
-import { NodeState } from './node-state.ts';
+import { NodeState, type ReplicatedState } from './node-state.ts';
 import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
 import type { StateAccess } from './state-access.ts';
 import { withSlowBackups } from './stream-delays.ts';
@@ -42,8 +42,6 @@ export interface NodeDeps {
   /** The random number generator. By default, it is seeded from the settings. */
   readonly random?: Random;
   readonly server: RequestServer;
-  /** Sends requests to other nodes' client APIs. */
-  readonly client: RequestClient;
   /** Prints a line for the operator. */
   readonly log: (line: string) => void;
   /** Receives the node's trace. Null if tracing is disabled. */
@@ -77,7 +75,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
 
   let stateMachine = application.stateMachine ?? undefined;
   if (stateMachine !== undefined && observer !== null) {
-    stateMachine = observeStateMachine(stateMachine, observer);
+    stateMachine = observeStateMachine(stateMachine, state, observer);
   }
   const members = bug?.target === 'addresses' ? bug.plant(settings) : settings.members;
   const given = { ...settings, members };
@@ -177,10 +175,10 @@ function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: Node
 
 /** On `slowNode` only, makes each `apply` block the event loop for `applyDelayMs`. */
 function withApplyDelay(
-  machine: StateMachine<ChangeResult>,
+  machine: ReplicatedState,
   { node, applyDelayMs }: NodeSettings,
   { eventLoop }: NodeDeps,
-): StateMachine<ChangeResult> {
+): ReplicatedState {
   if (applyDelayMs === 0 || node !== slowNode) {
     return machine;
   }
@@ -190,7 +188,7 @@ function withApplyDelay(
       return machine.apply(message);
     },
     snapshot: () => machine.snapshot(),
-    restore: (snapshot, position) => machine.restore(snapshot, position),
+    restore: (snapshot) => machine.restore(snapshot),
   };
 }
 

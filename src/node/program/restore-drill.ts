@@ -12,6 +12,7 @@ import { nowMs, sleep } from '../../base/ports/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
 import { Raft } from '../../raft/raft.ts';
 import { recoverCluster } from '../../raft/recovery.ts';
+import type { StateMachine } from '../../raft/state-machine.ts';
 import type { ApplicationContext } from './application-context.ts';
 import { type ChangeResult, encodeCommand } from './commands.ts';
 import { NodeState } from './node-state.ts';
@@ -124,7 +125,12 @@ async function restore(
   const ports = { clock, disk, network, random: random?.fork(path) };
   await recoverCluster({ from: backup.path, path, self, address, clusterId: 'raft' }, ports);
 
-  const stateMachine = new NodeState();
+  const state = new NodeState();
+  const stateMachine: StateMachine<ChangeResult> = {
+    apply: (message) => state.apply(message),
+    snapshot: () => state.snapshot(),
+    restore: async (snapshot) => state.restore(await snapshot.bytes()),
+  };
   const params = { electionTimeoutMs, heartbeatIntervalMs };
   const onFailure = (error: Error) => failUnlessExcused(error, context);
   const config = { peers: { [self]: address }, self, path, params, requestTimeoutMs, stateMachine, onFailure };
@@ -132,7 +138,7 @@ async function restore(
   try {
     await raft.start();
     await waitUntilLeading(raft, context);
-    await raft.read(() => backup.verify(stateMachine));
+    await raft.read(() => backup.verify(state));
     return await checkIds(raft, predecessor);
   } catch (error) {
     // `runRestoreDrills` ignores every `RaftError`, but a restored cluster may fail only because of

@@ -31,10 +31,6 @@ export interface NodeTimeouts {
    * given up on it.
    */
   readonly adminMs: number;
-  /** The timeout for copying the application's state from a peer. */
-  readonly copyMs: number;
-  /** The pause before trying again, if the state could not be copied from any peer. */
-  readonly copyRetryMs: number;
 }
 
 /** Derives the timeouts of the node's program from its election timeout. */
@@ -43,8 +39,6 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
   return {
     requestMs: requestTimeoutMs ?? scaled(4000),
     adminMs: scaled(2500),
-    copyMs: scaled(2000),
-    copyRetryMs: scaled(100),
   };
 }
 
@@ -55,7 +49,7 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
  * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and
  *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
  * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`,
- *   stores them itself, and calls `trim` to shorten the log.
+ *   and stores them itself. The log is never compacted.
  * - `leader`: like `memory`, but a leader sends its messages from a callback that it passes to
  *   `Raft.whileLeading`, which ties them to its term as leader.
  * - `backups`: like `memory`, and each node takes backups, restores them and checks the result.

@@ -6,19 +6,20 @@
 // harness can check it.
 
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
+import type { Awaitable } from '../../raft/awaitable.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
 import type { SessionStamp } from '../../raft/protocol/messages.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Session, SessionMessage } from '../../raft/requests/session.ts';
 import type { ChangeResult } from './commands.ts';
-import type { ApplicationObserver } from './node-observer.ts';
+import { type ApplicationObserver, whenSettled } from './node-observer.ts';
 
 /** Each method works like the `Raft` method of the same name, with the node's request timeout. */
 export interface StateAccess {
   broadcast(payload: Uint8Array, stamp?: SessionStamp): Promise<number>;
   apply(payload: Uint8Array): Promise<AppliedMessage<ChangeResult>>;
-  read<Value>(query: () => Value): Promise<Value>;
+  read<Value>(query: () => Awaitable<Value>): Promise<Value>;
 }
 
 /** Passes each call directly to `raft`, which must have a state machine. */
@@ -31,11 +32,7 @@ export function directAccess(raft: Raft<ChangeResult>, observer: ApplicationObse
         ? raft.broadcast(payload)
         : (await observeResult(raft.apply(payload, { stamp }), observer)).position,
     apply: (payload) => raft.apply(payload),
-    read: (query) =>
-      raft.read(() => {
-        observer?.onQuery();
-        return query();
-      }),
+    read: (query) => raft.read(() => (observer ? whenSettled(observer.onAccess('read'), query) : query())),
   };
 }
 

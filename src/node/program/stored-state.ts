@@ -23,8 +23,6 @@ interface StoredStateOptions {
   /** The directory that holds the state file. It is created if it does not exist. */
   readonly directory: string;
   readonly state: NodeState;
-  /** Called when all messages up to a position are durable. */
-  readonly onDurable?: (position: number) => void;
   /** Called once if the disk fails. */
   readonly onError?: (error: ChaosError) => void;
 }
@@ -105,7 +103,7 @@ export class StoredState {
 
   /** Replaces the file with a full copy of the current state. */
   async replace(): Promise<void> {
-    const { clock, disk, directory, state, onDurable } = this.#options;
+    const { clock, disk, directory, state } = this.#options;
     await this.#writing;
     const position = state.position;
     const record = encodeRecord({ position, payload: state.snapshot() }, this.logId);
@@ -122,7 +120,6 @@ export class StoredState {
     await this.#reopenFile();
     this.#endOffset = record.length;
     this.position = position;
-    onDurable?.(position);
   }
 
   /**
@@ -152,7 +149,7 @@ export class StoredState {
 
   /** Writes batches until no message is pending, or the disk fails. */
   async #write(): Promise<void> {
-    const { clock, onDurable, onError } = this.#options;
+    const { clock, onError } = this.#options;
     try {
       while (this.#pending.length > 0) {
         await sleep(clock, batchWindowMs);
@@ -161,7 +158,6 @@ export class StoredState {
         await toPromise<void>(clock, (done) => this.#file?.writeDurably(this.#endOffset, bytes, done));
         this.#endOffset += bytes.length;
         this.position = position;
-        onDurable?.(position);
       }
     } catch (thrown) {
       this.error = asChaosError(thrown, 'the database');

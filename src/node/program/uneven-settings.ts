@@ -37,7 +37,7 @@ export async function unevenSettings(
     const mistakes = { peers: { members: extended }, leases: { timing: { ...timing, leaseClockDrift } } };
     const [name, mistake] = random.pick(Object.entries(mistakes));
     const config = configOf({ ...settings, ...mistake, dataDirectory: `${dataDirectory}-mistaken` });
-    const raft = new Raft({ ...config, onNotice: () => {} }, { clock, disk, network });
+    const raft = new Raft({ ...config, compaction: null, onNotice: () => {} }, { clock, disk, network });
     await raft.start();
     await sleep(clock, 3 * timing.electionTimeoutMs[1]);
     assert(

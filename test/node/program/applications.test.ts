@@ -4,6 +4,7 @@ import { applications } from '../../../src/node/program/settings.ts';
 import { type Nodes, withNodes } from '../nodes.ts';
 
 const compaction = { snapshotEvery: 5, keptEntries: 0 };
+const compactionOf = (application: string) => (application === 'deliveries' ? null : compaction);
 
 async function add(nodes: Nodes, node: string, from: number, to: number): Promise<void> {
   for (let element = from; element <= to; element++) {
@@ -21,7 +22,7 @@ const upTo = (last: number) => ({ value: Array.from({ length: last }, (_, at) =>
 it.each(applications)(
   'the application %s keeps acknowledged writes across restarts, crashes and power failures',
   (application) =>
-    withNodes(3, { application, paddingBytes: 5000, compaction }, async (nodes) => {
+    withNodes(3, { application, paddingBytes: 5000, compaction: compactionOf(application) }, async (nodes) => {
       const { world, names } = nodes;
       await add(nodes, 'n1', 1, 12);
       for (const node of names) {
@@ -50,14 +51,11 @@ it.each(applications)(
   'a node with the application %s catches up after a long outage',
   { tags: 'integration' },
   (application) =>
-    withNodes(3, { application, compaction }, async (nodes) => {
+    withNodes(3, { application, compaction: compactionOf(application) }, async (nodes) => {
       const { world } = nodes;
       await add(nodes, 'n1', 1, 3);
       world.host('n3').crash();
-      await add(nodes, 'n1', 4, 60);
-      // The other nodes flush their databases periodically, and trim the log only afterwards.
-      await sleep(world.clock, 1000);
-      await add(nodes, 'n1', 61, 80);
+      await add(nodes, 'n1', 4, 80);
       await nodes.start('n3');
       expect(await elementsAt(nodes, 'n3')).toEqual(upTo(80));
       expect((await nodes.get('n3', '/status')).body).toMatchObject({ snapshotIndex: expect.any(Number) });
