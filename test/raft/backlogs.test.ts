@@ -57,13 +57,13 @@ describe.each([false, true])('a new voter (force: %s)', (force) => {
     simulate(2, async ({ start, wait }) => {
       const n1 = await start('n1', { peers: { n1: 'n1:7000' }, compaction, stateMachine: idleMachine });
       await write(n1, 30);
-      const restoreFrom = async () => {
+      const restore = async () => {
         await wait(5000);
         if (ending === 'fails') {
           throw new Error('no space for the database');
         }
       };
-      const stateMachine = { apply: () => {}, async *snapshot() {}, restoreFrom };
+      const stateMachine = { apply: () => {}, async *snapshot() {}, restore };
       await start('n2', { join: true, stateMachine, onFailure: () => {} });
 
       const outcome = n1.addMember('n2', 'n2:7000', { force, timeoutMs: 60_000 }).then(
@@ -116,7 +116,7 @@ it('a node ends its own snapshot before it restores one', () =>
         calls.push('end');
       }
     }
-    const stateMachine = { apply: () => {}, snapshot, restoreFrom: async () => void calls.push('restore') };
+    const stateMachine = { apply: () => {}, snapshot, restore: async () => void calls.push('restore') };
     const [n1, , n3] = await startThree({ compaction, stateMachine }, { compaction, stateMachine: idleMachine });
     await write(n1, 12);
     await n3.read();
@@ -152,9 +152,10 @@ it('a slow backup keeps its snapshot while the node takes newer ones', () =>
 const stalledMachine = {
   apply: () => {},
   async *snapshot() {
+    yield bytes('row');
     yield await new Promise<Uint8Array>(() => {});
   },
-  restoreFrom: async () => {},
+  restore: async () => {},
 };
 
 it.each([
@@ -214,7 +215,7 @@ it('a dead voter can be removed while a learner is restoring', () =>
     const settings = { compaction, stateMachine: idleMachine };
     const [n1, , n3] = await startThree(settings, settings);
     await write(n1, 30);
-    const stateMachine = { ...stalledMachine, restoreFrom: () => wait(60_000) };
+    const stateMachine = { ...stalledMachine, restore: () => wait(60_000) };
     await start('n4', { peers: { n4: 'n4:7000' }, join: true, stateMachine });
     const addition = n1.addMember('n4', 'n4:7000').catch(({ code }) => code);
     await Promise.all([n3.stop(), wait(100)]);

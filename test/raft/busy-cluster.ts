@@ -78,7 +78,7 @@ class BusyCluster {
             return `result of ${text}`;
           },
           snapshot: () => bytes(JSON.stringify(state)),
-          restore: (snapshot) => void state.splice(0, state.length, ...JSON.parse(new TextDecoder().decode(snapshot))),
+          restore: async (snapshot) => state.splice(0, state.length, ...JSON.parse(await snapshot.text())),
         },
       },
       { ...ports, ...(this.#step === undefined ? {} : { step: this.#step }) },

@@ -9,11 +9,11 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import { parseAddress } from '../../src/base/ports/network.ts';
 import {
+  type DeliveredMessage,
   type Raft,
   type RaftConfig,
   recoverCluster,
   type StateMachine,
-  type StreamedStateMachine,
 } from '../../src/raft/index.ts';
 import { bytes, configs, eventually, newDirectory, received, started } from './rafts.ts';
 
@@ -29,7 +29,7 @@ function counter(): StateMachine {
   return {
     apply: () => Object.assign(state, { count: state.count + 1 }),
     snapshot: () => new Uint8Array(Uint32Array.of(state.count).buffer),
-    restore: (snapshot) => void Object.assign(state, { count: new Uint32Array(snapshot.buffer)[0] }),
+    restore: async (snapshot) => Object.assign(state, { count: new Uint32Array((await snapshot.bytes()).buffer)[0] }),
   };
 }
 
@@ -47,7 +47,7 @@ async function compact(raft: Raft): Promise<void> {
 
 it('every node and every reader gets a payload of its own', async () => {
   const seen: number[][] = [];
-  const apply: StateMachine['apply'] = ({ payload }) => {
+  const apply = ({ payload }: DeliveredMessage) => {
     seen.push([...new Uint8Array(payload.buffer)]);
     payload.fill(0);
   };
@@ -141,15 +141,15 @@ it('session IDs and fencing tokens grow, however often a backup is restored', as
   }
 });
 
-it('a read rejects if its function throws or is asynchronous, and the node goes on', async () => {
+it('a read rejects if its function throws or rejects, and the node goes on', async () => {
   const raft = await startOne((await configs(1))[0]);
   await expect(raft.read(() => JSON.parse(''))).rejects.toThrow(SyntaxError);
-  await expect(raft.read(async () => 1)).rejects.toMatchObject({ code: 'bad-config' });
+  await expect(raft.read(async () => JSON.parse(''))).rejects.toThrow(SyntaxError);
   expect(await raft.read(() => null)).toBeNull();
 });
 
 /** A counter that restores in place. */
-class Counter implements StreamedStateMachine {
+class Counter implements StateMachine {
   count = 0;
   restores = 0;
   applyMs = 0;
@@ -163,7 +163,7 @@ class Counter implements StreamedStateMachine {
     yield new Uint8Array(count);
   }
 
-  async restoreFrom(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.count = 0;
     this.restores++;
     await sleep(50);

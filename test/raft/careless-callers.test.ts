@@ -3,10 +3,8 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import { encodePlainData } from '../../src/raft/codec/plain-data.ts';
-import { Raft } from '../../src/raft/index.ts';
-import { SessionResults } from '../../src/raft/session-results.ts';
 import { at, names, scenario } from './nodes.ts';
-import { aloneInMemory, bytes, configs, inMemory, node, recorder, started } from './rafts.ts';
+import { aloneInMemory, bytes, configs, inMemory, node, started } from './rafts.ts';
 
 describe('a caller may modify', () => {
   it('its stamp', () =>
@@ -33,10 +31,9 @@ it('deliveries that begin before the start notice a database that is ahead', () 
     await expect(next).rejects.toMatchObject({ code: 'cluster-mismatch' });
   }));
 
-it('the position of an empty cluster can be trimmed and awaited', () =>
+it('the position of an empty cluster can be awaited', () =>
   aloneInMemory({}, async (raft) => {
-    raft.trim(await raft.read());
-    await expect(raft.applied(0)).resolves.toBeUndefined();
+    await expect(raft.applied(await raft.read())).resolves.toBeUndefined();
   }));
 
 describe('stop', () => {
@@ -66,15 +63,6 @@ describe('a node refuses', () => {
     await raft!.stop();
     rmSync(join(all[0]!.path, 'identity'));
     await expect(node(all[0]!).start()).rejects.toMatchObject({ code: 'corrupt-boot' });
-  });
-
-  it('a stored position that it would ignore', () => {
-    const stateMachine = { ...recorder().machine, storedPosition: () => 3 };
-    expect(() => new Raft({ peers: ['a:1'], self: 'a:1', path: 'data', stateMachine })).toThrow('without restoreFrom');
-  });
-
-  it('the snapshot of a node without a state machine', () => {
-    expect(() => new SessionResults().restore(new Uint8Array())).toThrow('without a stateMachine');
   });
 
   it('results that it could not return unchanged', () => {

@@ -78,6 +78,10 @@ describe('a configuration', () => {
     ['that compacts after no bytes', compacting({ snapshotBytes: 0 }), 'compaction.snapshotBytes is 0'],
     ['that keeps half a byte', compacting({ keptBytes: 0.5 }), 'compaction.keptBytes is 0.5'],
     ['whose state machine cannot restore', { stateMachine: { ...machine, restore: 1 } }, 'stateMachine.restore is 1'],
+    ['that compacts without a state machine', { ...compacting({}), stateMachine: undefined }, 'without a stateMachine'],
+    ['that applies in two ways', { stateMachine: { ...machine, applyBatch: () => [] } }, 'beside applyBatch'],
+    ['whose stored position is no method', { stateMachine: { ...machine, storedPosition: 3 } }, 'storedPosition is 3'],
+    ['with only stored results', { stateMachine: { ...machine, storedResult: () => 1 } }, 'without storedPosition'],
     ['whose state machine is null', { stateMachine: null }, 'stateMachine.apply is undefined'],
     ['with half a certificate', { tls: { certificate: '', key: '' } }, 'tls.authority is undefined'],
     ['that notices into nothing', { onNotice: 'console.log' }, 'onNotice is "console.log"'],
@@ -120,7 +124,7 @@ describe('a configuration', () => {
     ['with leases', lease(0.1, 75)],
     ['with a seed', { seed: 0 }],
     ['with one fixed election timeout', { params: { electionTimeoutMs: [300, 300] } }],
-    ['that compacts what is trimmed', { compaction: { snapshotEvery: 5, keptEntries: 0 } }],
+    ['with neither a state machine nor compaction', { compaction: null }],
     ['with a state machine that is a class, and no compaction', { stateMachine: machine, compaction: null }],
   ])('%s is accepted', (_, change) => {
     expect(created(change)).toBeInstanceOf(Raft);

@@ -111,7 +111,7 @@ describe('a database that is ahead of the cluster', () => {
       this.applied.push(position);
     },
     async *snapshot() {},
-    async restoreFrom() {},
+    async restore() {},
     storedPosition: () => stored,
   });
 

@@ -72,10 +72,10 @@ it('a full log waits for a slow snapshot', { tags: 'integration' }, () => {
   });
   const stateMachine = {
     apply: () => {},
-    restoreFrom: async () => {},
+    restore: async () => {},
     async *snapshot() {
-      await finished;
       yield new Uint8Array(1);
+      await finished;
     },
   };
   const compaction = { snapshotEvery: 1000, snapshotBytes: MiB, keptEntries: 0 };

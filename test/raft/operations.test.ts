@@ -150,12 +150,7 @@ describe('a user callback that throws', () => {
 
   it.each<[string, Partial<StateMachine>, string]>([
     ['apply', { apply: fail }, 'failed to apply the message at position 3: no more'],
-    ['a late apply', { apply: fail as () => Promise<void> }, 'failed to apply the message at position 3: no more'],
-    [
-      'apply that is not done',
-      { apply: async ({ position }) => void position },
-      'position 1: it must not return a promise',
-    ],
+    ['a rejected apply', { apply: async (message) => fail(message) }, 'apply the message at position 3: no more'],
     ['snapshot', { snapshot: () => fail({ position: 3 }) as never }, 'take a snapshot after the message at position'],
     ['snapshot of nothing', { snapshot: () => undefined as never }, 'it must return a Uint8Array'],
   ])('%s stops the node and reports where', { tags: 'integration' }, async (_, change, message) => {

@@ -14,8 +14,8 @@ function adder(): StateMachine<{ readonly was: number; readonly is: number }> {
       return { was, is: sum };
     },
     snapshot: () => bytes(`${sum}`),
-    restore: (snapshot) => {
-      sum = Number(new TextDecoder().decode(snapshot));
+    restore: async (snapshot) => {
+      sum = Number(await snapshot.text());
     },
   };
 }
@@ -77,7 +77,10 @@ describe('the result of a message', () => {
   it('is unknown after a snapshot, after the timeout, and when the node stops', async () => {
     const { clock, application, broadcast } = scene();
     const covered = application.broadcastAndApply(broadcast(10, 5), 1000);
-    clock.setTimer(20, () => application.restore(application.snapshot() as Uint8Array, 7));
+    async function* chunks() {
+      yield application.snapshot() as Uint8Array;
+    }
+    clock.setTimer(20, () => void application.restore(chunks(), 7));
     const unknown = { code: 'result-unknown', definite: false };
     await expect(clock.drive(covered)).rejects.toMatchObject({ ...unknown, position: 5 });
     const late = application.broadcastAndApply(broadcast(10, 9), 1000);

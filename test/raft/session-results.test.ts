@@ -38,9 +38,7 @@ it('only the results that a session remembers stay in memory and in snapshots', 
 
   const restored = new SessionResults();
   const state: number[] = [];
-  for await (const chunk of await restored.restoreFrom(
-    byteByByte(results.snapshot(Uint8Array.of(7, 8)) as Uint8Array),
-  )) {
+  for await (const chunk of await restored.restore(byteByByte(results.snapshot(Uint8Array.of(7, 8)) as Uint8Array))) {
     state.push(...chunk);
   }
   expect([restored.get(1), restored.get(100), state]).toEqual(['1', undefined, [7, 8]]);
@@ -52,14 +50,15 @@ it('a query waits for the end of a restore, or times out', async () => {
   const application = new LocalApplication(clock, {
     apply: () => {},
     snapshot: () => byteByByte(bytes('')),
-    restoreFrom: async () => {
+    restore: async () => {
       state = 'cleared';
       await clock.promise<void>((resolve) => void clock.setTimer(100, resolve));
       state = 'new';
     },
   });
-  void application.restoreFrom?.(byteByByte(new SessionResults().snapshot(bytes('')) as Uint8Array), 5);
+  void application.restore(byteByByte(new SessionResults().snapshot(bytes('')) as Uint8Array), 5);
   await clock.run(1e6);
-  await expect(clock.drive(application.query(() => state, 10))).rejects.toMatchObject({ code: 'timeout' });
-  expect(await clock.drive(application.query((position) => [state, position], 1000))).toEqual(['new', 5]);
+  const query = async (timeoutMs: number) => await application.query((position) => [state, position], timeoutMs);
+  await expect(clock.drive(query(10))).rejects.toMatchObject({ code: 'timeout' });
+  expect(await clock.drive(query(1000))).toEqual(['new', 5]);
 });

@@ -7,7 +7,7 @@ import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
-import type { Raft, StateMachine } from '../../src/raft/index.ts';
+import type { Raft, SnapshotReader, StateMachine } from '../../src/raft/index.ts';
 import { bytes, configs, eventually, node, started } from './rafts.ts';
 
 const params = { electionTimeoutMs: [1500, 3000] } as const;
@@ -20,7 +20,7 @@ function slowMachine(delayMs: () => number): StateMachine {
 
 function largeMachine(snapshotBytes: number) {
   const restored: number[] = [];
-  const restore = (data: Uint8Array) => void restored.push(data.length);
+  const restore = async (snapshot: SnapshotReader) => restored.push((await snapshot.bytes()).length);
   return { restored, apply: () => {}, snapshot: () => new Uint8Array(snapshotBytes), restore };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import type { ChaosError, Raft, RaftConfig, StoredPosition, StreamedStateMachine } from '../../src/raft/index.ts';
+import type { ChaosError, Raft, RaftConfig, StateMachine, StoredPosition } from '../../src/raft/index.ts';
 import { at, type Nodes, scenario } from './nodes.ts';
 import { bytes, configs, eventually, node, recorder, started } from './rafts.ts';
 
@@ -11,14 +11,14 @@ import { bytes, configs, eventually, node, recorder, started } from './rafts.ts'
 function database(stored: number | StoredPosition) {
   const uses: string[] = [];
   const failures: string[] = [];
-  const stateMachine: StreamedStateMachine = {
+  const stateMachine: StateMachine = {
     storedPosition: () => stored,
     apply: ({ position }) => void uses.push(`apply ${position}`),
     snapshot: () => {
       uses.push('snapshot');
       return (async function* () {})();
     },
-    restoreFrom: async (_, position) => void uses.push(`restore ${position}`),
+    restore: async (_, position) => void uses.push(`restore ${position}`),
   };
   return { uses, failures, config: { stateMachine, onFailure: ({ code }: ChaosError) => void failures.push(code) } };
 }

@@ -4,7 +4,7 @@ import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { wrapCallbacks } from '../../src/raft/callbacks.ts';
 import { configKeys, nestedConfigKeys } from '../../src/raft/config-validation.ts';
 import { at, names, scenario } from './nodes.ts';
-import { bytes } from './rafts.ts';
+import { bytes, recorder } from './rafts.ts';
 
 const three = at(...names);
 const five = at(...names, 'n4', 'n5');
@@ -82,8 +82,12 @@ describe('lease reads', () => {
 
 scenario('without leases, nodes with different timeouts and compaction work together', async (nodes) => {
   const compaction = { snapshotEvery: 2, keptEntries: 0 };
-  const n1 = await nodes.start('n1', three, { params: { electionTimeoutMs: [1000, 2000] }, compaction });
-  const n2 = await nodes.start('n2', three, { compaction: null });
+  const n1 = await nodes.start('n1', three, {
+    params: { electionTimeoutMs: [1000, 2000] },
+    compaction,
+    stateMachine: recorder().machine,
+  });
+  const n2 = await nodes.start('n2', three, { compaction: null, stateMachine: recorder().machine });
   await n1.broadcast(bytes('first'));
   expect(await n2.read()).toBe(1);
 });

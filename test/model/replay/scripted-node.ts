@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { assert, present } from '../../../src/base/assert.ts';
+import { concatBytes } from '../../../src/base/bytes.ts';
 import { type Callback, success } from '../../../src/base/errors.ts';
 import type { Clock, Timer } from '../../../src/base/ports/clock.ts';
 import type { Random } from '../../../src/base/random.ts';
@@ -181,8 +182,12 @@ export class ScriptedNode {
         return deliveries.length;
       },
       snapshot: () => encodeMessages(this.#messages),
-      restore: (data) => {
-        this.#messages = decodeMessages(data);
+      restore: async (chunks) => {
+        const parts: Uint8Array[] = [];
+        for await (const chunk of chunks) {
+          parts.push(chunk);
+        }
+        this.#messages = decodeMessages(concatBytes(parts));
       },
     };
   }

@@ -17,23 +17,23 @@ it('delivers many messages in slices, in order, and lets other work run between 
       return slice.length;
     },
     snapshot: () => new Uint8Array(),
-    restore: (_: Uint8Array, position: number) => void done.push(`restored ${position}`),
+    restore: async (_: unknown, position: number) => void done.push(`restored ${position}`),
   };
   const queue = new ApplicationQueue(application, clock, (action) => action());
   queue.deliver(deliveries(1, 2500));
-  queue.enqueue(() => done.push('answered'));
+  queue.whenApplied(() => done.push('answered'));
   queue.deliver(deliveries(2501, 4000));
   const snapshot = (async function* () {
     yield await clock.promise<Uint8Array>((resolve) => clock.soon(() => resolve(new Uint8Array())));
   })();
-  queue.restore(5000, snapshot, () => {});
+  queue.restore(5000, ({ restore }) => restore(snapshot, 5000));
   queue.deliver(deliveries(5001, 5001));
   expect(done).toEqual(['1 to 1000']);
   expect(queue.paused).toBe(true);
   clock.soon(() => done.push('another'));
   await clock.run();
-  const first = ['1 to 1000', '1001 to 2000', 'another', '2001 to 2500', 'answered'];
-  expect(done).toEqual([...first, '2501 to 3500', '3501 to 4000', 'restored 5000', '5001 to 5001']);
+  const first = ['1 to 1000', '1001 to 2000', 'another', '2001 to 3000', 'answered'];
+  expect(done).toEqual([...first, '3001 to 4000', 'restored 5000', '5001 to 5001']);
   expect(queue.paused).toBe(false);
 });
 
@@ -53,7 +53,7 @@ it('lets other work run after 10 ms, however few messages the application has ta
       return count;
     },
     snapshot: () => new Uint8Array(),
-    restore: () => {},
+    restore: async () => {},
   };
   const queue = new ApplicationQueue(application, slow, (action) => action());
   const turn = () => {
@@ -86,7 +86,7 @@ it('delivers nothing after the node has stopped', async () => {
       return slice.length;
     },
     snapshot: () => new Uint8Array(),
-    restore: () => {},
+    restore: async () => {},
   };
   const queue = new ApplicationQueue(application, clock, (action) => {
     if (!stopped) {

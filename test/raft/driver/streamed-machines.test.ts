@@ -1,7 +1,7 @@
 // @module-tag integration
 
 import { describe, expect, it } from 'vitest';
-import type { Raft, RaftConfig, StreamedStateMachine } from '../../../src/raft/index.ts';
+import type { Raft, RaftConfig, StateMachine } from '../../../src/raft/index.ts';
 import { bytes, configs, eventually, inMemory, started } from '../rafts.ts';
 
 const paddingBytes = 700_000;
@@ -12,7 +12,7 @@ const paddingBytes = 700_000;
  */
 function streamed(betweenChunks: () => Promise<void> = async () => {}) {
   const calls = { applied: [] as string[], restored: [] as number[] };
-  const machine: StreamedStateMachine & { texts: string[] } = {
+  const machine: StateMachine & { texts: string[] } = {
     texts: [],
     apply: ({ payload }) => {
       const text = new TextDecoder().decode(payload);
@@ -27,7 +27,7 @@ function streamed(betweenChunks: () => Promise<void> = async () => {}) {
       }
       yield now;
     },
-    restoreFrom: async (chunks, position) => {
+    restore: async (chunks, position) => {
       const all: Uint8Array[] = [];
       for await (const chunk of chunks) {
         all.push(chunk);
@@ -81,7 +81,7 @@ describe('a state machine whose snapshots come in chunks', () => {
   it('gets its state from the leader if the log no longer has the missing messages', async () => {
     const machines = [streamed(), streamed(), streamed()];
     const all = await configs(3, (index) => ({
-      stateMachine: machines[index]?.machine as StreamedStateMachine,
+      stateMachine: machines[index]?.machine as StateMachine,
       compaction,
     }));
     const [first, second] = (await started(all.slice(0, 2))) as [Raft, Raft];
@@ -93,8 +93,8 @@ describe('a state machine whose snapshots come in chunks', () => {
     expect(machines[2]?.machine.texts).toEqual(texts(60));
   });
 
-  it.each<[string, () => AsyncIterable<Uint8Array>, string]>([
-    ['throws', () => streamed(() => Promise.reject(new Error('no cursor'))).machine.snapshot(), 'no cursor'],
+  it.each<[string, StateMachine['snapshot'], string]>([
+    ['throws', streamed(() => Promise.reject(new Error('no cursor'))).machine.snapshot, 'no cursor'],
     [
       'gives something else',
       async function* () {
