@@ -5,6 +5,7 @@
 // storage can be ahead of the node, which delivers the log again from its last snapshot. Messages
 // up to the *stored position* are then not applied a second time.
 
+import { setMaxListeners } from 'node:events';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { type Awaitable, andThen, isPromiseLike } from './awaitable.ts';
 import { decodePlainData } from './codec/plain-data.ts';
@@ -61,6 +62,8 @@ export class LocalApplication<Result> implements Application {
   readonly #results = new Map<number, Result>();
 
   constructor(clock: Clock, stateMachine: StateMachine<Result> | null) {
+    // Any number of queries may listen at the same time.
+    setMaxListeners(Number.POSITIVE_INFINITY, this.#context.signal);
     this.#clock = clock;
     this.deliveries = new Deliveries(clock);
     this.#waiters = new Waiters(clock);
@@ -85,7 +88,7 @@ export class LocalApplication<Result> implements Application {
     });
   }
 
-  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): Awaitable<number> {
+  deliver(deliveries: readonly Delivery[], shouldYield: (waitedMs: number) => boolean): Awaitable<number> {
     const machine = this.#machine;
     // This happens under the lock, so that a query's position matches the state.
     const publish = (count: number): number => {
@@ -93,9 +96,15 @@ export class LocalApplication<Result> implements Application {
       this.#waiters.check();
       return count;
     };
-    return machine === null
-      ? publish(deliveries.length)
-      : this.lock.run('apply', () => andThen(this.#applyFrom(0, machine, deliveries, shouldYield), publish));
+    if (machine === null) {
+      return publish(deliveries.length);
+    }
+    const queuedMs = nowMs(this.#clock);
+    return this.lock.run('apply', () => {
+      const waitedMs = nowMs(this.#clock) - queuedMs;
+      const applying = this.#applyFrom(0, machine, deliveries, () => shouldYield(waitedMs));
+      return andThen(applying, publish);
+    });
   }
 
   /** Applies messages until `shouldYield` returns true. Returns the offset of the next one. */

@@ -105,7 +105,7 @@ export class ApplicationQueue {
   #deliverUpTo(maxCount: number): void {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
-    const shouldYield = (): boolean => nowMs(this.#clock) >= endMs;
+    const shouldYield = (waitedMs = 0): boolean => nowMs(this.#clock) >= endMs + waitedMs;
     const batch = this.#messages.slice(0, Math.min(maxCount, maxBatchSize));
 
     this.#await(startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield), (count) => {
@@ -177,9 +177,10 @@ export interface Application {
   /**
    * Applies committed messages in order and returns how many were applied, which is always at least
    * one. Stops early if `shouldYield` returns true after a message. The remaining messages are
-   * redelivered later.
+   * redelivered later. `waitedMs` is the time spent waiting for queries. It does not count, or only
+   * one message would be applied after each slow query.
    */
-  deliver(deliveries: readonly Delivery[], shouldYield: () => boolean): Awaitable<number>;
+  deliver(deliveries: readonly Delivery[], shouldYield: (waitedMs?: number) => boolean): Awaitable<number>;
   /**
    * Returns the serialized application state, reflecting all messages applied so far. Later
    * messages must not modify the returned bytes. Returns null if a snapshot cannot be taken right
