@@ -618,7 +618,7 @@ export const mistakes = [
     name: 'backup-without-read',
     what: 'a backup lacks committed messages that have not reached its node',
     file: 'local-member',
-    from: 'await this.read(timeoutMs, signal);\n        return await backUpState',
+    from: 'await this.read(timeoutMs, signal);\n            return await backUpState',
     to: 'return await backUpState',
   },
   {

@@ -1,6 +1,6 @@
-import type { ChaosError } from '../base/errors.ts';
+import { ChaosError } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
-import type { LeaderChange, RaftConfig } from './config.ts';
+import type { LeaderChange, Notice, RaftConfig } from './config.ts';
 import { type NoticeCode, routineCodes } from './notices.ts';
 
 /** Wraps the user's optional callbacks, so that one that throws cannot stop the node. */
@@ -8,13 +8,32 @@ export function wrapCallbacks(
   config: Pick<RaftConfig, 'self' | 'onNotice' | 'onFailure' | 'onLeaderChange'>,
   clock: Clock,
 ) {
+  let hasEnded = false;
+  const invoke = (name: string, call: () => unknown): void => {
+    if (!hasEnded) {
+      invokeCallback(name, call);
+    }
+  };
+  const notify = (message: string, notice: Notice): void => {
+    if (config.onNotice !== undefined) {
+      invoke('onNotice', () => config.onNotice?.(message, notice));
+    } else if (!routineCodes.includes(notice.code)) {
+      warn(`Raft node ${config.self}: ${message}`, notice);
+    }
+  };
+
   return {
-    onNotice: (message: string, code: NoticeCode, count: number): void => {
-      if (config.onNotice !== undefined) {
-        invokeCallback('onNotice', () => config.onNotice?.(message, { code, count }));
-      } else if (!routineCodes.includes(code)) {
-        warn(`Raft node ${config.self}: ${message}`, { code });
-      }
+    /** Drops all later calls, including those that are already scheduled. */
+    end: (): void => {
+      hasEnded = true;
+    },
+
+    onNotice: (message: string, code: NoticeCode, count: number): void => notify(message, { code, count }),
+
+    onJobFailed: (cause: unknown): void => {
+      const problem = `a job of \`whileLeading\` failed, and will be retried: ${reasonOf(cause)}`;
+      const remedy = cause instanceof ChaosError && cause.remedy ? `. ${cause.remedy}` : '';
+      notify(problem + remedy, { code: 'job-failed', count: 1, cause });
     },
 
     /**
@@ -24,7 +43,7 @@ export function wrapCallbacks(
     onFailure: (error: ChaosError): void => {
       const { self, onFailure } = config;
       if (onFailure !== undefined) {
-        invokeCallback('onFailure', () => onFailure(error));
+        invoke('onFailure', () => onFailure(error));
       } else {
         warn(`Raft node ${self} stopped: ${error.message}`, error);
       }
@@ -37,7 +56,7 @@ export function wrapCallbacks(
     onLeaderChange: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
       if (onLeaderChange !== undefined) {
-        clock.soon(() => invokeCallback('onLeaderChange', () => onLeaderChange({ ...change })));
+        clock.soon(() => invoke('onLeaderChange', () => onLeaderChange({ ...change })));
       }
     },
   };
@@ -47,10 +66,7 @@ export function wrapCallbacks(
  * Invokes a user callback. If it throws, emits a process warning and lets the node keep running.
  */
 function invokeCallback(name: string, call: () => unknown): void {
-  const onError = (thrown: unknown): void => {
-    const reason = thrown instanceof Error ? thrown.message : String(thrown);
-    warn(`Raft ${name} callback threw: ${reason}`);
-  };
+  const onError = (thrown: unknown): void => warn(`Raft ${name} callback threw: ${reasonOf(thrown)}`);
   try {
     const result = call();
     if (result instanceof Promise) {
@@ -59,6 +75,10 @@ function invokeCallback(name: string, call: () => unknown): void {
   } catch (error) {
     onError(error);
   }
+}
+
+function reasonOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
 function warn(message: string, { code, remedy }: Partial<ChaosError> = {}): void {

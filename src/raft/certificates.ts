@@ -37,8 +37,9 @@ export class Certificates {
 
   /** Loads the certificates now, and then periodically until `stopReloading` is called. */
   startReloading(load: () => TlsOptions): void {
-    this.reload(load);
+    // The timer comes first, because `load` or a notice's listener may stop the node.
     this.#reloadTimer = this.#clock.setTimer(certificateReloadIntervalMs, () => this.startReloading(load));
+    this.reload(load);
   }
 
   stopReloading(): void {

@@ -204,10 +204,13 @@ export function checkExpectedMembers(expected: Configuration): void {
 }
 
 export function checkStopOptions(options: StopOptions): StopOptions {
-  checkKeys('the options argument of stop', options, ['graceful']);
-  const { graceful = true } = options;
+  const { graceful = true } = checkCallOptions(options, 'graceful');
   check(typeof graceful === 'boolean', 'graceful', graceful, 'Pass a boolean, or omit it.');
   return options;
+}
+
+export function checkJob(work: unknown): void {
+  check(typeof work === 'function', 'work', work, 'Pass an async function.');
 }
 
 export function checkPath(path: string, remedy: string): void {

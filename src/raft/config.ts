@@ -140,6 +140,8 @@ export interface Notice {
    * The number of events that this notice covers. Frequent events of the same kind are coalesced.
    */
   readonly count: number;
+  /** With `job-failed`, what the job threw. */
+  readonly cause?: unknown;
 }
 
 export interface LeaderChange {
@@ -184,10 +186,11 @@ export interface ChangeOptions extends CallOptions {
   readonly force?: boolean;
 }
 
+/** The timeout and the signal end the waiting, but the node stops in any case. See `Raft.stop`. */
 export interface StopOptions {
-  /**
-   * Whether to wait for in-flight requests and transfer leadership before stopping. Defaults to
-   * true.
-   */
+  /** Defaults to 20 seconds. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Whether to let jobs, requests and backups finish, and to hand over first. Defaults to true. */
   readonly graceful?: boolean;
 }

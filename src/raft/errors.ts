@@ -3,8 +3,8 @@ import type { RequestErrorCode, RequestReply } from './protocol/messages.ts';
 
 /**
  * The error for a failed request to the cluster. Its code is either a `RequestErrorCode` or one of
- * `timeout`, `aborted`, `stopped`, `overloaded`, `too-large`, `bad-message`, `bad-config`,
- * `compacted`, `result-unknown`, `removed`, `stale-directory` and `cluster-mismatch`.
+ * `timeout`, `aborted`, `stopped`, `still-running`, `overloaded`, `too-large`, `bad-message`,
+ * `bad-config`, `compacted`, `result-unknown`, `removed`, `stale-directory` and `cluster-mismatch`.
  */
 export class RaftError extends ChaosError {
   override readonly name = 'RaftError';
@@ -65,6 +65,15 @@ export function stoppedError(failure: ChaosError | null, definite: boolean): Raf
   }
   const { message, remedy } = failure;
   return new RaftError('stopped', `the node has stopped: ${message}`, definite, { remedy, cause: failure });
+}
+
+export function stillRunningError(running: readonly string[], timeoutMs: number, signal?: AbortSignal): RaftError {
+  const when = signal?.aborted ? 'when `stop` was aborted' : `after ${timeoutMs} ms`;
+  return new RaftError('still-running', `the node has stopped, but ${running.join(' and ')} still ran ${when}`, false, {
+    remedy:
+      'Do not close your store yet: call `stop` again to wait longer, or exit the process. Jobs, queries and state machines should end when their `signal` is aborted, and must not await `stop`, which waits for them.',
+    cause: signal?.reason,
+  });
 }
 
 export function abortedError(signal: AbortSignal, definite: boolean): RaftError {

@@ -8,24 +8,24 @@
 // also reports each protocol step to the parts that react to it, such as the pending requests, the
 // metrics and the user's callbacks.
 
-import { asChaosError, ChaosError } from '../base/errors.ts';
+import { asChaosError, ChaosError, errorCode } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
 import { formatAddress } from '../base/ports/network.ts';
 import { timeScaleOf } from '../base/time-scale.ts';
 import { isPromiseLike } from './awaitable.ts';
 import { wrapCallbacks } from './callbacks.ts';
 import { Certificates } from './certificates.ts';
-import type { ChangeOptions, LeaderChange, RaftConfig, StopOptions } from './config.ts';
+import type { ChangeOptions, LeaderChange, RaftConfig } from './config.ts';
 import { loadTls, type ResolvedRaftConfig } from './config-validation.ts';
 import { createDescriptorRetry } from './driver/descriptor-retry.ts';
 import { DiskWatchdog } from './driver/disk-watchdog.ts';
 import type { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
-import type { LeaderTaskRunner } from './driver/leadership.ts';
+import { LeaderTaskRunner } from './driver/leadership.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
 import type { RequestLimiter } from './driver/request-limiter.ts';
 import type { Environment } from './environment.ts';
-import { type ExclusionReason, RaftError, stoppedError, throwIfAborted } from './errors.ts';
+import { type ExclusionReason, RaftError, stillRunningError, stoppedError, throwIfAborted } from './errors.ts';
 import type { LocalApplication } from './local-application.ts';
 import { assembleMember, configuredMembers, describePeersMismatch, type RaftPorts } from './member.ts';
 import { MetricsCollector, type RaftMetrics } from './metrics.ts';
@@ -40,6 +40,8 @@ import { type ClusterCondition, leaderCondition } from './requests/goals.ts';
 import { changeMembers, type MembershipPlan } from './requests/membership.ts';
 import { RequestRunner } from './requests/requests.ts';
 import type { RequestOptions } from './requests/retry.ts';
+import { Waiters } from './requests/waiters.ts';
+import type { StoredPosition } from './state-machine.ts';
 import { pickTransferTarget, type RaftStatus, statusOf } from './status.ts';
 import { readWithRetries, StoredPositionCheck } from './stored-position-check.ts';
 import type { PeerTransport } from './transport/peer-transport.ts';
@@ -47,18 +49,26 @@ import type { PeerTransport } from './transport/peer-transport.ts';
 /** A leader transfers its leadership once it has been unable to store entries for this long. */
 const maxStuckMs = 5000;
 
+const accessNames = {
+  apply: '`apply`',
+  read: 'a query of `read`',
+  snapshot: '`snapshot`',
+  stream: "a snapshot's iterator",
+  restore: '`restore`',
+};
+
 /** The parts of a node that `Raft` creates, because it uses them too. */
 interface MemberParts {
   readonly settings: ResolvedRaftConfig;
   readonly environment: Environment;
   readonly application: LocalApplication<unknown>;
-  readonly leaderTasks: LeaderTaskRunner;
 }
 
 /** Starts and stops a node, and admits requests only while it is running. */
 export class LocalMember {
   /** Resolves once `start` has succeeded, if ever. */
   readonly started: Promise<void>;
+  readonly leaderTasks: LeaderTaskRunner;
   #onStarted = (): void => {};
   readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
@@ -66,7 +76,6 @@ export class LocalMember {
   readonly #backupPorts: RaftPorts;
   readonly #directory: string;
   readonly #application: LocalApplication<unknown>;
-  readonly #leaderTasks: LeaderTaskRunner;
   readonly #callbacks: ReturnType<typeof wrapCallbacks>;
   readonly #tlsSource: RaftConfig['tls'];
   /** Whether other machines may be able to connect without authentication. */
@@ -91,18 +100,20 @@ export class LocalMember {
    * this node.
    */
   #exclusion: ExclusionReason | null = null;
+  #isNew = true;
+  /** The part of `start` that uses the directory. */
   #starting: Promise<void> | null = null;
-  /**
-   * The promise that `stop` awaits while in-flight requests drain. Null until `stop` is called.
-   * Once it is set, the node accepts no new requests.
-   */
-  #draining: Promise<void> | null = null;
+  /** Whether a graceful stop has begun to refuse new requests. */
+  #isDraining = false;
+  #isDrained = false;
+  #runningBackups = 0;
+  readonly #stopWaiters: Waiters;
   /** Whether the node was stopped by its user or by a failure. */
   #stopped = false;
   /** The failure that stopped the node, or null if there was none. */
   #failure: ChaosError | null = null;
 
-  constructor(config: RaftConfig, { settings, environment, application, leaderTasks }: MemberParts) {
+  constructor(config: RaftConfig, { settings, environment, application }: MemberParts) {
     const { ports, tlsNetwork } = environment;
     const { clock, disk, network } = ports;
     this.started = clock.promise((resolve) => {
@@ -111,9 +122,15 @@ export class LocalMember {
     this.#settings = settings;
     this.#directory = environment.resolvePath(settings.path);
     this.#application = application;
-    this.#leaderTasks = leaderTasks;
+    this.#stopWaiters = new Waiters(clock);
     this.#callbacks = wrapCallbacks(config, clock);
     const { onNotice } = this.#callbacks;
+    this.leaderTasks = new LeaderTaskRunner(clock, settings, {
+      onEnded: () => this.#stopWaiters.check(),
+      onFailed: this.#callbacks.onJobFailed,
+      commitIndex: () => this.#driver?.state?.commitIndex ?? 0,
+      planHandover: (index) => this.#planJobHandover(index),
+    });
 
     this.#diskWatchdog = new DiskWatchdog(clock, disk, (message, code) => onNotice(message, code, 1));
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
@@ -140,11 +157,16 @@ export class LocalMember {
   }
 
   async start(): Promise<void> {
-    if (this.#starting !== null || this.#stopped) {
+    if (!this.#isNew || this.#stopped) {
       throw alreadyStartedError();
     }
-    this.#starting = this.#startDriver();
+    this.#isNew = false;
     try {
+      const loading = this.#application.loadStoredPosition();
+      const stored = isPromiseLike(loading)
+        ? await Promise.resolve(loading).finally(() => this.#throwIfStopped())
+        : loading;
+      this.#starting = this.#startDriver(stored);
       await this.#starting;
       this.#onStarted();
     } catch (error) {
@@ -153,13 +175,13 @@ export class LocalMember {
     }
   }
 
-  async #startDriver(): Promise<void> {
+  async #startDriver(stored: StoredPosition): Promise<void> {
+    this.#throwIfStopped();
     const { clock } = this.#ports;
-    const stored = this.#application.loadStoredPosition();
-    const positionCheck = new StoredPositionCheck(clock, isPromiseLike(stored) ? await stored : stored);
+    const positionCheck = new StoredPositionCheck(clock, stored);
     this.#positionCheck = positionCheck;
     const tlsSource = this.#tlsSource;
-    if (tlsSource !== undefined && !this.#stopped) {
+    if (tlsSource !== undefined) {
       this.#certificates?.startReloading(() => loadTls(tlsSource));
     }
 
@@ -240,15 +262,23 @@ export class LocalMember {
    * draining.
    */
   admit(): (() => void) | null {
-    return this.#draining === null ? this.#requests.delayDrain() : null;
+    return this.#isDraining ? null : this.#requests.delayDrain();
   }
 
   async backup(path: string, timeoutMs: number, signal?: AbortSignal): Promise<Recovery> {
-    await this.read(timeoutMs, signal);
-    return await backUpState(this.#backupPorts, { from: this.#directory, path }, this.#settings.clusterId, {
-      state: () => this.#state(),
-      withSnapshot: (index, use) => this.#runningDriver().withSnapshot(index, use),
-    });
+    this.#runningBackups++;
+    try {
+      await this.read(timeoutMs, signal);
+      return await backUpState(this.#backupPorts, { from: this.#directory, path }, this.#settings.clusterId, {
+        state: () => this.#state(),
+        withSnapshot: (index, use) => this.#runningDriver().withSnapshot(index, use),
+      });
+    } catch (error) {
+      throw errorCode(error) === 'closed' ? stoppedError(this.#failure, true) : error;
+    } finally {
+      this.#runningBackups--;
+      this.#stopWaiters.check();
+    }
   }
 
   /**
@@ -326,14 +356,44 @@ export class LocalMember {
     });
   }
 
-  async stop({ graceful }: Required<StopOptions>): Promise<void> {
+  /** Each call has its own deadline. The first one that passes shuts the node down. */
+  async stop(graceful: boolean, timeoutMs: number, signal?: AbortSignal): Promise<void> {
+    const { clock } = this.#ports;
+    const { lock } = this.#application;
+    const deadlineMs = nowMs(clock) + timeoutMs;
+    const limit = () => ({ timeoutMs: deadlineMs - nowMs(clock), signal, onTimeout: () => false });
+    const waitUntil = (holds: () => boolean) => this.#stopWaiters.until(() => holds() || null, limit());
+
+    this.leaderTasks.end();
     if (graceful && this.#isRunning()) {
-      this.#draining ??= this.#drain();
-      await this.#draining;
+      const hasNoJob = () => this.leaderTasks.running === 0;
+      // Without a job, nothing is awaited, so that a request right after this call is refused.
+      if (hasNoJob() || (await waitUntil(hasNoJob))) {
+        void this.#drain();
+        await waitUntil(() => this.#stopped || (this.#isDrained && this.#runningBackups === 0));
+      }
     }
+
     this.#markStopped(null);
-    await this.#diskWatchdog.rejectIfStalled(this.#close());
-    await this.#application.lock.waitUntilIdle();
+    // Even if the disk has failed, the caller will go on to close its store.
+    const [closing] = await Promise.allSettled([
+      this.#diskWatchdog.rejectIfStalled(this.#close()),
+      lock.waitUntilIdle(limit()),
+      waitUntil(() => this.leaderTasks.running + this.#runningBackups === 0),
+    ]);
+    if (closing.status === 'rejected') {
+      throw closing.reason;
+    }
+
+    const running = [
+      ...(this.leaderTasks.running > 0 ? ['a job of `whileLeading`'] : []),
+      ...(this.#runningBackups > 0 ? ['a backup'] : []),
+      ...lock.holders.map((access) => (this.#starting === null ? '`storedPosition`' : accessNames[access])),
+    ];
+    if (running.length > 0) {
+      throw stillRunningError(running, timeoutMs, signal);
+    }
+    this.#callbacks.end();
   }
 
   async #close(): Promise<void> {
@@ -348,9 +408,15 @@ export class LocalMember {
   }
 
   async #drain(): Promise<void> {
+    if (this.#isDraining) {
+      return;
+    }
+    this.#isDraining = true;
     const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     await this.#requests.drain(maxElectionMs);
     await this.#stepDown({ acceptsLag: true });
+    this.#isDrained = true;
+    this.#stopWaiters.check();
   }
 
   /**
@@ -359,11 +425,9 @@ export class LocalMember {
    * it has stored all committed entries and its application is not behind.
    */
   async #stepDown({ acceptsLag }: { readonly acceptsLag: boolean }): Promise<void> {
-    const driver = this.#driver;
-    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     // A node that has not started, or has stopped because of a failure, has no leadership to
     // transfer.
-    if (driver === null || !this.#isRunning()) {
+    if (!this.#isRunning()) {
       return;
     }
     // Prefer connected followers. A follower that has just crashed still counts as active, but its
@@ -374,15 +438,31 @@ export class LocalMember {
     );
     const connected = followers.filter(({ isConnected }) => isConnected);
     const to = pickTransferTarget(connected) ?? pickTransferTarget(followers);
-    if (to === null) {
-      return;
+    if (to !== null) {
+      await this.#transferTo(to, acceptsLag);
     }
+  }
 
+  /**
+   * Goes round the voters by name, so that two on which a job fails do not keep it from a third.
+   */
+  #planJobHandover(index: number): (() => Promise<void>) | null {
+    const successors = (this.status().followers ?? [])
+      .filter(({ id, isConnected }) => isConnected && canServe(this.#state(), id, index))
+      .flatMap((follower) => pickTransferTarget([follower]) ?? [])
+      .sort();
+    const to = successors.find((id) => id > this.#settings.self) ?? successors[0];
+    return to === undefined ? null : () => this.#transferTo(to, false);
+  }
+
+  async #transferTo(to: NodeId, acceptsLag: boolean): Promise<void> {
+    const driver = this.#runningDriver();
+    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
     const request = { type: 'transfer-leadership', to, acceptsLag } as const;
     const submit = () =>
       toPromise<LogPosition>(this.#ports.clock, (done) => driver.request(request, maxElectionMs, done));
-    // A failed transfer can be ignored, because the other nodes will elect a leader after an
-    // election timeout.
+    // A failed transfer can be ignored, because a node that keeps running tries again, and one that
+    // stops is replaced by an election.
     await this.#requests.submitAndAwait(leaderCondition(to), maxElectionMs, submit).catch(() => {});
   }
 
@@ -398,7 +478,8 @@ export class LocalMember {
 
     this.#certificates?.stopReloading();
     this.#application.end(stoppedError(this.#failure, true));
-    this.#leaderTasks.end();
+    this.leaderTasks.end();
+    this.#stopWaiters.check();
     // The error is not marked as `definite`, because a requested change may still happen.
     this.#requests.end(stoppedError(this.#failure, false));
   }
@@ -416,7 +497,7 @@ export class LocalMember {
    * Returns the driver for a new request. Throws `stopped` if the node no longer accepts requests.
    */
   #driverForRequest(): RaftDriver {
-    if (this.#draining !== null) {
+    if (this.#isDraining) {
       throw new RaftError('stopped', 'the node is shutting down', true);
     }
     return this.#runningDriver();
@@ -430,10 +511,14 @@ export class LocalMember {
     return state;
   }
 
-  #runningDriver(): RaftDriver {
+  #throwIfStopped(): void {
     if (this.#stopped) {
       throw stoppedError(this.#failure, true);
     }
+  }
+
+  #runningDriver(): RaftDriver {
+    this.#throwIfStopped();
     if (this.#driver === null) {
       throw notStartedError();
     }
@@ -515,7 +600,7 @@ export class LocalMember {
     const { clock } = this.#ports;
     this.#stuckSinceMs ??= nowMs(clock);
     const isQuorumCheck = events.some((event) => event.type === 'timeout' && event.timer === 'election');
-    if (isQuorumCheck && this.#draining === null && nowMs(clock) - this.#stuckSinceMs >= maxStuckMs) {
+    if (isQuorumCheck && !this.#isDraining && nowMs(clock) - this.#stuckSinceMs >= maxStuckMs) {
       void this.#stepDown({ acceptsLag: false });
     }
   }
@@ -526,7 +611,9 @@ export class LocalMember {
     // User code must not run inside a protocol step, so defer this to a microtask. The signal is
     // still aborted before any request fails because of the leader change.
     const microtask = this.#ports.clock.promise<null>((resolve) => resolve(null));
-    void microtask.then(() => this.#leaderTasks.onLeaderChange(change));
+    void microtask.then(() =>
+      this.leaderTasks.onLeaderChange(change.leader === this.#settings.self ? change.term : null),
+    );
   }
 }
 

@@ -65,6 +65,8 @@ export type NoticeCode =
    * many or damaged. The follower will need a new snapshot.
    */
   | 'catch-up-abandoned'
+  /** A job of `whileLeading` has thrown. It will run again, on another node if possible. */
+  | 'job-failed'
   /** A peer sent an invalid message. */
   | 'bad-message'
   /** This node cannot persist the ID by which it recognizes a new member's data directory. */

@@ -17,6 +17,7 @@ import {
   checkCallOptions,
   checkChangeOptions,
   checkExpectedMembers,
+  checkJob,
   checkKeys,
   checkMembership,
   checkName,
@@ -31,7 +32,7 @@ import {
 } from './config-validation.ts';
 import type { DeliveredMessage } from './deliveries.ts';
 import { publishCreation } from './diagnostics.ts';
-import { type Leadership, LeaderTaskRunner } from './driver/leadership.ts';
+import type { Leadership } from './driver/leadership.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
 import { RequestLimiter } from './driver/request-limiter.ts';
 import { createEnvironment } from './environment.ts';
@@ -51,6 +52,9 @@ import type { CallContext } from './state-machine.ts';
 import type { RaftStatus } from './status.ts';
 import { aheadOfLogError, readWithRetries } from './stored-position-check.ts';
 
+/** This is below the 30 s after which Kubernetes kills a pod, so that the error can be logged. */
+const defaultStopTimeoutMs = 20_000;
+
 type CallLimits = Pick<RequestOptions, 'timeoutMs' | 'signal'>;
 
 /**
@@ -65,7 +69,6 @@ export class Raft<Result = unknown> {
   readonly #member: LocalMember;
   readonly #onRequest: RaftPorts['onRequest'];
   readonly #limiter = new RequestLimiter(defaultMemoryLimitBytes);
-  readonly #leaderTasks: LeaderTaskRunner;
 
   /** Resolves a user-supplied path to a path on the node's disk. */
   readonly #resolvePath: (path: string) => string;
@@ -84,13 +87,7 @@ export class Raft<Result = unknown> {
     this.#clock = environment.ports.clock;
     this.#onRequest = ports?.onRequest;
     this.#application = new LocalApplication(this.#clock, config.stateMachine ?? null);
-    this.#leaderTasks = new LeaderTaskRunner(this.#clock, this.#settings.self);
-    this.#member = new LocalMember(config, {
-      settings: this.#settings,
-      environment,
-      application: this.#application,
-      leaderTasks: this.#leaderTasks,
-    });
+    this.#member = new LocalMember(config, { settings, environment, application: this.#application });
   }
 
   /**
@@ -274,11 +271,16 @@ export class Raft<Result = unknown> {
    * becomes leader, once it has applied everything committed by earlier leaders. It should finish
    * soon after its signal is aborted, and is not called again until it does.
    *
-   * Resolves when the node stops. Rejects if `work` throws while this node is the leader. If the
-   * rejection is unhandled, the process exits and another node takes over.
+   * If `work` throws before its signal is aborted, the node gives the notice `job-failed`, and
+   * hands over after a delay that doubles up to a minute. If it cannot, it calls `work` again, in
+   * the same term.
+   *
+   * Resolves when the node begins to stop and `work` has ended. Await `stop` before you close a
+   * store.
    */
   async whileLeading(work: (leadership: Leadership<Result>) => Promise<void>): Promise<void> {
-    await this.#leaderTasks.run(
+    checkJob(work);
+    await this.#member.leaderTasks.run(
       () => this.read(),
       (term, signal) => {
         const broadcast = async (payload: Uint8Array, options: CallOptions = {}): Promise<number> => {
@@ -409,24 +411,24 @@ export class Raft<Result = unknown> {
    * 2. Rejects new requests and any that are waiting for a leader.
    * 3. Waits for responses to the remaining requests.
    * 4. If this node is the leader, transfers leadership to the most up-to-date follower.
-   * 5. Shuts down. Unanswered requests reject with `stopped` but may still take effect.
+   * 5. Lets backups finish.
+   * 6. Shuts down. Unanswered requests reject with `stopped` but may still take effect.
+   * 7. Aborts the signals of the state machine, queries and jobs, and waits for them.
    *
-   * Steps 1, 3 and 4 are each limited to the maximum election timeout. With `graceful: false`, only
-   * step 5 runs.
+   * Steps 3 and 4 are each limited to the maximum election timeout. With `graceful: false`, or
+   * after a failure, only steps 6 and 7 run. Once this resolves, the node calls none of your code,
+   * so you may close your store. Promises of callbacks such as `onFailure` are not awaited, so they
+   * may await `stop`. Jobs, queries and the state machine must not.
+   *
+   * The timeout and the signal end all steps but 6. If your code has not ended by then, this
+   * rejects with `still-running`. Call it again to wait longer.
    *
    * Rejects with `hanging-disk` if a disk call takes more than 5 seconds. In that case the node has
    * stopped, but its directory stays locked until the call completes.
    */
   async stop(options: StopOptions = {}): Promise<void> {
-    const { graceful = true } = checkStopOptions(options);
-    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
-    const work = graceful ? this.#leaderTasks.finish(maxElectionMs) : null;
-    // Do not `await` unless `whileLeading` work is running. Even `await null` would yield, and a
-    // request made right after the call to `stop` would be accepted instead of rejected.
-    if (work !== null) {
-      await work;
-    }
-    await this.#member.stop({ graceful });
+    const { graceful = true, timeoutMs = defaultStopTimeoutMs, signal } = checkStopOptions(options);
+    await this.#member.stop(graceful, timeoutMs, signal);
   }
 
   #limitsOf(options: CallOptions, ...otherKeys: readonly string[]): CallLimits {

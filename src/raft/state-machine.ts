@@ -43,7 +43,7 @@ export interface StateMachine<Result = unknown> {
    * reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
    * different log. Until that is checked, the state is not touched, and reads and broadcasts wait.
    */
-  storedPosition?(): Awaitable<number | StoredPosition>;
+  storedPosition?(context: CallContext): Awaitable<number | StoredPosition>;
   /**
    * Returns the result of a stored message, or undefined if that is not known.
    *
@@ -53,7 +53,7 @@ export interface StateMachine<Result = unknown> {
    *
    * Results need not be stored forever. You can delete those up to `status().snapshotPosition`.
    */
-  storedResult?(position: number): Awaitable<Result | undefined>;
+  storedResult?(position: number, context: CallContext): Awaitable<Result | undefined>;
 }
 
 /** The last argument of a state machine's methods, and of a query. */

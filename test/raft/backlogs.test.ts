@@ -180,7 +180,7 @@ it.each([
   }),
 );
 
-it('a hung backup destination neither deposes a leader nor fails its stop', () =>
+it('a hung backup destination does not depose a leader, and `stop` names it', () =>
   simulate(3, async ({ world, start, lead, wait }) => {
     const ports = world.host('n1').start();
     const open = ports.disk.open.bind(ports.disk);
@@ -190,7 +190,7 @@ it('a hung backup destination neither deposes a leader nor fails its stop', () =
     n1.backup('backup').catch(() => {});
     await wait(8000);
     expect(n1.status()).toMatchObject({ role: 'leader', stalledDiskCall: null });
-    await n1.stop();
+    await expect(n1.stop()).rejects.toThrow('a backup still ran');
   }));
 
 it('a node fails if its stalled snapshot holds up a restore', () =>

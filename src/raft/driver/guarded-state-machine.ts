@@ -31,7 +31,7 @@ export class GuardedStateMachine<Result> {
   /** Returns position 0 if the state machine has no storage of its own. */
   storedPosition(): Awaitable<StoredPosition> {
     const action = () => 'report its stored position';
-    const call = () => (this.#machine.storedPosition === undefined ? 0 : this.#machine.storedPosition());
+    const call = () => (this.#machine.storedPosition === undefined ? 0 : this.#machine.storedPosition(this.#context));
     return andThen(this.#guard(action, call), (stored: unknown) => {
       const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
       return isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))
@@ -42,7 +42,7 @@ export class GuardedStateMachine<Result> {
 
   storedResult(position: number): Awaitable<Result | undefined> {
     const action = () => `report the stored result at position ${position}`;
-    return this.#guard(action, () => this.#machine.storedResult?.(position));
+    return this.#guard(action, () => this.#machine.storedResult?.(position, this.#context));
   }
 
   apply(message: DeliveredMessage): Awaitable<Result> {

@@ -1,9 +1,10 @@
 // Implements `Raft.whileLeading`, which runs a user's function only while this node is the leader.
 
-import { type Clock, sleep } from '../../base/ports/clock.ts';
-import type { CallOptions, LeaderChange } from '../config.ts';
+import { type Clock, nowMs } from '../../base/ports/clock.ts';
+import type { CallOptions } from '../config.ts';
+import type { ResolvedRaftConfig } from '../config-validation.ts';
+import { RaftError } from '../errors.ts';
 import type { AppliedMessage } from '../local-application.ts';
-import type { NodeId } from '../protocol/messages.ts';
 import { Waiters } from '../requests/waiters.ts';
 
 /** An uninterrupted period during which this node is the leader. */
@@ -13,7 +14,9 @@ export interface Leadership<Result = unknown> {
    * as a fencing token, so that they can reject requests from earlier leaders.
    */
   readonly term: number;
-  /** Aborted as soon as this node learns that it is no longer the leader. */
+  /**
+   * Aborted when the job must end: this node no longer leads or is stopping, or a job has failed.
+   */
   readonly signal: AbortSignal;
   /**
    * Like `Raft.broadcast`, but scoped to this leadership: the message is never delivered after a
@@ -27,113 +30,151 @@ export interface Leadership<Result = unknown> {
 /** The delay between attempts to catch up with the log, in milliseconds. */
 const catchUpRetryMs = 100;
 
-interface LeaderTerm {
-  readonly term: number;
-  readonly controller: AbortController;
+/** The longest delay after a failure. A job that has run for this long counts as recovered. */
+const maxBackoffMs = 60_000;
+
+type Job = (term: number, signal: AbortSignal) => Promise<void>;
+
+interface JobHost {
+  readonly onEnded: () => void;
+  readonly onFailed: (error: unknown) => void;
+  readonly commitIndex: () => number;
+  /** Returns a function that hands over to a voter that has stored `index`, or null if none has. */
+  readonly planHandover: (index: number) => (() => Promise<void>) | null;
 }
 
-/** Runs the user's `work` function while this node is the leader. */
+/** Runs the user's jobs while this node is the leader. */
 export class LeaderTaskRunner {
   readonly #clock: Clock;
-  readonly #self: NodeId;
+  readonly #settings: ResolvedRaftConfig;
+  readonly #host: JobHost;
   readonly #waiters: Waiters;
-  /** This node's current leadership, or null if it is not the leader. */
-  #current: LeaderTerm | null = null;
+  readonly #controllers = new Set<AbortController>();
+  /** The term that this node leads, or null. */
+  #term: number | null = null;
+  #isHandingOver = false;
   #hasEnded = false;
-  /** The number of `work` calls still running. */
-  #running = 0;
+  /** The number of calls of a job that have not settled. */
+  running = 0;
 
-  constructor(clock: Clock, self: NodeId) {
+  constructor(clock: Clock, settings: ResolvedRaftConfig, host: JobHost) {
     this.#clock = clock;
-    this.#self = self;
+    this.#settings = settings;
+    this.#host = host;
     this.#waiters = new Waiters(clock);
   }
 
-  onLeaderChange({ term, leader }: LeaderChange): void {
-    this.#current?.controller.abort();
-    this.#current = leader === this.#self ? { term, controller: new AbortController() } : null;
-    this.#waiters.check();
+  /** `term` is null unless this node is the new leader. */
+  onLeaderChange(term: number | null): void {
+    this.#term = this.#hasEnded ? null : term;
+    this.#abortJobs();
   }
 
-  /** Aborts the signal passed to `work`, because the node is stopping. */
+  /** Aborts the jobs and starts no more, because the node is stopping. */
   end(): void {
     this.#hasEnded = true;
-    this.#current?.controller.abort();
+    this.onLeaderChange(null);
+  }
+
+  #abortJobs(): void {
+    for (const controller of this.#controllers) {
+      controller.abort();
+    }
     this.#waiters.check();
   }
 
   /**
-   * Aborts the signal passed to `work`. Returns null if no work is running. Otherwise, returns a
-   * promise that resolves when the work finishes or the timeout expires.
+   * Calls `job` whenever this node leads, and the previous call has been aborted and has settled.
+   * Before each call, it awaits `catchUp`, which must resolve once this node has applied everything
+   * committed by earlier leaders. Resolves when the node stops.
    */
-  finish(timeoutMs: number): Promise<unknown> | null {
-    this.end();
-    return this.#running === 0
-      ? null
-      : this.#waiters.until(() => this.#running === 0 || null, { timeoutMs, onTimeout: () => true });
+  async run(catchUp: () => Promise<unknown>, job: Job): Promise<void> {
+    const [, firstBackoffMs] = this.#settings.timing.electionTimeoutMs;
+    let failures = 0;
+    while (!this.#hasEnded) {
+      const term = this.#term;
+      if (term === null || this.#isHandingOver) {
+        await this.#waitUntil(() => this.#hasEnded || (this.#term !== null && !this.#isHandingOver));
+        continue;
+      }
+
+      const controller = new AbortController();
+      const { signal } = controller;
+      this.#controllers.add(controller);
+      await this.#waitUntilCaughtUp(catchUp, signal);
+      const startMs = nowMs(this.#clock);
+      const hasFailed = !signal.aborted && (await this.#call(job, term, signal)) === 'failed';
+      if (hasFailed) {
+        controller.abort();
+      }
+      await this.#waitUntil(() => signal.aborted);
+      this.#controllers.delete(controller);
+
+      if (nowMs(this.#clock) - startMs >= maxBackoffMs) {
+        failures = 0;
+      }
+      if (hasFailed) {
+        await this.#handOver(term, Math.min(maxBackoffMs, firstBackoffMs * 2 ** failures++));
+      }
+    }
   }
 
-  /**
-   * Calls `work` once each time this node becomes leader. Calls never overlap. Before each one, it
-   * awaits `catchUp`, which must resolve once this node has applied everything committed by earlier
-   * leaders.
-   *
-   * The returned promise resolves when the node stops. It rejects if `work` throws while this node
-   * is still the leader.
-   */
-  async run(
-    catchUp: () => Promise<unknown>,
-    work: (term: number, signal: AbortSignal) => Promise<void>,
-  ): Promise<void> {
-    let last: LeaderTerm | null = null;
-    const pollNextTerm = (): LeaderTerm | 'ended' | null => {
-      if (this.#hasEnded) {
+  async #call(job: Job, term: number, signal: AbortSignal): Promise<'ended' | 'failed'> {
+    this.running++;
+    try {
+      await job(term, signal);
+      return 'ended';
+    } catch (error) {
+      // An aborted job is expected to throw. But if it has awaited `stop`, and so itself, nobody
+      // else sees that error.
+      if (signal.aborted && !(error instanceof RaftError && error.code === 'still-running')) {
         return 'ended';
       }
-      return this.#current === last ? null : this.#current;
-    };
-
-    for (;;) {
-      const current = await this.#waiters.until(pollNextTerm);
-      if (current === 'ended') {
-        return;
-      }
-      last = current;
-
-      const { term, controller } = current;
-      const { signal } = controller;
-      this.#running++;
-      try {
-        if (await this.#waitUntilCaughtUp(catchUp, signal)) {
-          await work(term, signal);
-        }
-      } catch (error) {
-        // Work that has lost its leadership is expected to fail.
-        if (!signal.aborted) {
-          throw error;
-        }
-      } finally {
-        this.#running--;
-        this.#waiters.check();
-      }
+      this.#host.onFailed(error);
+      return 'failed';
+    } finally {
+      this.running--;
+      this.#waiters.check();
+      this.#host.onEnded();
     }
   }
 
   /**
-   * Retries `catchUp` until this node has applied everything committed by earlier leaders. Returns
-   * false if the node loses leadership first.
+   * Tries to hand over after a job has failed. The delay comes first, because the successor starts
+   * the job at once, and may fail too. The other jobs must end before the handover.
    */
-  async #waitUntilCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<boolean> {
-    while (!signal.aborted) {
-      const isDone = await catchUp().then(
-        () => true,
-        () => false,
-      );
-      if (isDone) {
-        return !signal.aborted;
-      }
-      await sleep(this.#clock, catchUpRetryMs);
+  async #handOver(term: number, delayMs: number): Promise<void> {
+    const isOver = () => this.#term !== term;
+    // Under load, the slowest follower never has the latest commit, but it should get its turn.
+    const index = this.#host.commitIndex();
+    await this.#waitUntil(isOver, delayMs);
+    if (isOver() || this.#isHandingOver || this.#host.planHandover(index) === null) {
+      return;
     }
-    return false;
+
+    this.#isHandingOver = true;
+    this.#abortJobs();
+    await this.#waitUntil(() => isOver() || this.running === 0, this.#settings.requestTimeoutMs);
+    if (!isOver() && this.running === 0) {
+      await this.#host.planHandover(index)?.();
+    }
+    this.#isHandingOver = false;
+    this.#waiters.check();
+  }
+
+  async #waitUntilCaughtUp(catchUp: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await catchUp();
+        return;
+      } catch {
+        await this.#waitUntil(() => signal.aborted, catchUpRetryMs);
+      }
+    }
+  }
+
+  #waitUntil(holds: () => boolean, timeoutMs?: number): Promise<boolean> {
+    const limit = timeoutMs === undefined ? null : { timeoutMs, onTimeout: () => false };
+    return this.#waiters.until(() => holds() || null, limit);
   }
 }

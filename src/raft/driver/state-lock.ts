@@ -87,7 +87,7 @@ export class StateLock {
   }
 
   /** Resolves once nobody holds the lock. */
-  async waitUntilIdle(limit: WaitTimeout<true> | null = null): Promise<void> {
+  async waitUntilIdle(limit: WaitTimeout<boolean>): Promise<void> {
     await this.#idleWaiters.until(() => this.holders.length === 0 || null, limit);
   }
 

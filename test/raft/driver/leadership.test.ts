@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
 import { type Leadership, Raft, RaftError } from '../../../src/raft/index.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
-import { aloneInMemory, bytes, recorder } from '../rafts.ts';
+import { bytes, recorder } from '../rafts.ts';
 import { port } from '../transport/peers.ts';
 
 const names = ['n1', 'n2', 'n3'];
@@ -93,34 +93,6 @@ it('a leader-only job moves to the next leader, and the former leader is fenced'
     await workers.stop();
   };
   await world.clock.drive(scenario());
-});
-
-it('a stopping node waits for the leader-only job', async () => {
-  const steps: string[] = [];
-  const { texts, machine: stateMachine } = recorder();
-  await aloneInMemory({ stateMachine }, async (raft) => {
-    const ended = raft.whileLeading(async ({ signal, apply }) => {
-      steps.push('begins');
-      await new Promise((resolve) => signal.addEventListener('abort', resolve));
-      await apply(bytes('the last step'));
-      steps.push('ends');
-    });
-    while (steps.length === 0) {
-      await raft.broadcast(bytes('x'));
-    }
-    await raft.stop();
-    await ended;
-  });
-  expect([steps, texts.at(-1)]).toEqual([['begins', 'ends'], 'the last step']);
-});
-
-it('an error in the job reaches the caller, unless leadership was lost', async () => {
-  await aloneInMemory({}, async (raft) => {
-    const work = async () => {
-      throw new Error('no such job');
-    };
-    await expect(raft.whileLeading(work)).rejects.toThrow('no such job');
-  });
 });
 
 it('an error has the HTTP status that tells a client whether to retry', () => {
