@@ -119,6 +119,7 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'not-leader': 'the node that received the request is no longer the leader',
   'leadership-lost': 'leadership was lost before the request was committed; it may still commit',
   overloaded: 'too many pending requests; retry later',
+  'slow-apply': "this node's or the leader's state machine is too far behind to apply the message in time",
   'change-replaced': 'another membership change removed a member while this one waited for a new voter',
   transferring: 'a leadership transfer is in progress; retry shortly',
   'transfer-failed': 'the transfer target is silent, or did not catch up and become leader within an election timeout',

@@ -158,6 +158,7 @@ export async function assembleMember(
     hasLog,
     boot,
     timing,
+    requestTimeoutMs: config.requestTimeoutMs,
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes,
     fixedIntervalEntries,

@@ -58,7 +58,7 @@ export type NoticeCode =
   | 'reachable'
   /** For 5 seconds, this node has had more data for a member than the connection carries. */
   | 'slow-link'
-  /** 16 MiB of messages are waiting for the state machine. Reported at most once a minute. */
+  /** The state machine is half a timeout or 16 MiB behind. Reported at most once a minute. */
   | 'slow-apply'
   /**
    * The leader has stopped keeping old log entries for a lagging follower, because they are too

@@ -81,6 +81,7 @@ const codes: Record<RequestErrorCode, true> = {
   'change-in-progress': true,
   'leader-too-new': true,
   overloaded: true,
+  'slow-apply': true,
   'change-replaced': true,
   'bad-membership': true,
   'not-caught-up': true,

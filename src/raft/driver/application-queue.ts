@@ -1,15 +1,15 @@
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { type Awaitable, andThen, isPromiseLike } from '../awaitable.ts';
 import type { Delivery } from '../protocol/events.ts';
+import type { ApplyPace } from './apply-pace.ts';
 
 /**
  * How much the node delivers to the application in one event loop turn: at most `timeSliceMs`
- * milliseconds of work, in batches of at most `maxBatchSize` messages. It then yields to handle
+ * milliseconds of work. It then yields to handle
  * heartbeats, votes and responses. Without the time limit, a slow `apply` would delay heartbeats
  * and cost the node its leadership.
  */
 const timeSliceMs = 10;
-const maxBatchSize = 1000;
 
 /** The approximate memory that a waiting message takes apart from its payload, in bytes. */
 export const deliveryOverheadBytes = 256;
@@ -29,6 +29,7 @@ interface Task<Outcome> {
 export class ApplicationQueue {
   readonly #application: Application;
   readonly #clock: Clock;
+  readonly #pace: ApplyPace;
   /** Calls a function, unless the node has stopped, and stops the node if that function throws. */
   readonly #runGuarded: (task: () => void) => void;
   readonly #messages: Delivery[] = [];
@@ -36,6 +37,8 @@ export class ApplicationQueue {
   readonly #responses: Task<void>[] = [];
   #addedCount = 0;
   #doneCount = 0;
+  /** When the application returned the promise that the queue waits for, if any. */
+  #awaitedSinceMs: number | null = null;
   /** Whether the queue waits for the application, or for the next event loop turn. */
   paused = false;
   /** The position of the last message that the application has applied or restored. */
@@ -48,9 +51,10 @@ export class ApplicationQueue {
    */
   #sliceEndMs: number | null = null;
 
-  constructor(application: Application, clock: Clock, runGuarded: (task: () => void) => void) {
+  constructor(application: Application, clock: Clock, pace: ApplyPace, runGuarded: (task: () => void) => void) {
     this.#application = application;
     this.#clock = clock;
+    this.#pace = pace;
     this.#runGuarded = runGuarded;
   }
 
@@ -85,6 +89,15 @@ export class ApplicationQueue {
     }
   }
 
+  /**
+   * How long a new message would wait behind the queue and `upcoming` other messages. A call that
+   * has not ended is expected to take as long again.
+   */
+  expectedWaitMs(upcoming: number): number {
+    const stalledMs = this.#awaitedSinceMs === null ? 0 : nowMs(this.#clock) - this.#awaitedSinceMs;
+    return Math.max(stalledMs, this.#pace.estimateMs(this.#messages.length + upcoming));
+  }
+
   #addBarrier(run: () => Awaitable<void>): void {
     this.#barriers.push({ after: this.#addedCount++, run });
     this.#work();
@@ -106,9 +119,13 @@ export class ApplicationQueue {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
     const shouldYield = (waitedMs = 0): boolean => nowMs(this.#clock) >= endMs + waitedMs;
-    const batch = this.#messages.slice(0, Math.min(maxCount, maxBatchSize));
+    const batch = this.#messages.slice(0, Math.min(maxCount, this.#pace.batchSize));
 
     this.#await(startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield), (count) => {
+      const doneMs = nowMs(this.#clock);
+      if (count > 0) {
+        this.#pace.record(count, startMs, doneMs, count < maxCount);
+      }
       this.#messages.splice(0, count);
       this.position += count;
       this.unappliedBytes -= memoryOf(batch, count);
@@ -116,7 +133,7 @@ export class ApplicationQueue {
 
       // Later batches in this turn share the time slice. That also holds after a promise, which may
       // have taken only microtasks.
-      if (this.#sliceEndMs === null && nowMs(this.#clock) > startMs) {
+      if (this.#sliceEndMs === null && doneMs > startMs) {
         this.#sliceEndMs = endMs;
         this.#clock.soon(() => {
           this.#sliceEndMs = null;
@@ -143,6 +160,7 @@ export class ApplicationQueue {
       return;
     }
     this.paused = true;
+    this.#awaitedSinceMs = nowMs(this.#clock);
     result.then(
       (value) => this.#resume(() => onDone(value)),
       (error: unknown) =>
@@ -155,6 +173,7 @@ export class ApplicationQueue {
   #resume(first: () => void): void {
     this.#runGuarded(() => {
       this.paused = false;
+      this.#awaitedSinceMs = null;
       first();
       this.#work();
     });

@@ -21,6 +21,7 @@ export interface DriverSettings {
   /** Whether this node's log already had a committed entry when the node started. */
   readonly hasLog: boolean;
   readonly timing: Timing;
+  readonly requestTimeoutMs: number;
   /**
    * The number of committed entries after which the node takes a snapshot. Null disables snapshots.
    */

@@ -15,20 +15,30 @@
 import { present, unreachable } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { nowMs } from '../../base/ports/clock.ts';
-import { invariantError, stoppedError, withDiskRemedy } from '../errors.ts';
+import { errorFromReply, invariantError, stoppedError, withDiskRemedy } from '../errors.ts';
 import { NoticeFilter } from '../notices.ts';
 import { leavingMembers } from '../protocol/configuration.ts';
 import { EffectQueue } from '../protocol/effect-queue.ts';
 import type { Effect, Event, Step, TimerName, Transition } from '../protocol/events.ts';
-import type { ApplyLag, ClientRequest, Message, NodeId, Request, SnapshotMeta } from '../protocol/messages.ts';
+import type {
+  ApplyLag,
+  ClientRequest,
+  Message,
+  MessageOf,
+  NodeId,
+  Request,
+  SnapshotMeta,
+} from '../protocol/messages.ts';
 import { isPlausible } from '../protocol/plausibility.ts';
 import { catchUpIndexes } from '../protocol/snapshots.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import { recover, stepBatch } from '../protocol/step.ts';
 import { termAt } from '../protocol/step-context.ts';
 import { payloadSizeError } from '../requests/message-bytes.ts';
+import { maxQueuedShare } from '../requests/retry.ts';
 import type { RecoveredState } from '../storage/storage.ts';
 import { type Application, ApplicationQueue } from './application-queue.ts';
+import { ApplyPace } from './apply-pace.ts';
 import { BatchDelay } from './batch-delay.ts';
 import { Compactor } from './compactor.ts';
 import type { DriverDeps, DriverEvents, DriverSettings } from './driver-ports.ts';
@@ -37,6 +47,8 @@ import { type LogPosition, PendingCalls, type WaitLimits } from './pending-calls
 import { RequestThrottle } from './request-throttle.ts';
 import { type SnapshotStats, SnapshotStore } from './snapshot-store.ts';
 import { Timers } from './timers.ts';
+
+const slowApplyReply = { ok: false, code: 'slow-apply', definite: true } as const;
 
 /**
  * Runs the protocol on a real or simulated clock, disk and network by feeding it events and
@@ -55,6 +67,8 @@ export class RaftDriver {
   readonly #pendingCalls: PendingCalls;
   readonly #effects = new EffectQueue((effect) => this.#perform(effect));
   readonly #inbox: Event[] = [];
+  /** The number of forwarded requests in a leader's inbox. */
+  #inboxRequests = 0;
   /** Queues client requests until a step takes them, and tracks those in flight. */
   readonly #throttle = new RequestThrottle();
   /** The IDs of requests whose callers have stopped waiting. */
@@ -91,7 +105,8 @@ export class RaftDriver {
       this.#throttle.end(requestId);
       this.#scheduleStep();
     });
-    this.#application = new ApplicationQueue(application, ports.clock, (task) => {
+    const pace = new ApplyPace(ports.clock, settings.requestTimeoutMs);
+    this.#application = new ApplicationQueue(application, ports.clock, pace, (task) => {
       this.#runGuarded(task);
       this.#watchApplyLag();
     });
@@ -151,12 +166,53 @@ export class RaftDriver {
    */
   request(request: Request, timeoutMs: number, done: Callback<LogPosition>, limits?: WaitLimits): void {
     const error = request.type === 'broadcast' ? payloadSizeError(request.payload) : null;
-    if (error !== null) {
-      this.#ports.clock.soon(() => done(failure(error)));
+    if (error !== null || this.#shouldShed(request, timeoutMs + (limits?.graceMs ?? 0))) {
+      this.#ports.clock.soon(() => done(failure(error ?? errorFromReply(slowApplyReply))));
       return;
     }
     this.#throttle.push({ requestId: this.#pendingCalls.add(timeoutMs, done, limits), request });
     this.#scheduleStep();
+  }
+
+  /**
+   * Whether a message would wait too long for this node's application. Reads wait behind the same
+   * backlog, so a caller's longer timeout does not raise the limit.
+   */
+  #shouldShed(request: Request, remainingMs = Number.POSITIVE_INFINITY): boolean {
+    if (request.type !== 'broadcast' || this.#state === null) {
+      return false;
+    }
+    const { role, log, commitIndex } = this.#state;
+    const uncommitted = Math.max(log.last - commitIndex, role.name === 'follower' ? role.forwarded.length : 0);
+    const waitMs = this.#application.expectedWaitMs(uncommitted + this.#throttle.queuedCount + this.#inboxRequests);
+    const maxWaitMs = maxQueuedShare * this.#settings.requestTimeoutMs;
+    if (waitMs > maxWaitMs) {
+      const lag = `about ${Math.round(waitMs)} ms behind at position ${this.#application.position}`;
+      this.#notices.report(`the state machine is ${lag}, so this node refuses excess messages`, 'slow-apply');
+    }
+    return waitMs > Math.min(maxWaitMs, maxQueuedShare * remainingMs);
+  }
+
+  /** On a leader, refuses the forwarded messages that would wait too long. Returns the rest. */
+  #shedForwarded(origin: NodeId, message: MessageOf<'forward'>): Message {
+    if (this.#state?.role.name !== 'leader') {
+      return message;
+    }
+    const requests = [];
+    const responses = [];
+    for (const item of message.requests) {
+      if (this.#shouldShed(item.request)) {
+        responses.push({ requestId: item.requestId, reply: slowApplyReply });
+      } else {
+        requests.push(item);
+        this.#inboxRequests++;
+      }
+    }
+    if (responses.length === 0) {
+      return message;
+    }
+    this.#send(origin, { kind: 'forward-responses', term: this.#state.term, responses });
+    return { ...message, requests };
   }
 
   /**
@@ -234,7 +290,8 @@ export class RaftDriver {
           return;
         }
         if (this.#state === null || isPlausible(this.#state, message)) {
-          this.#dispatch({ type: 'receive', from, message, nowMs: nowMs(this.#ports.clock) });
+          const admitted = message.kind === 'forward' ? this.#shedForwarded(from, message) : message;
+          this.#dispatch({ type: 'receive', from, message: admitted, nowMs: nowMs(this.#ports.clock) });
         } else {
           const text = `ignored ${message.kind} message from ${from} with an implausible term or index`;
           this.#notices.report(text, 'bad-message');
@@ -308,6 +365,7 @@ export class RaftDriver {
   /** Collects the events for the next step: the inbox, and then what clients have asked for. */
   #takeEvents(): Event[] {
     const events = this.#inbox.splice(0);
+    this.#inboxRequests = 0;
     // Count the messages of a newly received snapshot as lag already. This step acknowledges the
     // snapshot, and the leader must learn that the application has not restored it yet.
     const received = events.findLast(isReceivedSnapshot);
@@ -343,7 +401,7 @@ export class RaftDriver {
   #takeRequests(): readonly ClientRequest[] {
     const { role, log, commitIndex } = present(this.#state, 'the node must have started');
     const isLeader = role.name === 'leader';
-    if (this.#throttle.isEmpty || this.#batchDelay.shouldWait(isLeader ? log.last - commitIndex : 0)) {
+    if (this.#throttle.queuedCount === 0 || this.#batchDelay.shouldWait(isLeader ? log.last - commitIndex : 0)) {
       return [];
     }
     return this.#throttle.take(isLeader, (requestId) => this.#pendingCalls.has(requestId));
@@ -537,7 +595,7 @@ export class RaftDriver {
 
   #reply({ requestId, reply }: Effect & { type: 'reply' }): void {
     this.#throttle.end(requestId);
-    if (!this.#throttle.isEmpty) {
+    if (this.#throttle.queuedCount > 0) {
       this.#scheduleStep();
     }
     // A success is reported once the application has applied the earlier messages. A failure is

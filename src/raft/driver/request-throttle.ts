@@ -26,8 +26,8 @@ export class RequestThrottle {
     this.#queued.push(request);
   }
 
-  get isEmpty(): boolean {
-    return this.#queued.length === 0;
+  get queuedCount(): number {
+    return this.#queued.length;
   }
 
   /**

@@ -191,6 +191,8 @@ export type RequestErrorCode =
    * the leader is full.
    */
   | 'overloaded'
+  /** The message would wait too long to be applied. Its caller gets `overloaded` at once. */
+  | 'slow-apply'
   /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */
   | 'transferring'
   | 'transfer-failed'

@@ -4,7 +4,21 @@ import { RaftError, throwIfAborted } from '../errors.ts';
 /**
  * The error codes worth retrying, because a new leader will soon be elected or the load will drop.
  */
-const transientCodes = ['no-leader', 'not-leader', 'leadership-lost', 'transferring', 'leader-too-new', 'overloaded'];
+const transientCodes = [
+  'no-leader',
+  'not-leader',
+  'leadership-lost',
+  'transferring',
+  'leader-too-new',
+  'overloaded',
+  'slow-apply',
+];
+
+/**
+ * The share of its timeout that a message may spend in a queue. With less time left, it would
+ * likely end with an unknown outcome, so it is refused instead.
+ */
+export const maxQueuedShare = 0.5;
 
 /** Holds back requests that found no leader until a retry might succeed. */
 export interface RetryGate {
@@ -94,6 +108,7 @@ export async function withRetries<T>(
       if (!(error instanceof RaftError)) {
         throw error;
       }
+      throwIfShed(error, isIndefinite);
       const timedOut = isIdempotent && error.code === 'timeout';
       if (timedOut) {
         attemptTimeoutMs *= 2;
@@ -122,6 +137,15 @@ export async function withRetries<T>(
         throw isIndefinite ? timeoutError(timeoutMs, error) : error;
       }
     }
+  }
+}
+
+/** Retries would only move the backlog here. They go on only to learn an unknown outcome. */
+function throwIfShed({ code, message }: RaftError, isIndefinite: boolean): void {
+  if (code === 'slow-apply' && !isIndefinite) {
+    throw new RaftError('overloaded', message, true, {
+      remedy: 'Retry later, and send fewer messages at once. To allow a longer backlog, raise `requestTimeoutMs`.',
+    });
   }
 }
 

@@ -10,6 +10,7 @@ import { RaftError, throwIfAborted } from '../errors.ts';
 import type { AppliedMessage } from '../local-application.ts';
 import type { SessionStamp } from '../protocol/messages.ts';
 import { copyPayload } from './message-bytes.ts';
+import { maxQueuedShare } from './retry.ts';
 import { SendOrder } from './send-order.ts';
 import { Waiters } from './waiters.ts';
 
@@ -80,8 +81,8 @@ export class Session<Result = unknown> {
    * position. Rejects with:
    * - `timeout`: the message may still be delivered, but at most once. To resend without a
    *   duplicate, use the method `message()`.
-   * - `overloaded`: the session has `maxPendingMessages` unanswered messages, and none was answered
-   *   in time. This message was not sent.
+   * - `overloaded`: the state machine is too far behind, or the message has waited half its timeout
+   *   for a place among the session's `maxPendingMessages`.
    * - `session-expired`: the session was idle for too long and was evicted to make room for others.
    *   The message may or may not have been delivered.
    */
@@ -199,13 +200,14 @@ export class Session<Result = unknown> {
   ): Promise<{ readonly sequence: number; readonly remainingMs: number }> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + timeoutMs;
+    const maxWaitMs = maxQueuedShare * timeoutMs;
 
     const poll = () => this.#takeSequence();
     const onTimeout = () => {
       throwIfAborted(signal, true);
-      throw sessionFullError(this.#ports.maxPendingMessages, timeoutMs);
+      throw sessionFullError(this.#ports.maxPendingMessages, maxWaitMs);
     };
-    const wait = () => this.#waiters.until(poll, { timeoutMs, signal, onTimeout });
+    const wait = () => this.#waiters.until(poll, { timeoutMs: maxWaitMs, signal, onTimeout });
     const sequence = await this.#ports.trackPending(bytes, wait);
     return { sequence, remainingMs: deadlineMs - nowMs(clock) };
   }
@@ -379,7 +381,7 @@ export class SessionMessage<Result = unknown> {
 const finalCodes = ['session-expired', 'already-acknowledged', 'overtaken'];
 
 function sessionFullError(pending: number, timeoutMs: number): RaftError {
-  const message = `the session has ${pending} pending messages, and none completed within ${timeoutMs} ms`;
+  const message = `the session has ${pending} pending messages, and had no room for this one within ${timeoutMs} ms`;
   return new RaftError('overloaded', message, true, {
     remedy: 'Retry later, or call `abandon` on messages that have timed out.',
   });

@@ -54,6 +54,7 @@ export class ScriptedNode {
       maxCommittedBytes: Number.POSITIVE_INFINITY,
       snapshotBytes: Number.POSITIVE_INFINITY,
       fixedIntervalEntries: Number.POSITIVE_INFINITY,
+      requestTimeoutMs: Number.POSITIVE_INFINITY,
       maxChunkBytes: config.chunkBytes,
       maxUnappliedBytes: Number.POSITIVE_INFINITY,
     };

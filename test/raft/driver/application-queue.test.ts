@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { ApplicationQueue } from '../../../src/raft/driver/application-queue.ts';
+import { ApplyPace } from '../../../src/raft/driver/apply-pace.ts';
 import type { Delivery } from '../../../src/raft/protocol/events.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
@@ -19,7 +20,7 @@ it('delivers many messages in slices, in order, and lets other work run between 
     snapshot: () => new Uint8Array(),
     restore: async (_: unknown, position: number) => void done.push(`restored ${position}`),
   };
-  const queue = new ApplicationQueue(application, clock, (action) => action());
+  const queue = new ApplicationQueue(application, clock, new ApplyPace(clock, 10_000), (action) => action());
   queue.deliver(deliveries(1, 2500));
   queue.whenApplied(() => done.push('answered'));
   queue.deliver(deliveries(2501, 4000));
@@ -55,7 +56,7 @@ it('lets other work run after 10 ms, however few messages the application has ta
     snapshot: () => new Uint8Array(),
     restore: async () => {},
   };
-  const queue = new ApplicationQueue(application, slow, (action) => action());
+  const queue = new ApplicationQueue(application, slow, new ApplyPace(slow, 10_000), (action) => action());
   const turn = () => {
     turns.push([]);
     if (queue.paused) {
@@ -88,7 +89,7 @@ it('delivers nothing after the node has stopped', async () => {
     snapshot: () => new Uint8Array(),
     restore: async () => {},
   };
-  const queue = new ApplicationQueue(application, clock, (action) => {
+  const queue = new ApplicationQueue(application, clock, new ApplyPace(clock, 10_000), (action) => {
     if (!stopped) {
       action();
     }

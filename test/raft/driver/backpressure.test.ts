@@ -43,7 +43,7 @@ describe('RequestThrottle', () => {
     expect(take()).toEqual([3]);
     awaited.delete(4);
     throttle.end(3);
-    expect([throttle.isEmpty, take(), throttle.isEmpty]).toEqual([false, [5], true]);
+    expect([throttle.queuedCount > 0, take(), throttle.queuedCount]).toEqual([true, [5], 0]);
   });
 
   it('a leader takes all requests at once', () => {
