@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../..');
-const programs = readFileSync(join(root, 'docs/guides/recipes.md'), 'utf8').matchAll(/^```js (\S+)\n(.*?)^```$/gms);
+const pages = ['docs/guides/recipes.md', 'docs/raft/library.md'].map((page) => readFileSync(join(root, page), 'utf8'));
+const programs = pages.join('').matchAll(/^```js (\S+\.mjs)\n(.*?)^```$/gms);
 
-/** The programs of docs/guides/recipes.md, by file name. */
+/** The programs of the recipes, and the module of the guide that one imports, by file name. */
 export const sources = new Map([...programs].map(([, name = '', text = '']) => [name, text]));
 
 /** Returns a temporary folder with the programs and their packages. */
@@ -17,6 +18,7 @@ export function createProject(): string {
   writeFileSync(join(folder, 'package.json'), '{}');
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(root, join(folder, 'node_modules/raft-chaos'));
+  symlinkSync(join(root, 'node_modules/classic-level'), join(folder, 'node_modules/classic-level'));
   const sqlite = 'node_modules/node-sqlite3-wasm';
   cpSync(join(root, sqlite), join(folder, sqlite), { recursive: true });
   return folder;

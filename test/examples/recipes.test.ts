@@ -52,7 +52,15 @@ class Recipes {
 }
 
 it('each recipe has a program that is tested', () => {
-  expect([...sources.keys()]).toEqual(['config.mjs', 'lock.mjs', 'jobs.mjs', 'ready.mjs', 'sqlite.mjs']);
+  expect([...sources.keys()]).toEqual([
+    'config.mjs',
+    'lock.mjs',
+    'jobs.mjs',
+    'ready.mjs',
+    'kv.mjs',
+    'sqlite.mjs',
+    'level-store.mjs',
+  ]);
 });
 
 const nodes = ['n1', 'n2', 'n3'];
@@ -125,6 +133,30 @@ describe('the recipe for', { tags: 'slow' }, () => {
       reply = await probe();
     }
     expect(reply).toBe('200 ready\n');
+  });
+
+  it('LevelDB lets one of many concurrent writers win, and keeps its value through a kill', async () => {
+    recipes = await Recipes.create();
+    const [address = '', other = ''] = await freeAddresses(2);
+    const post = (path: string, body: object) =>
+      fetch(`http://${address}${path}`, { method: 'POST', body: JSON.stringify(body) }).then((reply) => reply.json());
+    const get = () => post('/get', { key: 'a' });
+    recipes.start('kv.mjs', 'n1', address.split(':')[1]!);
+    recipes.start('kv.mjs', 'n2', other.split(':')[1]!);
+    await expect.poll(get).toBeNull();
+
+    // An election may hide the winner's response, but there must never be two winners.
+    const race = async () => {
+      const writes = Array.from({ length: 20 }, () => post('/put', { key: 'a', from: null, value: 1 }));
+      return (await Promise.all(writes)).filter((result) => result === true).length;
+    };
+    do {
+      expect(await race()).toBeLessThanOrEqual(1);
+    } while ((await get()) !== 1);
+
+    await recipes.kill('n1');
+    recipes.start('kv.mjs', 'n1', address.split(':')[1]!);
+    await expect.poll(get).toBe(1);
   });
 
   it('SQLite applies each change exactly once, even after a kill or a snapshot install', async () => {
