@@ -51,7 +51,7 @@ export interface RaftConfig<Result = unknown> {
   /**
    * Controls when the log is compacted into a snapshot and how much of it stays in memory. Defaults
    * to a snapshot every 50,000 entries, after which the last 5,000 entries stay in memory. Set to
-   * null to disable snapshots. Anything else requires a `stateMachine`.
+   * null to leave snapshots to `Raft.snapshot`. Anything else requires a `stateMachine`.
    */
   readonly compaction?: Compaction | null;
   /**

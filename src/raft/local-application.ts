@@ -204,13 +204,8 @@ export class LocalApplication<Result> implements Application {
    * happens only after a whole restore.
    */
   async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
-    const machine = this.#machine;
-    if (machine === null) {
-      throw new RaftError('bad-config', 'this node has a snapshot, but no stateMachine to restore it', true, {
-        remedy: 'Set `stateMachine` on all nodes of a cluster, or on none.',
-      });
-    }
     const state = await this.sessionResults.restore(chunks);
+    const machine = this.requireMachine('restoring a snapshot', 'Set `stateMachine` on all nodes of this cluster.');
     await this.lock.run('restore', async () => {
       if (position >= this.#stored.position) {
         await machine.restore(state, position);
@@ -273,17 +268,20 @@ export class LocalApplication<Result> implements Application {
     return Promise.race([result, deadline.then(timeOut)]);
   }
 
+  requireMachine(action: string, remedy: string): GuardedStateMachine<Result> {
+    if (this.#machine === null) {
+      throw new RaftError('bad-config', `${action} requires a stateMachine`, true, { remedy });
+    }
+    return this.#machine;
+  }
+
   /** Broadcasts a message and resolves to the state machine's result. */
   async broadcastAndApply(
     broadcast: (timeoutMs: number) => Promise<number>,
     timeoutMs: number,
     { isInSession = false, signal }: { readonly isInSession?: boolean; readonly signal?: AbortSignal | undefined } = {},
   ): Promise<AppliedMessage<Result>> {
-    if (this.#machine === null) {
-      throw new RaftError('bad-config', '`apply` requires a stateMachine', true, {
-        remedy: 'Set `stateMachine`, or use `broadcast`.',
-      });
-    }
+    this.requireMachine('`apply`', 'Set `stateMachine`, or use `broadcast`.');
 
     const deadlineMs = nowMs(this.#clock) + timeoutMs;
     const call = { startPosition: this.position };

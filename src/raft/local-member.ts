@@ -81,7 +81,8 @@ export class LocalMember {
   /** Whether other machines may be able to connect without authentication. */
   readonly #isExposed: boolean;
   readonly #diskWatchdog: DiskWatchdog;
-  readonly #metrics = new MetricsCollector();
+  readonly #metrics: MetricsCollector;
+  readonly #snapshotWaiters: Waiters;
   readonly #requests: RequestRunner;
   readonly #certificates: Certificates | null;
   /**
@@ -123,6 +124,8 @@ export class LocalMember {
     this.#directory = environment.resolvePath(settings.path);
     this.#application = application;
     this.#stopWaiters = new Waiters(clock);
+    this.#metrics = new MetricsCollector(clock);
+    this.#snapshotWaiters = new Waiters(clock);
     this.#callbacks = wrapCallbacks(config, clock);
     const { onNotice } = this.#callbacks;
     this.leaderTasks = new LeaderTaskRunner(clock, settings, {
@@ -265,6 +268,32 @@ export class LocalMember {
     return this.#isDraining ? null : this.#requests.delayDrain();
   }
 
+  async snapshot(timeoutMs: number, signal?: AbortSignal): Promise<number> {
+    const { clock } = this.#ports;
+    const deadlineMs = nowMs(clock) + timeoutMs;
+    throwIfAborted(signal, true);
+    const driver = this.#driverForRequest();
+    // This waits for the position of a store that is ahead of the node.
+    await this.#application.waitUntilApplied(0, timeoutMs, signal);
+
+    const { commitIndex } = this.#state();
+    driver.requestSnapshot(commitIndex);
+    const poll = (): number | null => {
+      if (this.#stopped) {
+        throw stoppedError(this.#failure, false);
+      }
+      const { index, position } = this.#state().snapshot ?? { index: 0, position: 0 };
+      return index >= commitIndex ? position : null;
+    };
+    const onTimeout = (): never => {
+      throwIfAborted(signal, false);
+      throw new RaftError('timeout', `the snapshot was not stored within ${timeoutMs} ms`, false, {
+        remedy: 'The node goes on with it. To wait longer, pass `timeoutMs`.',
+      });
+    };
+    return await this.#snapshotWaiters.until(poll, { timeoutMs: deadlineMs - nowMs(clock), signal, onTimeout });
+  }
+
   async backup(path: string, timeoutMs: number, signal?: AbortSignal): Promise<Recovery> {
     this.#runningBackups++;
     try {
@@ -349,6 +378,7 @@ export class LocalMember {
     return this.#metrics.collect({
       isUp: this.#isRunning(),
       state,
+      followers: this.#isRunning() ? (this.status().followers ?? []) : [],
       disk: this.#diskWatchdog,
       snapshots: driver?.snapshotTimes ?? null,
       position: this.#application.position,
@@ -476,6 +506,7 @@ export class LocalMember {
     }
     this.#stopped = true;
 
+    this.#snapshotWaiters.check();
     this.#certificates?.stopReloading();
     this.#application.end(stoppedError(this.#failure, true));
     this.leaderTasks.end();
@@ -542,6 +573,7 @@ export class LocalMember {
       },
       trace: {
         onStep: (before, after, events, effects) => {
+          this.#metrics.onStep(before, after, events);
           this.#onStep(before, after);
           this.#handOverIfStuck(before, after, events);
           trace?.onStep(before, after, events, effects);
@@ -561,7 +593,7 @@ export class LocalMember {
       this.#application.deliveries.dropUpTo(after.logStart.index);
     }
     this.#application.sessionResults.sessions = after.applied.sessions;
-    this.#metrics.onStep(before, after);
+    this.#snapshotWaiters.check();
     for (const id of detectedRollbacks(before, after)) {
       const problem = `${id} has lost entries that it had acknowledged, and must catch up again`;
       const remedy = 'Find out whether its disk or machine was restored from a snapshot, or loses synced data';

@@ -1,13 +1,21 @@
 import { totalLength } from '../base/bytes.ts';
+import { type Clock, nowMs } from '../base/ports/clock.ts';
 import type { Connection, ConnectionEvents, Network } from '../base/ports/network.ts';
 import type { DiskWatchdog } from './driver/disk-watchdog.ts';
 import type { SnapshotStats } from './driver/snapshot-store.ts';
+import { latestConfiguration } from './protocol/configuration.ts';
+import type { Event } from './protocol/events.ts';
+import type { NodeId } from './protocol/messages.ts';
 import { leaderOf, type State } from './protocol/state.ts';
+import type { FollowerStatus } from './status.ts';
 
 /**
  * A node's metrics. Their names are stable across versions. Counters have the suffix `Total` and
  * start at 0 for each `Raft` instance. An index counts all log entries, whereas a position counts
  * only the messages that the application has broadcast.
+ *
+ * Gauges with the prefix `follower` have a value for each other member, by its name. They are empty
+ * unless this node is the leader.
  */
 export interface RaftMetrics {
   /** 1 while the node is running, otherwise 0. */
@@ -25,6 +33,12 @@ export interface RaftMetrics {
   readonly position: number;
   /** The number of committed messages that this node has yet to apply. */
   readonly unappliedMessages: number;
+  /** 1 if the follower has responded within roughly the last election timeout, otherwise 0. */
+  readonly followerIsActive: Readonly<Record<NodeId, number>>;
+  /** The entries that the follower has yet to store, plus the messages that it has yet to apply. */
+  readonly followerLag: Readonly<Record<NodeId, number>>;
+  /** The time since the follower's last message, or since this node became its leader. */
+  readonly followerLastContactSeconds: Readonly<Record<NodeId, number>>;
   /** The number of elections in which this node was a candidate. */
   readonly electionsTotal: number;
   readonly leaderChangesTotal: number;
@@ -55,6 +69,7 @@ export interface RaftMetrics {
 export interface MetricsInput {
   readonly isUp: boolean;
   readonly state: State | null;
+  readonly followers: readonly FollowerStatus[];
   readonly disk: Pick<DiskWatchdog, 'writes' | 'writesMs' | 'oldestCallAgeMs'>;
   readonly snapshots: SnapshotStats | null;
   readonly position: number;
@@ -63,10 +78,17 @@ export interface MetricsInput {
 
 /** Counts elections, messages and bytes for a node's metrics. */
 export class MetricsCollector {
+  readonly #clock: Clock;
+  /** When this node, as the leader, last heard from each member. */
+  #contactsMs = new Map<NodeId, number>();
   #elections = 0;
   #leaderChanges = 0;
   readonly #messages = { send: 0, receive: 0, drop: 0 };
   readonly #bytes: ByteCounts = { sent: 0, received: 0 };
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Wraps the node's network to count the bytes sent and received. */
   instrumentNetwork(network: Network): Network {
@@ -78,13 +100,27 @@ export class MetricsCollector {
     };
   }
 
-  onStep(before: State, after: State): void {
+  onStep(before: State, after: State, events: readonly Event[]): void {
     if (after.role.name === 'candidate' && (before.role.name !== 'candidate' || before.term < after.term)) {
       this.#elections++;
     }
     const leader = leaderOf(after);
     if (leader !== null && (leader !== leaderOf(before) || before.term < after.term)) {
       this.#leaderChanges++;
+      this.#contactsMs.clear();
+    }
+    if (after.role.name !== 'leader') {
+      return;
+    }
+
+    if (this.#contactsMs.size === 0 || after.configurations !== before.configurations) {
+      const contactMs = (id: NodeId) => this.#contactsMs.get(id) ?? nowMs(this.#clock);
+      this.#contactsMs = new Map(latestConfiguration(after).map(({ id }) => [id, contactMs(id)]));
+    }
+    for (const event of events) {
+      if (event.type === 'receive' && this.#contactsMs.has(event.from)) {
+        this.#contactsMs.set(event.from, event.nowMs);
+      }
     }
   }
 
@@ -92,7 +128,9 @@ export class MetricsCollector {
     this.#messages[event]++;
   }
 
-  collect({ isUp, state, disk, snapshots, position, pending }: MetricsInput): RaftMetrics {
+  collect({ isUp, state, followers, disk, snapshots, position, pending }: MetricsInput): RaftMetrics {
+    const byFollower = (gauge: (follower: FollowerStatus) => number) =>
+      Object.fromEntries(followers.map((follower) => [follower.id, gauge(follower)]));
     return {
       up: Number(isUp),
       isLeader: Number(isUp && state?.role.name === 'leader'),
@@ -115,6 +153,9 @@ export class MetricsCollector {
       diskWaitSeconds: disk.oldestCallAgeMs / 1000,
       position,
       unappliedMessages: state?.applyLag?.messages ?? 0,
+      followerIsActive: byFollower(({ isActive }) => Number(isActive)),
+      followerLag: byFollower(({ lag }) => lag),
+      followerLastContactSeconds: byFollower(({ id }) => (nowMs(this.#clock) - this.#contactsMs.get(id)!) / 1000),
       pendingRequests: pending.requests,
       pendingBytes: pending.bytes,
     };

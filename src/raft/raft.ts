@@ -295,6 +295,20 @@ export class Raft<Result = unknown> {
   }
 
   /**
+   * Takes a snapshot on this node and compacts its log, even with `compaction: null` or without a
+   * leader. Resolves to the snapshot's position once it is durable. It covers every message that
+   * this node had applied before the call. If the log has nothing new, the last snapshot counts.
+   *
+   * Rejects with `bad-config` without a state machine. The timeout and the signal end the wait, but
+   * not the snapshot.
+   */
+  async snapshot(options: CallOptions = {}): Promise<number> {
+    const { timeoutMs, signal } = this.#limitsOf(options);
+    this.#application.requireMachine('`snapshot`', 'Set `stateMachine`. Without one, the log is the only state.');
+    return await this.#member.snapshot(timeoutMs, signal);
+  }
+
+  /**
    * Writes a backup to an empty or nonexistent directory while the cluster keeps running. The
    * backup contains only committed messages, including every message acknowledged before this call.
    * Use `recoverCluster` to start a new cluster from it.

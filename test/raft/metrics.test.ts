@@ -1,8 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { sleep } from '../../src/base/ports/clock.ts';
 import type { Raft } from '../../src/raft/index.ts';
-import { aloneInMemory, bytes, inMemory, recorder } from './rafts.ts';
+import { at, names, scenario } from './nodes.ts';
+import { bytes, inMemory, recorder } from './rafts.ts';
 
 const page = readFileSync(join(import.meta.dirname, '../../docs/raft/library.md'), 'utf8');
 
@@ -25,7 +27,7 @@ it('metrics count the actions of the nodes', async () => {
       expect(first.metrics()).toMatchObject({ up: 0, term: 0, diskWritesTotal: 0 });
       await Promise.all(rafts.map((raft) => raft.start()));
       await first.transferLeadership('n1');
-      for (let at = 0; at < 30; at++) {
+      for (let count = 0; count < 30; count++) {
         await first.broadcast(new Uint8Array(1000));
       }
       await second.read();
@@ -58,31 +60,63 @@ it('metrics count the actions of the nodes', async () => {
   );
 });
 
-it('docs/raft/library.md shows how to pass metrics on', async () => {
-  await aloneInMemory({}, async (raft) => {
-    const names = Object.keys(raft.metrics());
-    const bodies: string[] = [];
-    const response = { setHeader: () => response, end: (body: string) => void bodies.push(body) };
-    runRecipe('prometheus', { raft, response });
-    const lines = bodies.join().trimEnd().split('\n');
-    expect(lines).toHaveLength(2 * names.length);
-    expect(lines).toContain('# TYPE raft_disk_write_seconds_total counter');
-    expect(lines).toContain('raft_up 1');
-    for (const line of lines) {
-      expect(line).toMatch(/^(# TYPE raft_[a-z_]+ (counter|gauge)|raft_[a-z_]+ [\d.e-]+)$/);
-    }
+scenario("the leader's gauges show a dead follower, even in an idle cluster", async (nodes) => {
+  const [n1, n2] = (await nodes.startAll(at(...names))) as [Raft, Raft];
+  await n1.transferLeadership('n1');
+  await sleep(nodes.clock, 6000);
+  const healthy = { followerIsActive: { n2: 1, n3: 1 }, followerLag: { n2: 0, n3: 0 } };
+  const about = (seconds: number) => expect.closeTo(seconds, 0);
+  expect(n1.metrics()).toMatchObject({ ...healthy, followerLastContactSeconds: { n2: about(0), n3: about(0) } });
 
-    const observed = new Map<string, number>();
-    const create = (name: string) => ({
-      addCallback: (callback: (result: { observe: (value: number) => void }) => void) =>
-        callback({ observe: (value) => void observed.set(name, value) }),
-    });
-    runRecipe('opentelemetry', {
-      raft,
-      metrics: { getMeter: () => ({ createObservableGauge: create, createObservableCounter: create }) },
-    });
-    expect(observed.size).toBe(names.length);
-    expect(observed.get('raft.up')).toBe(1);
-    await raft.stop();
+  await nodes.stop('n3');
+  await sleep(nodes.clock, 6000);
+  expect(n1.metrics().followerIsActive).toEqual({ n2: 1, n3: 0 });
+  await n1.broadcast(bytes('m'));
+  expect(n1.metrics().followerLag).toEqual({ n2: 0, n3: 1 });
+  await n1.addMember('n4', 'n4:7000', { role: 'learner' });
+  expect(n1.metrics().followerLastContactSeconds).toEqual({ n2: about(0), n3: about(6), n4: about(0) });
+  await n1.removeMember('n4');
+
+  await n1.transferLeadership('n2');
+  await sleep(nodes.clock, 3000);
+  expect(n1.metrics().followerIsActive).toEqual({});
+  expect(n2.metrics().followerIsActive).toEqual({ n1: 1, n3: 0 });
+  expect(n2.metrics().followerLastContactSeconds).toEqual({ n1: about(0), n3: about(3) });
+
+  await nodes.start('n3', at(...names));
+  await n1.transferLeadership('n1');
+  await sleep(nodes.clock, 3000);
+  expect(n1.metrics()).toMatchObject(healthy);
+  await n1.stop({ graceful: false });
+  expect(n1.metrics().followerIsActive).toEqual({});
+});
+
+scenario('docs/raft/library.md shows how to pass metrics on', async (nodes) => {
+  const [raft] = (await nodes.startAll(at('n1', 'n2'))) as [Raft];
+  await raft.transferLeadership('n1');
+  const names = Object.keys(raft.metrics());
+  const bodies: string[] = [];
+  const response = { setHeader: () => response, end: (body: string) => void bodies.push(body) };
+  runRecipe('prometheus', { raft, response });
+  const lines = bodies.join().trimEnd().split('\n');
+  expect(lines).toHaveLength(2 * names.length);
+  expect(lines).toContain('# TYPE raft_disk_write_seconds_total counter');
+  expect(lines).toContain('raft_up 1');
+  expect(lines).toContain('raft_follower_is_active{follower="n2"} 1');
+  for (const line of lines) {
+    expect(line).toMatch(/^(# TYPE raft_[a-z_]+ (counter|gauge)|raft_[a-z_]+(\{follower="n2"\})? [\d.e-]+)$/);
+  }
+
+  const observed = new Map<string, unknown[]>();
+  const create = (name: string) => ({
+    addCallback: (callback: (result: { observe: (...sample: unknown[]) => void }) => void) =>
+      callback({ observe: (...sample) => void observed.set(name, sample) }),
   });
+  runRecipe('opentelemetry', {
+    raft,
+    metrics: { getMeter: () => ({ createObservableGauge: create, createObservableCounter: create }) },
+  });
+  expect(observed.size).toBe(names.length);
+  expect(observed.get('raft.up')).toEqual([1]);
+  expect(observed.get('raft.followerIsActive')).toEqual([1, { follower: 'n2' }]);
 });

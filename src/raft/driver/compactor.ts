@@ -25,6 +25,8 @@ export class Compactor {
    * leader's threshold.
    */
   #followerThreshold: number;
+  /** Whatever the thresholds are, a snapshot is due until one covers this index. */
+  requestedIndex = 0;
 
   constructor(settings: DriverSettings, random: Random, application: ApplicationQueue, snapshots: SnapshotStore) {
     this.#settings = settings;
@@ -52,14 +54,14 @@ export class Compactor {
     return durableIndex < logStart.index || this.#isQueued || this.#snapshots.saving;
   }
 
-  /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
-  maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
+  #isDue(state: State): boolean {
     const { snapshotEvery, snapshotBytes, fixedIntervalEntries, maxCommittedBytes } = this.#settings;
-    if (snapshotEvery === null || this.#isBusy(state)) {
-      return;
+    const lastIndex = state.snapshot?.index ?? 0;
+    const isRequested = lastIndex < this.requestedIndex;
+    if (isRequested || snapshotEvery === null) {
+      return isRequested;
     }
 
-    const lastIndex = state.snapshot?.index ?? 0;
     const scale = Math.max(1, lastIndex / fixedIntervalEntries);
     // The log must have room for the entries that arrive while the snapshot is saved.
     const dueBytes = Math.min(scale * snapshotBytes, maxCommittedBytes / 2);
@@ -68,11 +70,12 @@ export class Compactor {
     const growth = Math.max(entries / (scale * snapshotEvery), bytesSinceSnapshot(state) / dueBytes);
     // This node's snapshot threshold, as a fraction of the configured log length.
     const threshold = state.role.name === 'leader' ? 1 : this.#followerThreshold;
-    if (growth < threshold) {
-      return;
-    }
+    return growth >= threshold;
+  }
 
-    const snapshot = snapshotOf(state);
+  /** Takes a snapshot if one is due. Calls `onStored` once the snapshot is durable. */
+  maybeCompact(state: State, onStored: (snapshot: SnapshotMeta) => void): void {
+    const snapshot = !this.#isBusy(state) && this.#isDue(state) ? snapshotOf(state) : null;
     if (snapshot === null) {
       return;
     }

@@ -155,6 +155,12 @@ export class RaftDriver {
     return this.#snapshots.stats;
   }
 
+  /** Takes a snapshot as soon as possible, unless one covers the committed entry at `index`. */
+  requestSnapshot(index: number): void {
+    this.#compactor.requestedIndex = index;
+    this.#scheduleStep();
+  }
+
   /** Calls `use` with the stored snapshot at `index`, and keeps its file until `use` settles. */
   withSnapshot<T>(index: number, use: (chunks: () => AsyncIterable<Uint8Array>) => Promise<T>): Promise<T> {
     return this.#snapshots.withPinned(index, use);
