@@ -87,6 +87,17 @@ export function throwIfAborted(signal: AbortSignal | undefined, definite: boolea
 }
 
 /**
+ * The remedy for a directory that its node cannot use. Every node may report the same problem, so
+ * no remedy gives up a directory before a working cluster has taken over.
+ */
+export function replacementRemedy(node = 'this node'): string {
+  return (
+    `Keep all data directories. If the other nodes still commit writes, replace ${node}: start a node with \`join\`, a new name and a new directory, ` +
+    'and call `addMember` and `removeMember`. Otherwise see "Recovering from permanent quorum loss" in the guide.'
+  );
+}
+
+/**
  * The reason the other members permanently reject this node: either it was removed, or its
  * directory is a copy or an old backup.
  */
@@ -100,7 +111,7 @@ export function exclusionError(exclusion: ExclusionReason, definite: boolean): R
   }
   const message = "this node's data directory is a copy or an old backup: a peer has seen a newer incarnation";
   return new RaftError('stale-directory', message, definite, {
-    remedy: 'Send requests to another node. Stop this one, and rejoin under a new name with an empty directory.',
+    remedy: `Send requests to another node, and stop this one. ${replacementRemedy()}`,
   });
 }
 
@@ -110,7 +121,8 @@ export function exclusionError(exclusion: ExclusionReason, definite: boolean): R
 export function databaseMismatchError(detail: string): RaftError {
   const summary = "the application's database belongs to another cluster, or to an earlier state of this one";
   return new RaftError('cluster-mismatch', `${summary}: ${detail}`, true, {
-    remedy: 'Start with an empty database, or with a copy from another node.',
+    remedy:
+      "Keep this database, which may have the only copy of its messages. Check that `path` is the node's original directory. If you mean to go back to the cluster's state, move the database aside and restart.",
   });
 }
 
@@ -150,13 +162,13 @@ export const descriptorRemedies: Readonly<Record<string, string> & Record<'EMFIL
 };
 
 const diskRemedies: Readonly<Record<string, string>> = {
-  ENOSPC: 'Free up disk space.',
-  EDQUOT: 'Free up disk space, or raise the quota.',
-  EIO: 'Repair or replace the disk.',
+  ENOSPC: 'Free up disk space outside the data directory, or enlarge the disk.',
+  EDQUOT: 'Free up disk space outside the data directory, or raise the quota.',
+  EIO: 'Repair the disk, or move the whole data directory to another one.',
   EROFS: 'Check the disk, and mount it writable.',
   EACCES: 'Grant the user of this process access to the directory and its files.',
   EPERM: 'Grant the user of this process access to the directory and its files.',
-  ENOENT: 'Find out what deleted or moved files of the running node, and restore them.',
+  ENOENT: 'Find out what deleted or moved files of the running node, and move them back. Older copies are not safe.',
 };
 
 /** Copies a disk error for the user, adding the `remedy` for its code if the error has none. */
@@ -172,8 +184,7 @@ export function withDiskRemedy(error: ChaosError): ChaosError {
  */
 export function invariantError(thrown: unknown): ChaosError {
   return new ChaosError('invariant-violation', thrown instanceof Error ? thrown.message : String(thrown), {
-    remedy:
-      'Keep a copy of the directory for a bug report. Then restart the node. If it stops again, replace it: add a node with a new name and an empty directory, and remove this one from the cluster.',
+    remedy: `Copy the directory for a bug report, and restart the node. Go on only if it stops again. ${replacementRemedy()}`,
     cause: thrown,
   });
 }

@@ -340,7 +340,7 @@ export class LocalMember {
     if (directory === 'lost') {
       const problem = `${member.id} at ${member.address} has the name of a current or former member, but another data directory`;
       throw new RaftError('bad-membership', problem, true, {
-        remedy: 'Start it under a new name with an empty directory, and add that name. It may keep its address.',
+        remedy: 'Start it with `join`, a new name and a new directory, and add that name. It may keep its address.',
       });
     }
   }

@@ -314,7 +314,7 @@ async function checkEmpty(directory: Directory): Promise<void> {
     'wrong-directory',
     `${directory.path} is not empty: it contains ${names.slice(0, 3).join(', ')}`,
     {
-      remedy: 'Choose a directory that is empty or does not exist. Leftovers of an interrupted copy can be deleted.',
+      remedy: 'Choose a destination that does not exist yet.',
     },
   );
 }

@@ -219,7 +219,7 @@ function stateMachineError(action: string, thrown: unknown): ChaosError {
   const reason = thrown instanceof Error ? thrown.message : String(thrown);
   return new ChaosError('state-machine-failed', `the state machine failed to ${action}: ${reason}`, {
     remedy:
-      'All nodes apply the same messages, so the others may fail as well. Fix the state machine on all nodes; to skip a bad message, let `apply` return at its position. Then restart them.',
+      'All nodes apply the same messages, so the others may fail as well. Fix the state machine or its storage, and restart. Skip a message only if no node can apply it, and then on all nodes.',
     cause: thrown,
   });
 }

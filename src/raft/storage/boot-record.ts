@@ -191,7 +191,7 @@ export async function assertNotBackup(directory: Directory): Promise<void> {
   }
   const description = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory.path} is ${description}`, {
-    remedy: 'Call `recoverCluster` to restore it into the data directory of a new cluster.',
+    remedy: 'Call `recoverCluster` to restore it for the first node of a new cluster. The others then `join`.',
   });
 }
 
@@ -206,7 +206,7 @@ function checkOwner(directory: string, actual: DirectoryOwner, { id, clusterId }
   const ownership = `is the directory of node ${actual.id} of the cluster ${actual.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory} ${ownership}, not of ${id} of ${clusterId}`, {
     remedy:
-      'Use a separate data directory for each node. A node cannot be renamed: add a new member with an empty directory, and remove the old one.',
+      'Correct `path`, `self` or `clusterId`. Each node has its own directory, and neither a node nor a cluster can be renamed.',
   });
 }
 

@@ -2,6 +2,7 @@ import { ByteReader, ByteWriter, readU32, writeU32 } from '../../base/bytes.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { checksum } from '../checksum.ts';
 import type { Codec } from '../codec/values.ts';
+import { replacementRemedy } from '../errors.ts';
 
 /**
  * Every storage file begins with a preamble. Its layout must never change, so that any version can
@@ -21,7 +22,7 @@ export interface FileKind {
 }
 
 function fileKind(magic: string, code: string, explanation: string): FileKind {
-  const remedy = `${explanation} Restore the file, or wipe the data directory and rejoin under a new name.`;
+  const remedy = `${explanation} ${replacementRemedy()}`;
   return {
     magic,
     version: 3,
@@ -106,7 +107,7 @@ export function checkPreamble({ magic, version, corruptionError }: FileKind, pat
       'wrong-version',
       `${path} has unsupported format version ${fileVersion}, expected ${version}`,
       {
-        remedy: `Start the node with the version of the program that wrote the file, or wipe the data directory and rejoin under a new name.`,
+        remedy: 'Keep the directory, which is not damaged. Use the version of the library that wrote it.',
       },
     );
   }

@@ -40,7 +40,7 @@ const manifestFile: FileKind = {
 
 export function corruptBackupError(path: string, problem: string): ChaosError {
   return new ChaosError('corrupt-backup', `${path} ${problem}`, {
-    remedy: 'Copy the whole backup again into an empty directory, or use another backup.',
+    remedy: 'Copy the whole backup again into another directory, or use another backup.',
   });
 }
 

@@ -19,6 +19,8 @@ export const maxHelloBytes = 8 * KiB;
  * member's data directory.
  */
 export const maxReplyBytes = MiB;
+/** A notice quotes this much of a peer's refusal. Half a remedy could be dangerous. */
+export const maxReasonLength = 800;
 
 /**
  * The maximum total size of the frames queued for one peer. Further messages are dropped. Messages

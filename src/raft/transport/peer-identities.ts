@@ -2,6 +2,7 @@
 
 import { type Callback, success } from '../../base/errors.ts';
 import type { Incarnation, KnownCluster, KnownPeer } from '../codec/directories.ts';
+import { replacementRemedy } from '../errors.ts';
 import type { ConnectionRejection } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { formatName, type Hello, type NodeInfo } from './roster.ts';
@@ -123,7 +124,7 @@ export class PeerIdentities {
       return null;
     }
     const problem = `${formatName(from)} belongs to another cluster with the same names (log ID mismatch)`;
-    const remedy = 'Keep one cluster, and add the nodes of the other to it under new names';
+    const remedy = `Check \`path\` and the addresses in \`peers\`. ${twoClustersRemedy}`;
     return { code: 'cluster-mismatch', description: `${problem}. ${remedy}` };
   }
 
@@ -132,8 +133,7 @@ export class PeerIdentities {
     const own = this.#cluster;
     if (foundersId !== null && own.foundersId !== null && foundersId !== own.foundersId) {
       const problem = `${formatName(from)} and ${formatName(to)} have different initial members`;
-      const remedy =
-        'Start the wrong one on an empty directory, with the original `peers`, or with `join` if it is new';
+      const remedy = `Only \`join\` adds a node to a cluster. ${twoClustersRemedy}`;
       return { code: 'cluster-mismatch', description: `${problem}. ${remedy}` };
     }
     if (leaseGrantMs !== own.leaseGrantMs) {
@@ -222,8 +222,11 @@ function describeLeases(id: NodeId, grantMs: number): string {
 }
 
 function rejoinRemedy(id: NodeId): string {
-  return `Rejoin ${formatName(id)} under a new name with an empty directory`;
+  return `Start ${formatName(id)} on its latest directory, if that still exists. ${replacementRemedy(formatName(id))}`;
 }
+
+const twoClustersRemedy =
+  'Keep all data directories, because both clusters may have acknowledged messages. See "Two clusters" in the guide.';
 
 /**
  * Whether a node's directory includes the incarnation that a peer remembers. If not, the directory

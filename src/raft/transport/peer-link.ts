@@ -15,7 +15,14 @@ import { type Address, type Connection, formatAddress, type Network } from '../.
 import type { ConnectionRejection, NoticeCode } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
 import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
-import { drainTimeoutMs, type LinkTimeouts, maxRejectedDelayMs, maxReplyBytes, pingIntervalMs } from './limits.ts';
+import {
+  drainTimeoutMs,
+  type LinkTimeouts,
+  maxReasonLength,
+  maxRejectedDelayMs,
+  maxReplyBytes,
+  pingIntervalMs,
+} from './limits.ts';
 import { type ConnectionProblem, explainClose, OutageTracker, pendingReasons } from './outage.ts';
 import { type AdvertisedAddress, formatName, type Hello, quote } from './roster.ts';
 import { type QueuedFrame, SendQueue } from './send-queue.ts';
@@ -276,7 +283,7 @@ export class PeerLink {
       }
     } else if (frame.kind === 'refused') {
       const code = frame.isRemoved ? 'removed' : 'refused';
-      this.#onRejection(`was rejected by ${this.#describePeer()}: ${quote(frame.reason)}`, code);
+      this.#onRejection(`was rejected by ${this.#describePeer()}: ${quote(frame.reason, maxReasonLength)}`, code);
     } else {
       connection.close();
     }

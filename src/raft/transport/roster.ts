@@ -290,6 +290,6 @@ export function formatName(name: string): string {
 }
 
 /** Quotes text received from another node for use in a notice. */
-export function quote(text: string): string {
-  return JSON.stringify(text.slice(0, 200));
+export function quote(text: string, maxLength = 200): string {
+  return JSON.stringify(text.slice(0, maxLength));
 }

@@ -216,7 +216,7 @@ describe('a log', () => {
       expect([path, Math.floor(Number(offset) / sectorBytes)]).toEqual([
         ...['data/log-00000001.wal', Math.floor((at >> 3) / sectorBytes)],
       ]);
-      expect(error.remedy).toContain('rejoin');
+      expect(error.remedy).toContain('new name');
     }
   });
 });
