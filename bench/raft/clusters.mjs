@@ -169,7 +169,7 @@ async function until(description, probe, withinMs = 30_000) {
   }
 }
 
-function freePort() {
+export function freePort() {
   return new Promise((resolve) => {
     const server = createServer();
     server.listen(0, host, () => {

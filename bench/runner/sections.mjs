@@ -115,6 +115,25 @@ function compareRaft(script, peerName) {
   return { figures, note };
 }
 
+const overload = {
+  title: 'Raft library under overload',
+  script: 'raft/overload.mjs',
+  tools: {},
+  about: `**No peer in this run.** Three processes have default settings, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
+async one, or an async \`applyBatch\`. Writes arrive at all nodes for 40 seconds, at a multiple of the measured capacity, whether or not earlier ones have ended.
+Each case runs once. It fails unless the last 20 seconds complete 80 % of the capacity, and under 1 % of all outcomes are unknown.`,
+  measure() {
+    const results = resultOf(this.script, []);
+    const figures = results.flatMap(({ kind, factor, completedPercent, unknownPercent }) => [
+      alone(`${kind}, ${factor} times the capacity: completed`, '% of capacity', completedPercent),
+      alone(`${kind}, ${factor} times the capacity: unknown outcomes`, '%', unknownPercent),
+    ]);
+    const worst = (pick, field) => rounded(pick(...results.map((result) => result[field]))).toLocaleString('en');
+    const times = `the median write took ${worst(Math.max, 'writeMs')} ms, the median refusal ${worst(Math.max, 'refusalMs')} ms`;
+    return { figures, note: `At worst, ${times}, and ${worst(Math.min, 'readsPercent')} % of the reads succeeded.` };
+  },
+};
+
 const model = {
   title: 'Model checker',
   script: 'model/compare.mjs',
@@ -250,6 +269,7 @@ export const sections = [
   linearizability,
   raft,
   hashicorp,
+  overload,
   model,
   simulator,
   transactions,
