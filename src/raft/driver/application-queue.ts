@@ -120,11 +120,13 @@ export class ApplicationQueue {
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
     const shouldYield = (waitedMs = 0): boolean => nowMs(this.#clock) >= endMs + waitedMs;
     const batch = this.#messages.slice(0, Math.min(maxCount, this.#pace.batchSize));
+    const applying = startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield);
+    const returnMs = nowMs(this.#clock);
 
-    this.#await(startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield), (count) => {
+    this.#await(applying, (count) => {
       const doneMs = nowMs(this.#clock);
       if (count > 0) {
-        this.#pace.record(count, startMs, doneMs, count < maxCount);
+        this.#pace.record(count, startMs, returnMs, doneMs, count < maxCount);
       }
       this.#messages.splice(0, count);
       this.position += count;

@@ -1,10 +1,12 @@
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 
 const maxBatchSize = 1000;
-/** A batch cannot be interrupted, so reads wait for it, and if it blocks, heartbeats do too. */
-const targetBatchMs = 100;
-/** A batch may always take this many times its fixed cost, or batching would gain too little. */
-const fixedCostFactor = 5;
+/**
+ * A batch cannot be interrupted, so reads wait for it. If it blocks the event loop, so does every
+ * step of the protocol. But it may always take a multiple of its fixed cost, or it could not grow.
+ */
+const asyncBatch = { targetMs: 100, fixedCosts: 5 };
+const blockingBatch = { targetMs: 25, fixedCosts: 2 };
 
 /** Samples are so short that, at ten times the capacity, the first estimate still comes in time. */
 const samplesPerTimeout = 200;
@@ -42,12 +44,13 @@ export class ApplyPace {
     return this.#samples.length < minSamples ? 0 : count * this.#perMessageMs;
   }
 
-  /** Records a call that has applied `count` messages. */
-  record(count: number, startMs: number, endMs: number, isSaturated: boolean): void {
+  /** Records a call that has applied `count` messages. Its result or promise came at `returnMs`. */
+  record(count: number, startMs: number, returnMs: number, endMs: number, isSaturated: boolean): void {
     const durationMs = endMs - startMs;
     this.#fixedCostMs = count === 1 ? durationMs : Math.min(this.#fixedCostMs, durationMs);
-    const allowedMs = Math.max(targetBatchMs, fixedCostFactor * this.#fixedCostMs);
-    this.batchSize = Math.min(maxBatchSize, Math.ceil((count * allowedMs) / durationMs));
+    const { targetMs, fixedCosts } = returnMs - startMs > durationMs / 2 ? blockingBatch : asyncBatch;
+    const allowedMs = Math.max(targetMs, fixedCosts * this.#fixedCostMs);
+    this.batchSize = Math.min(maxBatchSize, Math.max(1, Math.round((count * allowedMs) / durationMs)));
 
     if (isSaturated) {
       // The time between calls counts, because the application shares the event loop.
