@@ -101,7 +101,7 @@ describe('a broadcast of a session', () => {
     expect((clock.nowNs() - startedNs) / 1e6).toBeLessThan(1100);
   });
 
-  it('waits for a free sequence number until its timeout, and then fails with a definite error', async () => {
+  it('waits for a free sequence number for half its timeout, and then fails with a definite error', async () => {
     const { clock, cluster, session, sent } = scene();
     cluster.silent = true;
     const retained = Array.from({ length: 100 }, () => session.message(bytes('m')));
@@ -113,7 +113,7 @@ describe('a broadcast of a session', () => {
     const startedNs = clock.nowNs();
     const late = session.broadcast(bytes('late'), { timeoutMs: 3000 });
     await expect(clock.drive(late)).rejects.toMatchObject({ code: 'overloaded', definite: true });
-    expect((clock.nowNs() - startedNs) / 1e6).toBe(3000);
+    expect((clock.nowNs() - startedNs) / 1e6).toBe(1500);
     expect(sent).toHaveLength(count);
     cluster.silent = false;
     const waiting = session.broadcast(bytes('waits'), { timeoutMs: 3000 });
