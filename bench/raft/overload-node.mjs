@@ -15,7 +15,8 @@ const methods = {
   batch: { applyBatch: ({ length }) => sleep(length * applyMs, new Array(length).fill(null)) },
 };
 const stateMachine = { ...methods[kind], snapshot: () => payload, restore: () => {} };
-const raft = new Raft({ ...config, stateMachine });
+// Long timeouts keep the leader stable on a busy machine.
+const raft = new Raft({ ...config, stateMachine, params: { electionTimeoutMs: [1500, 3000] } });
 
 function outcomeOf(error) {
   if (!(error instanceof RaftError)) {

@@ -119,7 +119,7 @@ const overload = {
   title: 'Raft library under overload',
   script: 'raft/overload.mjs',
   tools: {},
-  about: `**No peer in this run.** Three processes have default settings, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
+  about: `**No peer in this run.** Three processes have the default request timeout, election timeouts from 1.5 s, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
 async one, or an async \`applyBatch\`. Writes arrive at all nodes for 40 seconds, at a multiple of the measured capacity, whether or not earlier ones have ended.
 Each case runs once. It fails unless the last 20 seconds complete 80 % of the capacity, and under 1 % of all outcomes are unknown.`,
   measure() {
