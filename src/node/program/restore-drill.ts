@@ -1,7 +1,7 @@
-// Tests backup and restore while the cluster runs. A *drill* takes a backup, lets the cluster move
-// on, and then restores the backup twice, each time as a new one-node cluster on this machine. Each
-// restored cluster must issue higher session IDs and terms (fencing tokens) than the cluster before
-// it, because real clients would still hold the old ones.
+// Tests backup and restore while the cluster runs. A *drill* takes a backup and a snapshot, lets
+// the cluster move on, and then restores the backup twice, each time as a new one-node cluster on
+// this machine. Each restored cluster must issue higher session IDs and terms (fencing tokens) than
+// the cluster before it, because real clients would still hold the old ones.
 //
 // The workload's clients keep using the original cluster, because a restore loses newer writes by
 // design. A failed check crashes the node, which both Docker runs and simulations report.
@@ -72,6 +72,12 @@ function failUnlessExcused(error: Error, { onFatalError }: ApplicationContext): 
 async function drill(raft: Raft<ChangeResult>, context: ApplicationContext, path: string): Promise<void> {
   const { clock, log } = context.ports;
   const backup = await takeBackup(raft, context, path);
+  if (context.settings.compaction !== null) {
+    const { position, commitIndex } = raft.status();
+    const covered = await raft.snapshot();
+    const isComplete = covered >= position && raft.status().snapshotIndex >= commitIndex;
+    assert(isComplete, `a snapshot on demand lacks message ${position} or entry ${commitIndex}`);
+  }
 
   await sleep(clock, context.settings.timing.electionTimeoutMs[1]);
   const { id: session } = await raft.openSession();
