@@ -16,7 +16,7 @@ import type { AdvertisedAddress, Hello } from './roster.ts';
  * The version of the peer protocol. Any change to a frame or message requires a new version. Other
  * versions are refused.
  */
-export const protocolVersion = 6;
+export const protocolVersion = 7;
 
 /**
  * A frame exchanged between peers:
