@@ -1,8 +1,10 @@
 // The contract of state machines, as their authors see it. Time is virtual.
 
+import { buffer } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { resolveConfig } from '../../src/raft/config-validation.ts';
+import { stoppedError } from '../../src/raft/errors.ts';
 import { type CallContext, type ChaosError, Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { LocalApplication } from '../../src/raft/local-application.ts';
 import { type HostPorts, memoryWorld } from '../../src/simulator/world/world.ts';
@@ -342,6 +344,14 @@ describe('a stop', () => {
       expect(failures).toEqual([]);
     }),
   );
+
+  it('makes a closed stream throw, even if the storage is still open', () =>
+    simulate(0, async ({ world }) => {
+      const application = new LocalApplication(world.clock, { ...idle, snapshot: () => [payload, payload] });
+      const chunks = (await application.snapshot()) as AsyncIterable<Uint8Array>;
+      application.end(stoppedError(null, true));
+      expect(await codeOf(buffer(chunks))).toBe('stopped');
+    }));
 });
 
 describe('a restore in place', () => {
