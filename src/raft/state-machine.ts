@@ -18,7 +18,7 @@ export interface StateMachine<Result = unknown> {
    */
   apply?(message: DeliveredMessage, context: CallContext): Awaitable<Result>;
   /**
-   * Like `apply`, but gets all messages that are waiting, from 1 to 1,000, so that a store can
+   * Like `apply`, but gets from 1 to 1,000 of the messages that are waiting, so that a store can
    * commit them in one transaction. Returns one result for each. Nodes split the log into different
    * batches, so a message must see the effects of those before it, and must not change their
    * results.
