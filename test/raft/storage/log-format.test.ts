@@ -149,7 +149,7 @@ describe('a log', () => {
     const error = await rejection(diskWith(files, 'log-00000001.wal', content));
     expect(error.code).toBe('wrong-version');
     expect(error.message).toMatchSnapshot();
-    expect(error.remedy).toContain('version of the program');
+    expect(error.remedy).toContain('version of the library');
   });
 
   it('must exist if there is a snapshot, and must not have a gap', async () => {
