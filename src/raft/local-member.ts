@@ -139,10 +139,12 @@ export class LocalMember {
     const stopError = () => (this.#stopped ? stoppedError(this.#failure, true) : null);
     // Retry outside the disk watchdog, so that waiting for a free file descriptor is not reported
     // as a hung disk.
-    const withRetry = createDescriptorRetry(clock, onNotice, stopError);
-    const retryingDisk = withRetry(this.#diskWatchdog.disk);
+    const withRetry = createDescriptorRetry(clock, onNotice);
+    const retryingDisk = withRetry(this.#diskWatchdog.disk, stopError);
     this.#ports = { ...ports, disk: retryingDisk, network: this.#metrics.instrumentNetwork(network) };
-    this.#backupPorts = { ...ports, disk: withRetry(disk) };
+    // A graceful stop waits for backups, but the descriptors may be freed only after that stop.
+    const backupError = () => stopError() ?? (this.#isDraining ? stoppedError(null, true) : null);
+    this.#backupPorts = { ...ports, disk: withRetry(disk, backupError) };
 
     const { tls } = settings;
     this.#tlsSource = config.tls;

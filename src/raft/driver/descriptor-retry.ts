@@ -6,6 +6,8 @@ import type { NoticeListener } from '../notices.ts';
 
 const retryMs = 50;
 
+type StopError = () => ChaosError | null;
+
 /**
  * Retries disk calls that fail because no file descriptor is free, as in a flood of clients. Unlike
  * a failed write or sync, such a call has not touched any data, so it is safe to repeat. Once
@@ -16,8 +18,7 @@ const retryMs = 50;
 export function createDescriptorRetry(
   clock: Clock,
   notify: NoticeListener,
-  stopError: () => ChaosError | null,
-): (disk: Disk) => Disk {
+): (disk: Disk, stopError: StopError) => Disk {
   let waitingCalls = 0;
 
   // Notices mark the start and the end of a shortage, however many calls wait in between.
@@ -35,7 +36,12 @@ export function createDescriptorRetry(
     }
   };
 
-  const call = <T>(attempt: (callback: Callback<T>) => void, done: Callback<T>, retries = 0): void =>
+  const call = <T>(
+    stopError: StopError,
+    attempt: (callback: Callback<T>) => void,
+    done: Callback<T>,
+    retries = 0,
+  ): void =>
     attempt((outcome) => {
       if (outcome.ok || descriptorRemedies[outcome.error.code] === undefined) {
         if (retries > 0) {
@@ -48,18 +54,18 @@ export function createDescriptorRetry(
       if (error !== null) {
         return done(failure(error));
       }
-      clock.setTimer(retryMs, () => call(attempt, done, retries + 1));
+      clock.setTimer(retryMs, () => call(stopError, attempt, done, retries + 1));
       if (retries === 0) {
         beginWait(outcome.error);
       }
     });
 
-  return (disk) => ({
-    open: (path, done, access) => call((callback) => disk.open(path, callback, access), done),
-    readFile: (path, done) => call((callback) => disk.readFile(path, callback), done),
-    list: (path, done) => call((callback) => disk.list(path, callback), done),
-    syncDirectory: (path, done) => call((callback) => disk.syncDirectory(path, callback), done),
-    lock: (path, done) => call((callback) => disk.lock(path, callback), done),
+  return (disk, stopError) => ({
+    open: (path, done, access) => call(stopError, (callback) => disk.open(path, callback, access), done),
+    readFile: (path, done) => call(stopError, (callback) => disk.readFile(path, callback), done),
+    list: (path, done) => call(stopError, (callback) => disk.list(path, callback), done),
+    syncDirectory: (path, done) => call(stopError, (callback) => disk.syncDirectory(path, callback), done),
+    lock: (path, done) => call(stopError, (callback) => disk.lock(path, callback), done),
 
     // These calls need no file descriptor.
     makeDirectory: (path, done) => disk.makeDirectory(path, done),

@@ -86,7 +86,8 @@ it('stop does not wait for a descriptor, and ends the calls that do', async () =
     await sleep(clock, 1010);
     const startMs = nowMs(clock);
     await raft.stop();
-    expect(nowMs(clock) - startMs).toBeLessThan(60);
+    // The backup ends at its next retry, and then the node's own calls do.
+    expect(nowMs(clock) - startMs).toBeLessThan(110);
     expect(await ended).toBe('stopped');
   };
   const work = async () => {
