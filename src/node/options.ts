@@ -20,6 +20,7 @@ import {
   maxPaddingBytes,
   type NodeSettings,
   type NodeTiming,
+  slowStoreMessages,
 } from './program/settings.ts';
 
 /** The built-in node's options, which users set with `--option`. */
@@ -48,14 +49,17 @@ export const raftOptions = {
   },
   application: {
     summary:
-      'the Raft library API to test: an in-memory state machine, an on-disk one with sessions, deliveries(), leader-only jobs, or backups',
+      'the Raft library API to test: an in-memory state machine, an on-disk one with sessions, an asynchronous store, deliveries(), leader-only jobs, or backups',
     default: 'memory',
     values: applications,
   },
   padding: { summary: 'the maximum number of random bytes added to a message', default: '0' },
-  'apply-delay': { summary: 'how long each message blocks the state machine of n1, such as 10ms', default: 'none' },
+  'apply-delay': {
+    summary: `how long each message blocks the state machine of n1, such as 10ms; with application=store, all nodes await it for the first ${slowStoreMessages} messages`,
+    default: 'none',
+  },
   'stream-delay': {
-    summary: 'the longest pause of a snapshot, a restore or a backup on any node, such as 400ms',
+    summary: 'the longest pause of a snapshot, a restore, a backup or an asynchronous read on any node, such as 400ms',
     default: 'none',
   },
   settings: {

@@ -4,8 +4,9 @@
 // random numbers.
 //
 // The *application* is what a node runs on top of the Raft library: a state machine in `memory` or
-// on `disk`, one that also runs `leader`-only jobs or takes `backups`, or a reader of `deliveries`
-// without a state machine. *Padding* is random bytes that make a client's message larger.
+// on `disk`, an asynchronous `store`, one that also runs `leader`-only jobs or takes `backups`, or
+// a reader of `deliveries` without a state machine. *Padding* is random bytes that make a client's
+// message larger.
 
 import type { Random } from '../base/random.ts';
 import type { SwarmRunInfo, SystemOptions } from '../system/tuning.ts';
@@ -84,14 +85,17 @@ function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions 
  */
 function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   const { nemeses, options } = run;
-  const { application: given } = raftSettings(options);
+  const { application: given, applyDelayMs } = raftSettings(options);
   // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
   // which application will really run.
   if (given !== raftOptions.application.default) {
     return given;
   }
   const needsStateMachine = stateMachineOption(options) !== undefined || hasSnapshotTrigger(nemeses);
-  const candidates = weightedApplications.filter((application) => application !== 'deliveries' || !needsStateMachine);
+  // A `store` would turn one slow node into a slow cluster.
+  const candidates = weightedApplications.filter((application) =>
+    application === 'store' ? applyDelayMs === 0 : application !== 'deliveries' || !needsStateMachine,
+  );
   const stressesDisk = waitsForSnapshots(run) || nemeses.some(({ name }) => name === 'disk');
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(candidates);
 }
@@ -119,6 +123,7 @@ const weightedApplications: readonly ApplicationKind[] = [
   'backups',
   'disk',
   'disk',
+  'store',
   'deliveries',
 ];
 

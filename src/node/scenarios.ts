@@ -4,8 +4,9 @@
 //
 // A run gets one nemesis from each inner list of `faults`. The option `application` selects what
 // the node runs on top of the Raft library. The default is a state machine in memory. `disk` keeps
-// its state on disk and streams its snapshots, `backups` is the default plus backups, and
-// `deliveries` reads the committed messages without a state machine.
+// its state on disk and streams its snapshots, `store` does so asynchronously, `leader` runs jobs,
+// `backups` is the default plus backups, and `deliveries` reads the committed messages without a
+// state machine.
 
 import type { ScenarioDefinition } from '../system/definition.ts';
 import type { SystemOptions } from '../system/tuning.ts';
@@ -22,10 +23,9 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
   const { timing, application, bug } = raftSettings(options);
   const electionMs = Math.ceil(timing.electionTimeoutMs[0]);
   const hasStateMachine = application !== 'deliveries';
-  // `slow-restores`, `slow-streams` and `slow-backups` need the application `disk` or `backups`.
-  // They are disabled if a bug is planted, because only the default application is sure to contain
-  // that bug.
-  const mayStream = hasStateMachine && bug === null;
+  // Scenarios that choose an application are disabled if a bug is planted, because only the default
+  // application is sure to contain that bug.
+  const mayChoose = hasStateMachine && bug === null;
   // A short run with enough clients that writes continue while one node is behind. The rate is
   // given in operations per election timeout.
   const steadyLoad = (operationsPerTimeout: number) => ({
@@ -66,7 +66,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     // apply when a snapshot has arrived, and the timeouts are long enough to wait for them.
     {
       name: 'slow-restores',
-      weight: mayStream ? 4 : 0,
+      weight: mayChoose ? 4 : 0,
       faults: [['transfer:hops=1', 'kill:target=leader:signal=term']],
       options: {
         application: 'disk',
@@ -90,17 +90,49 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     // Snapshots and restores stall or fail on any node, while nodes fall behind or become voters.
     {
       name: 'slow-streams',
-      weight: mayStream ? 8 : 0,
+      weight: mayChoose ? 8 : 0,
       faults: [
         ['partition:shape=isolate-one', 'membership:target=majority:shape=remove'],
         ['transfer:hops=1', 'disk:target=one:fault=eio:for=15ms'],
       ],
       options: { application: 'disk', 'stream-delay': '400ms', 'snapshot-every': '4' },
     },
+    // Nodes stop or crash while their stores apply, read, or restore in place.
+    {
+      name: 'interrupted-stores',
+      weight: mayChoose ? 5 : 0,
+      faults: [['kill:signal=term'], ['partition:shape=isolate-one', 'power', 'kill']],
+      options: { application: 'store', 'stream-delay': '200ms', 'snapshot-every': '4' },
+    },
+    // Leaders stop while their jobs are slow to end, or have failed.
+    {
+      name: 'interrupted-jobs',
+      weight: mayChoose ? 2 : 0,
+      faults: [['kill:target=leader:signal=term']],
+      options: { application: 'leader' },
+    },
+    // Writes arrive three times as fast as any node applies them. There are so many clients that
+    // their writes alone take longer than the timeout.
+    {
+      name: 'overload',
+      weight: mayChoose ? 2 : 0,
+      faults: [['kill:target=leader:signal=term:at=5s:for=500ms']],
+      options: {
+        application: 'store',
+        heartbeat: '100ms',
+        'apply-delay': '40ms',
+        'request-timeout': '1s',
+        padding: '0',
+      },
+      workload: 'unique-ids',
+      rate: 75,
+      clientsPerNode: 20,
+      timeLimitMs: 6000,
+    },
     // A node takes several snapshots while it writes one backup.
     {
       name: 'slow-backups',
-      weight: mayStream ? 2 : 0,
+      weight: mayChoose ? 2 : 0,
       faults: [['transfer:hops=1', 'partition:shape=isolate-one']],
       options: { application: 'backups', 'stream-delay': '100ms', 'snapshot-every': '4', padding: '0' },
       rate: 50,

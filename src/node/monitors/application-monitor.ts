@@ -17,6 +17,42 @@ function mayOverlap(access: Access, other: Access): boolean {
   return access === 'read' ? other !== 'apply' && other !== 'restore' : access === 'apply' && other === 'stream';
 }
 
+/**
+ * Checks that calls of the state machine overlap only as allowed, and that none outlasts `stop`.
+ */
+function accessChecks(
+  report: (problem: string) => void,
+  onRestoring: (isRestoring: boolean) => void,
+): Pick<ApplicationObserver, 'onAccess' | 'onStopped'> {
+  const accesses: Access[] = [];
+  let hasStopped = false;
+  const checkStopped = (): void => {
+    if (hasStopped && accesses.length > 0) {
+      report(`runs its state machine's ${accesses[0]} after \`stop\` has resolved`);
+    }
+  };
+  return {
+    onAccess: (access) => {
+      const other = accesses.find((active) => !mayOverlap(access, active) && !mayOverlap(active, access));
+      if (other !== undefined) {
+        report(`lets its state machine's ${access} overlap with its ${other}`);
+      }
+      accesses.push(access);
+      checkStopped();
+      const onChange = access === 'restore' ? onRestoring : null;
+      onChange?.(true);
+      return () => {
+        accesses.splice(accesses.indexOf(access), 1);
+        onChange?.(false);
+      };
+    },
+    onStopped: () => {
+      hasStopped = true;
+      checkStopped();
+    },
+  };
+}
+
 export class ApplicationMonitor {
   readonly #onViolation: (violation: RuleViolation) => void;
   /** The highest commit index of any node, and the sessions as of that entry. */
@@ -49,7 +85,6 @@ export class ApplicationMonitor {
   observer(node: NodeId, onRestoring: (isRestoring: boolean) => void): ApplicationObserver {
     const report = (rule: ProtocolRule, problem: string): void =>
       this.#onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
-    const accesses: Access[] = [];
     /**
      * The positions of each session's messages, in call order. A position is 0 until it is known.
      */
@@ -66,18 +101,7 @@ export class ApplicationMonitor {
         }
       },
 
-      onAccess: (access) => {
-        const other = accesses.find((active) => !mayOverlap(access, active) && !mayOverlap(active, access));
-        if (other !== undefined) {
-          report('application', `lets its state machine's ${access} overlap with its ${other}`);
-        }
-        accesses.push(access);
-        onRestoring(accesses.includes('restore'));
-        return () => {
-          accesses.splice(accesses.indexOf(access), 1);
-          onRestoring(accesses.includes('restore'));
-        };
-      },
+      ...accessChecks((problem) => report('application', problem), onRestoring),
 
       // A session's messages must be delivered in the order in which they were sent. The returned
       // callback receives the new message's position.

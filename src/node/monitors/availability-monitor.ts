@@ -9,8 +9,8 @@
 // membership change. A time of -Infinity means "never so far", and Infinity means "not yet".
 //
 // Two settings slow down the *application*, a node's state machine, on purpose: `applyDelayMs`
-// delays each message that `slowNode` applies, and `streamDelayMs` delays snapshots and restores. A
-// node's `applyLag` says how far its application is behind its commit index, or is null if it is
+// delays each message that a slow node applies, and `streamDelayMs` delays snapshots and restores.
+// A node's `applyLag` says how far its application is behind its commit index, or is null if it is
 // not behind.
 
 import { getOrCreate } from '../../base/multimap.ts';
@@ -26,8 +26,8 @@ import { isUrgent } from '../../raft/transport/transport.ts';
 import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
-import type { CallObserver, ProtocolObserver } from '../program/node-observer.ts';
-import { type NodeSettings, nodeTimeouts, slowNode } from '../program/settings.ts';
+import type { ApplicationObserver, CallObserver, ProtocolObserver } from '../program/node-observer.ts';
+import { isBlockedByApply, type NodeSettings, nodeTimeouts } from '../program/settings.ts';
 import { BacklogMonitor } from './backlog-monitor.ts';
 
 /**
@@ -91,9 +91,11 @@ export class AvailabilityMonitor {
   readonly #healthyFromMs = new Map<string, number>();
   /** The time until which each node counts as unhealthy due to a late start or slow application. */
   readonly #busyUntilMs = new Map<NodeId, number>();
-  /** The nodes that are starting or restoring a snapshot. They count as unhealthy meanwhile. */
+  /**
+   * The nodes that are starting or wait for their application. They count as unhealthy meanwhile.
+   */
   readonly #preparing = new Set<NodeId>();
-  readonly #delays: Pick<NodeSettings, 'applyDelayMs' | 'streamDelayMs'>;
+  readonly #delays: Pick<NodeSettings, 'application' | 'applyDelayMs' | 'streamDelayMs'>;
   /** When any node last changed its leader or members, or installed a snapshot. */
   #lastChangeMs = 0;
   /** How long after the end of a fault a node or link counts as healthy. */
@@ -150,9 +152,16 @@ export class AvailabilityMonitor {
    * overlapped. Overlapping ones may fail each other.
    */
   readonly #admin = { active: 0, overlappedMs: Number.NEGATIVE_INFINITY };
+  /** The last term in which a leader's job failed. That leader begins a transfer of its own. */
+  #failedJobTerm = -1;
 
   constructor(
-    { timing, applyDelayMs, streamDelayMs }: Pick<NodeSettings, 'timing' | 'applyDelayMs' | 'streamDelayMs'>,
+    {
+      timing,
+      application,
+      applyDelayMs,
+      streamDelayMs,
+    }: Pick<NodeSettings, 'timing' | 'application' | 'applyDelayMs' | 'streamDelayMs'>,
     { nowMs, maxLatencyMs }: MonitorContext,
     onViolation: (violation: RuleViolation) => void,
   ) {
@@ -167,7 +176,7 @@ export class AvailabilityMonitor {
     this.#onViolation = onViolation;
     this.#maxElectionTimeoutMs = maxElectionTimeoutMs;
     this.#nowMs = nowMs;
-    this.#delays = { applyDelayMs, streamDelayMs };
+    this.#delays = { application, applyDelayMs, streamDelayMs };
 
     // The time to notice a dead connection, wait, and shake hands on a new one.
     this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * sendAndSyncMs;
@@ -205,7 +214,6 @@ export class AvailabilityMonitor {
 
   /** Adds the availability checks to the observer of a node that is starting. */
   observer(node: NodeId, protocol: ProtocolObserver): CallObserver {
-    const { applyDelayMs, streamDelayMs } = this.#delays;
     const backlog = this.#backlogMonitor(node);
     const startMs = this.#nowMs();
     this.#startedMs.set(node, startMs);
@@ -222,26 +230,22 @@ export class AvailabilityMonitor {
         this.#preparing.delete(node);
         this.#busyUntilMs.set(node, isLate ? this.#nowMs() + delayMs + this.#recoveryMs : 0);
       },
-      application: {
-        ...protocol.application,
-        onApplied: (message, result) => {
-          protocol.application.onApplied(message, result);
-          backlog.onApplied(message.position);
-          if (applyDelayMs > 0 && node === slowNode) {
-            this.#excuse(node, applyDelayMs);
-          }
-        },
-        onAccess: (access) => {
-          const onEnd = protocol.application.onAccess(access);
-          return access === 'restore' && streamDelayMs > 0 ? this.#excuseUntil(node, onEnd) : onEnd;
-        },
+      application: this.#applicationObserver(node, protocol.application, backlog),
+      onNotice: (code) => {
+        protocol.onNotice(code);
+        if (code === 'job-failed') {
+          this.#failedJobTerm = Math.max(this.#failedJobTerm, this.#states.get(node)!.term);
+        }
       },
       onRequest: (message) => {
         const onResult = protocol.onRequest(message);
         const onReadEnd = message === null ? backlog.onRead() : null;
+        // A session's message may be a retry, whose refusal is not definite.
+        const onWriteEnd = message?.stamp === null && this.#delays.applyDelayMs > 0 ? backlog.onWrite() : null;
         return (result, applied) => {
           onResult(result, applied);
           onReadEnd?.();
+          onWriteEnd?.(!result.ok && !result.definite);
         };
       },
       onStep: (before, after, events, effects) => {
@@ -257,14 +261,36 @@ export class AvailabilityMonitor {
     };
   }
 
-  /** Treats a node as unhealthy until the returned function is called, which calls `onEnd`. */
-  #excuseUntil(node: NodeId, onEnd: () => void): () => void {
-    this.#preparing.add(node);
-    this.#excuse(node, 0);
-    return () => {
-      onEnd();
-      this.#preparing.delete(node);
+  /** Excuses a node while it waits for a call of its application that is slow on purpose. */
+  #applicationObserver(node: NodeId, inner: ApplicationObserver, backlog: BacklogMonitor): ApplicationObserver {
+    const { application, applyDelayMs, streamDelayMs } = this.#delays;
+    let slowCalls = 0;
+    const count = (change: number): void => {
+      slowCalls += change;
+      this.#preparing[slowCalls > 0 ? 'add' : 'delete'](node);
       this.#excuse(node, 0);
+    };
+    return {
+      ...inner,
+      onApplied: (message, result) => {
+        inner.onApplied(message, result);
+        backlog.onApplied(message.position);
+        if (isBlockedByApply(node, this.#delays)) {
+          this.#excuse(node, applyDelayMs);
+        }
+      },
+      onAccess: (access) => {
+        const onEnd = inner.onAccess(access);
+        const isSlow = application === 'store' ? access !== 'stream' : access === 'restore' && streamDelayMs > 0;
+        if (!isSlow) {
+          return onEnd;
+        }
+        count(1);
+        return () => {
+          onEnd();
+          count(-1);
+        };
+      },
     };
   }
 
@@ -466,12 +492,14 @@ export class AvailabilityMonitor {
   #onCall(node: NodeId, route: string): (error: RaftError | null) => void {
     const startMs = this.#nowMs();
     const isAdmin = route === 'POST /members' || route === 'POST /transfer';
+    const startTerm = this.#leader?.term ?? 0;
     if (isAdmin) {
       this.#beginAdminCall();
     }
 
     return (error) => {
-      const isOnlyAdminCall = isAdmin && !this.#hasAdminOverlapSince(startMs);
+      // A transfer after a failed job lasts into the next term.
+      const isOnlyAdminCall = isAdmin && !this.#hasAdminOverlapSince(startMs) && this.#failedJobTerm < startTerm - 1;
       if (isAdmin) {
         this.#endAdminCall(startMs);
       }

@@ -1,5 +1,8 @@
 import type { State } from '../../raft/protocol/state.ts';
 
+/** So many writes are judged together. The first ones of a burst precede any sign of overload. */
+const writesPerCheck = 60;
+
 interface PendingRead {
   readonly startMs: number;
   /**
@@ -24,12 +27,14 @@ export interface BacklogContext {
 /**
  * Checks that reads on a node with a slow state machine do not starve. A read may wait for its
  * *backlog*: the messages that were committed when the leader confirmed the read. It must not wait
- * for later messages. Each start of a node gets a new monitor.
+ * for later messages. Also checks that excess writes are refused, and do not just time out. Each
+ * start of a node gets a new monitor.
  */
 export class BacklogMonitor {
   readonly #context: BacklogContext;
   readonly #report: (problem: string) => void;
   readonly #reads = new Set<PendingRead>();
+  #writes = { count: 0, unknown: 0 };
 
   constructor(context: BacklogContext, report: (problem: string) => void) {
     this.#context = context;
@@ -41,6 +46,25 @@ export class BacklogMonitor {
     const read = { startMs: this.#context.nowMs(), position: null, appliedMs: null };
     this.#reads.add(read);
     return () => this.#reads.delete(read);
+  }
+
+  /** Records the start of a write. Returns the function to call when the write ends. */
+  onWrite(): (isUnknown: boolean) => void {
+    const { nowMs, confirmMs, isCalmSince } = this.#context;
+    const startMs = nowMs();
+    return (isUnknown) => {
+      if (!isCalmSince(startMs - confirmMs)) {
+        return;
+      }
+      const count = this.#writes.count + 1;
+      const unknown = this.#writes.unknown + Number(isUnknown);
+      this.#writes = count < writesPerCheck ? { count, unknown } : { count: 0, unknown: 0 };
+      if (unknown > writesPerCheck / 2) {
+        this.#report(
+          `ends ${unknown} of ${count} writes with an unknown outcome, instead of refusing what cannot be applied in time`,
+        );
+      }
+    };
   }
 
   /**

@@ -36,13 +36,21 @@ export class LeadershipMonitor implements LeadershipObserver {
    * successful read, so a missing job is reported only while this number is 0.
    */
   #unsuccessfulReads = 0;
+  #failures = 0;
+  /**
+   * If the latest job has failed, the time that is left to hand over or to run it again. It is
+   * counted down at quorum checks, so that a long pause of the process counts only once.
+   */
+  #retryWithinMs: number | null = null;
+  #hasStopped = false;
 
   constructor(node: NodeId, onViolation: (violation: RuleViolation) => void) {
     this.#node = node;
     this.#onViolation = onViolation;
   }
 
-  stepped({ before, after }: ObservedStep): void {
+  stepped(step: ObservedStep): void {
+    const { before, after } = step;
     this.#state = after;
     if (after.role.name !== 'leader') {
       this.#inheritedPosition = after.applied.position;
@@ -64,6 +72,28 @@ export class LeadershipMonitor implements LeadershipObserver {
     if (job === null && leads(before, term) && this.#lastToken < term && this.#unsuccessfulReads === 0) {
       this.#report('stalled', `leads term ${term}, but does not start its leader-only job`);
     }
+    this.#checkHandover(step);
+  }
+
+  /**
+   * Checks that a stop hands over only after the job, and that a failed job is not left at that.
+   */
+  #checkHandover({ before, events }: ObservedStep): void {
+    for (const event of events) {
+      // Only a graceful stop sets `acceptsLag`.
+      const handsOver =
+        event.type === 'request' &&
+        event.requests.some(({ request }) => request.type === 'transfer-leadership' && request.acceptsLag);
+      if (handsOver && this.#job !== null) {
+        this.#report('handover', `stops and hands over, although its job of term ${this.#job.term} has not ended`);
+      }
+      if (event.type === 'timeout' && event.timer === 'election' && this.#retryWithinMs !== null) {
+        this.#retryWithinMs -= before.config.minElectionTimeoutMs;
+      }
+    }
+    if ((this.#retryWithinMs ?? 0) < 0 && leads(before, this.#lastToken) && this.#unsuccessfulReads === 0) {
+      this.#report('handover', `keeps leading term ${before.term}, but does not run its failed job again`);
+    }
   }
 
   /** Records the start of a read. Returns the function to call if it succeeds. */
@@ -84,6 +114,7 @@ export class LeadershipMonitor implements LeadershipObserver {
       this.#report('application', `announces a leader change in term ${change.term} that is not new`);
     }
     this.#announced = change;
+    this.#checkStopped('`onLeaderChange`');
   }
 
   /** `position` is the number of messages that the application has applied. */
@@ -95,15 +126,36 @@ export class LeadershipMonitor implements LeadershipObserver {
     } else if (state.commitIndex < state.role.termStart || position < this.#inheritedPosition) {
       this.#report('fresh-read', `${start} before it has applied the messages of earlier leaders`);
     }
-    if (this.#job !== null || job.term <= this.#lastToken) {
+    if (this.#job !== null || (job.term <= this.#lastToken && this.#retryWithinMs === null)) {
       this.#report('current-leader', `${start}, which overlaps or repeats its job of term ${this.#lastToken}`);
     }
     this.#job = job;
     this.#lastToken = job.term;
+    this.#retryWithinMs = null;
+    this.#checkStopped('a leader-only job');
   }
 
   onJobEnd(): void {
     this.#job = null;
+  }
+
+  onJobFailure(maxElectionTimeoutMs: number): void {
+    this.#job = null;
+    // The delay doubles. A failed transfer takes one more timeout, and another is the margin.
+    this.#retryWithinMs = (2 ** this.#failures++ + 2) * maxElectionTimeoutMs;
+  }
+
+  onStopped(): void {
+    this.#hasStopped = true;
+    if (this.#job !== null) {
+      this.#checkStopped('a leader-only job');
+    }
+  }
+
+  #checkStopped(code: string): void {
+    if (this.#hasStopped) {
+      this.#report('application', `runs ${code} after \`stop\` has resolved`);
+    }
   }
 
   #report(rule: ProtocolRule, problem: string): void {

@@ -61,6 +61,8 @@ export function withOperationChecks(
     onStop: () => {
       handover.onStop();
       return () => {
+        inner.application.onStopped();
+        inner.leadership.onStopped();
         handover.onStopped();
         status.onStopped();
       };

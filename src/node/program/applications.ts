@@ -3,17 +3,19 @@
 //
 //   memory       a synchronous state machine
 //   disk         a state machine with its own file; it broadcasts in a client session
+//   store        like `disk`, but asynchronous, without a session, and it restores in place
 //   deliveries   no state machine: it reads `Raft.deliveries`, and the log is never compacted
 //   leader       like `memory`, but a job that runs only on the leader broadcasts (leader-job.ts)
 //   backups      like `memory`, and it takes and restores backups (restore-drill.ts)
 //
-// `disk` and `deliveries` also save that data in a `StoredState`, the node's own database. A *page*
-// is one chunk of a streamed snapshot.
+// `disk`, `store` and `deliveries` also save that data in a `StoredState`, the node's own database.
+// A *page* is one chunk of a streamed snapshot.
 
 import { ByteReader, ByteWriter } from '../../base/bytes.ts';
-import { nowMs } from '../../base/ports/clock.ts';
+import { nowMs, sleep } from '../../base/ports/clock.ts';
 import { type Random, seededRandom } from '../../base/random.ts';
 import type { Awaitable } from '../../raft/awaitable.ts';
+import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { AppliedMessage } from '../../raft/local-application.ts';
 import { unknownResultError } from '../../raft/local-application.ts';
@@ -26,7 +28,7 @@ import type { ChangeResult } from './commands.ts';
 import { leaderJobAccess } from './leader-job.ts';
 import { runRestoreDrills } from './restore-drill.ts';
 import type { ApplicationKind } from './settings.ts';
-import { type NodeTimeouts, nodeTimeouts } from './settings.ts';
+import { type NodeTimeouts, nodeTimeouts, slowStoreMessages } from './settings.ts';
 import { directAccess, type StateAccess, sessionAccess } from './state-access.ts';
 import { StoredState } from './stored-state.ts';
 import { streamPauses } from './stream-delays.ts';
@@ -48,6 +50,7 @@ type ApplicationFactory = (context: ApplicationContext) => Promise<NodeApplicati
 export const applicationFactories: Record<ApplicationKind, ApplicationFactory> = {
   memory: memoryApplication,
   disk: diskApplication,
+  store: storeApplication,
   deliveries: deliveriesApplication,
   leader: leaderApplication,
   backups: backupsApplication,
@@ -64,9 +67,7 @@ async function memoryApplication({ machine, ports, settings }: ApplicationContex
     },
     snapshot: () => {
       const bytes = machine.snapshot();
-      return settings.streamDelayMs > 0
-        ? pagesOf([bytes.subarray(0, 1), bytes.subarray(1)], maxPageBytes, pause)
-        : bytes;
+      return settings.streamDelayMs > 0 ? pagesOf(splitHead(bytes), maxPageBytes, pause) : bytes;
     },
     restore: async (snapshot) => {
       const bytes = await snapshot.bytes();
@@ -117,6 +118,61 @@ async function diskApplication(context: ApplicationContext): Promise<NodeApplica
   };
 }
 
+/** The least time that a call of the asynchronous store takes. */
+const storeCallMs = 0.05;
+
+/** Imitates an asynchronous database, such as LevelDB. Each start draws `apply` or `applyBatch`. */
+async function storeApplication(context: ApplicationContext): Promise<NodeApplication> {
+  const { settings, machine, state } = context;
+  const { clock, observer } = context.ports;
+  const stored = await StoredState.open({ ...storageOptions(context), batchWindowMs: 0 });
+  const random = seededRandom(settings.seed).fork(`store of ${settings.node} from ${clock.nowNs()}`);
+  const pause = streamPauses(settings, clock);
+  const write = async (messages: readonly DeliveredMessage[]): Promise<ChangeResult[]> => {
+    const slowCount = messages.filter(({ position }) => position <= slowStoreMessages).length;
+    await sleep(clock, storeCallMs + slowCount * settings.applyDelayMs);
+    stored.throwIfFailed();
+    return messages.map((message) => {
+      stored.add(message);
+      return machine.apply(message);
+    });
+  };
+
+  const stateMachine: StateMachine<ChangeResult> = {
+    ...random.pick<Partial<StateMachine<ChangeResult>>>([
+      { apply: async (message) => (await write([message]))[0]! },
+      { applyBatch: (messages) => write(messages).finally(() => stored.flush()) },
+    ]),
+    // The state is read only after a wait, during which the library must not apply anything.
+    async *snapshot() {
+      await sleep(clock, storeCallMs);
+      yield* pagesOf(splitHead(machine.snapshot()), maxPageBytes, pause);
+    },
+    // The position becomes durable first, without the values. A stop or a crash may leave it so.
+    restore: async (snapshot, _position, { signal }) => {
+      const bytes = await snapshot.bytes();
+      machine.restore(bytes);
+      state.clearValues();
+      await stored.replace();
+      await pause();
+      signal.throwIfAborted();
+      machine.restore(bytes);
+      await stored.replace();
+    },
+    storedPosition: () => stored.read().then(() => stored.position),
+    storedResult: (position) => sleep(clock, storeCallMs).then(() => stored.loadedResults.get(position)),
+  };
+  const loadRows = () => (random.integer(1, 10) === 1 ? pause() : sleep(clock, storeCallMs));
+  return {
+    stateMachine,
+    started: (raft) => {
+      const direct = directAccess(raft, observer?.application);
+      return { ...direct, read: (query) => direct.read(() => loadRows().then(query)) };
+    },
+    stopped: () => stored.close(),
+  };
+}
+
 async function deliveriesApplication(context: ApplicationContext): Promise<NodeApplication> {
   const stored = await StoredState.open({ ...storageOptions(context), onError: context.onFatalError });
   return {
@@ -131,7 +187,7 @@ async function deliveriesApplication(context: ApplicationContext): Promise<NodeA
 }
 
 function storageOptions({ settings, ports: { clock, disk }, state }: ApplicationContext) {
-  return { clock, disk, directory: `${settings.dataDirectory}-state`, state };
+  return { clock, disk, directory: `${settings.dataDirectory}-state`, state, batchWindowMs: 100 };
 }
 
 /**
@@ -156,9 +212,7 @@ function createStreamedMachine(
   const storedPosition = { position: stored.position, logId: stored.logId };
   return {
     apply: (message) => {
-      if (stored.error !== null) {
-        throw stored.error;
-      }
+      stored.throwIfFailed();
       const result = machine.apply(message);
       stored.logId ??= readLogId();
       stored.add(message);
@@ -192,9 +246,14 @@ function createStreamedMachine(
   };
 }
 
+/** Splits off a first chunk, because a stream that stalls before that holds up `apply`. */
+function splitHead(bytes: Uint8Array): readonly Uint8Array[] {
+  return [bytes.subarray(0, 1), bytes.subarray(1)];
+}
+
 /**
  * Streams `parts` in chunks of `pageBytes`. It awaits `load` before the last part, so that the
- * stream can stall or fail halfway. Before the first chunk, a stall would hold up `apply`.
+ * stream can stall or fail halfway.
  */
 async function* pagesOf(
   parts: readonly Uint8Array[],

@@ -1,4 +1,6 @@
 import { nowMs, sleep } from '../../base/ports/clock.ts';
+import { seededRandom } from '../../base/random.ts';
+import { setDeadline } from '../../raft/deadline.ts';
 import type { Leadership } from '../../raft/driver/leadership.ts';
 import type { RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -15,8 +17,8 @@ type Sender = Pick<Leadership<ChangeResult>, 'apply' | 'broadcast'>;
  * another leader has taken over.
  *
  * The clients' messages are sent through that object if there is one. The code is deliberately
- * careless, to test the library: the job is slow to finish, and an outdated `Leadership` stays in
- * use until the library rejects a message with `deposed`.
+ * careless, to test the library: the job is slow to finish or fails, and an outdated `Leadership`
+ * stays in use until the library rejects a message with `deposed`.
  */
 export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationContext): StateAccess {
   const { clock, observer } = context.ports;
@@ -65,6 +67,9 @@ export function leaderJobAccess(raft: Raft<ChangeResult>, context: ApplicationCo
   };
 }
 
+/** Each failure doubles the library's delay, which would soon outlast a run. */
+const maxFailures = 2;
+
 /**
  * Runs a job in each term that this node leads. The observer is told when each job starts and ends,
  * and, through `onInterest`, whether the call of `whileLeading` is still active.
@@ -74,14 +79,27 @@ async function runJobs(
   { ports: { clock, observer }, settings, state }: ApplicationContext,
   onStart: (leadership: Leadership<ChangeResult>) => void,
 ): Promise<void> {
+  const random = seededRandom(settings.seed).fork(`jobs of ${settings.node} from ${clock.nowNs()}`);
+  const [, maxElectionMs] = settings.timing.electionTimeoutMs;
+  let failures = 0;
   observer?.leadership.onInterest(true);
   await raft.whileLeading(async (leadership) => {
     const { signal } = leadership;
     observer?.leadership.onJobStart(leadership, state.position);
     onStart(leadership);
 
-    await clock.promise((resolve) => signal.addEventListener('abort', resolve));
-    await sleep(clock, settings.timing.heartbeatIntervalMs);
+    const mayFail = failures < maxFailures && random.integer(1, 4) === 1;
+    await clock.promise<void>((resolve) =>
+      mayFail
+        ? setDeadline(clock, random.fraction() * maxElectionMs, signal, resolve)
+        : signal.addEventListener('abort', () => resolve()),
+    );
+    if (!signal.aborted) {
+      failures++;
+      observer?.leadership.onJobFailure(maxElectionMs);
+      throw new Error('this job fails on purpose');
+    }
+    await sleep(clock, random.pick([settings.timing.heartbeatIntervalMs, 1.5 * maxElectionMs]));
     observer?.leadership.onJobEnd();
     // Throw after losing leadership, to test that the library still starts the job next time.
     signal.throwIfAborted();

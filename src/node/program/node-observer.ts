@@ -87,6 +87,8 @@ export interface ApplicationObserver {
   onApplied(message: DeliveredMessage, result: unknown): void;
   /** Called when the library calls the application. Returns a callback for when that has ended. */
   onAccess(access: Access): () => void;
+  /** `Raft.stop` has resolved. */
+  onStopped(): void;
   /**
    * Called when a client session sends a new message. Returns a callback that receives the
    * message's position if the first attempt succeeds.
@@ -118,6 +120,10 @@ export interface LeadershipObserver {
   /** Called when `whileLeading` starts its job. `position` is that of the last applied message. */
   onJobStart(job: Pick<Leadership, 'term' | 'signal'>, position: number): void;
   onJobEnd(): void;
+  /** Called instead of `onJobEnd` if the job throws before its signal is aborted. */
+  onJobFailure(maxElectionTimeoutMs: number): void;
+  /** `Raft.stop` has resolved. */
+  onStopped(): void;
 }
 
 /** Calls `call`, and then `onEnd` once its result has settled. */

@@ -24,7 +24,7 @@ import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeNetwork, observeStateMachine } from './node-observer.ts';
 import { NodeState, type ReplicatedState } from './node-state.ts';
-import { clientPort, type NodeSettings, nodeTimeouts, peerPort, slowNode } from './settings.ts';
+import { clientPort, isBlockedByApply, type NodeSettings, nodeTimeouts, peerPort } from './settings.ts';
 import type { StateAccess } from './state-access.ts';
 import { withSlowBackups } from './stream-delays.ts';
 import { planAtomically } from './transaction-plan.ts';
@@ -54,6 +54,8 @@ export interface NodeDeps {
 
 /** The wildcard address, which makes a server listen on all interfaces. */
 const wildcardAddress = '0.0.0.0';
+/** No fault holds up the application for this long. The harness kills a node that does not exit. */
+const stopTimeoutMs = 3_600_000;
 const maxTracedCommandChars = 120;
 
 /**
@@ -121,7 +123,7 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   ports.log(`${self} is ready, boot ${boot}, peers on ${peerPort}, clients on ${clientPort}`);
   return async () => {
     const onStopped = observer?.onStop();
-    await raft.stop();
+    await raft.stop({ timeoutMs: stopTimeoutMs });
     onStopped?.();
     await application.stopped();
   };
@@ -157,7 +159,7 @@ function stackFramesOf(error: Error): string {
  * readiness probe would. Otherwise the node would get few reads, because all its clients are soon
  * blocked on earlier requests.
  */
-function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: NodeSettings, clock: Clock): void {
+function probeIfSlow(messages: StateAccess, settings: NodeSettings, clock: Clock): void {
   let hasStopped = false;
   const onError = (error: unknown): void => {
     hasStopped ||= errorCode(error) === 'stopped';
@@ -165,26 +167,22 @@ function probeIfSlow(messages: StateAccess, { node, applyDelayMs, timing }: Node
   const probe = (): void => {
     if (!hasStopped) {
       messages.read(() => null).catch(onError);
-      clock.setTimer(timing.heartbeatIntervalMs / 4, probe);
+      clock.setTimer(settings.timing.heartbeatIntervalMs / 4, probe);
     }
   };
-  if (applyDelayMs > 0 && node === slowNode) {
+  if (isBlockedByApply(settings.node, settings)) {
     probe();
   }
 }
 
-/** On `slowNode` only, makes each `apply` block the event loop for `applyDelayMs`. */
-function withApplyDelay(
-  machine: ReplicatedState,
-  { node, applyDelayMs }: NodeSettings,
-  { eventLoop }: NodeDeps,
-): ReplicatedState {
-  if (applyDelayMs === 0 || node !== slowNode) {
+/** On one node only, makes each `apply` block the event loop for `applyDelayMs`. */
+function withApplyDelay(machine: ReplicatedState, settings: NodeSettings, { eventLoop }: NodeDeps): ReplicatedState {
+  if (!isBlockedByApply(settings.node, settings)) {
     return machine;
   }
   return {
     apply: (message) => {
-      eventLoop.block(applyDelayMs);
+      eventLoop.block(settings.applyDelayMs);
       return machine.apply(message);
     },
     snapshot: () => machine.snapshot(),

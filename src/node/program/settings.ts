@@ -15,8 +15,15 @@ export type Limits = NodeLimits & Pick<SessionLimits, 'maxSessions'>;
 export const peerPort = 7000;
 export const clientPort = 8000;
 
-/** The node that `applyDelayMs` slows down. */
-export const slowNode = 'n1';
+/**
+ * Whether `applyDelayMs` blocks this node's event loop. A `store` awaits it instead, on all nodes.
+ */
+export function isBlockedByApply(node: string, settings: Pick<NodeSettings, 'application' | 'applyDelayMs'>): boolean {
+  return node === 'n1' && settings.applyDelayMs > 0 && settings.application !== 'store';
+}
+
+/** A `store` is slow for only this many messages, so that a cluster can recover from overload. */
+export const slowStoreMessages = 150;
 
 export interface NodeTimeouts {
   /**
@@ -48,13 +55,14 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
  * - `memory`: an in-memory state machine. Each snapshot is a single buffer.
  * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and
  *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
+ * - `store`: an asynchronous state machine with its own storage, which it restores in place.
  * - `deliveries`: no state machine. The program reads committed messages from `Raft.deliveries`,
  *   and stores them itself. The log is never compacted.
  * - `leader`: like `memory`, but a leader sends its messages from a callback that it passes to
- *   `Raft.whileLeading`, which ties them to its term as leader.
+ *   `Raft.whileLeading`, which ties them to its term as leader. That job sometimes fails.
  * - `backups`: like `memory`, and each node takes backups, restores them and checks the result.
  */
-export const applications = ['memory', 'disk', 'deliveries', 'leader', 'backups'] as const;
+export const applications = ['memory', 'disk', 'store', 'deliveries', 'leader', 'backups'] as const;
 export type ApplicationKind = (typeof applications)[number];
 
 /**
@@ -95,7 +103,7 @@ export interface NodeSettings {
    * smaller.
    */
   readonly paddingBytes: number;
-  /** How long each message blocks the state machine of `slowNode`, in milliseconds. */
+  /** How long a slow state machine takes for each message. See `isBlockedByApply`. */
   readonly applyDelayMs: number;
   /** The maximum delay injected into snapshot streams, restores and backups, in milliseconds. */
   readonly streamDelayMs: number;

@@ -11,18 +11,14 @@ import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { ChangeResult } from './commands.ts';
 import type { NodeState } from './node-state.ts';
 
-/**
- * How long changes are batched before being written, in milliseconds. As in many databases, a crash
- * loses the most recent changes.
- */
-const batchWindowMs = 100;
-
 interface StoredStateOptions {
   readonly clock: Clock;
   readonly disk: Disk;
   /** The directory that holds the state file. It is created if it does not exist. */
   readonly directory: string;
   readonly state: NodeState;
+  /** How long changes are batched. As in many databases, a crash loses the most recent ones. */
+  readonly batchWindowMs: number;
   /** Called once if the disk fails. */
   readonly onError?: (error: ChaosError) => void;
 }
@@ -41,7 +37,7 @@ export class StoredState {
    */
   logId: number | null = null;
   /** The error that stopped all further writes, or null while the disk is healthy. */
-  error: ChaosError | null = null;
+  #error: ChaosError | null = null;
   /** The results of applying the file's messages when it was opened, keyed by position. */
   readonly loadedResults = new Map<number, ChangeResult>();
   readonly #options: StoredStateOptions;
@@ -96,7 +92,7 @@ export class StoredState {
   add({ position, payload }: DeliveredMessage): void {
     this.#pending.push({ position, payload });
     this.#lastPendingPosition = position;
-    if (this.error === null) {
+    if (this.#error === null) {
       this.#writing ??= this.#write();
     }
   }
@@ -131,17 +127,31 @@ export class StoredState {
     await toPromise(clock, (done) => disk.readFile(this.#path, done));
   }
 
-  /** Waits until all added messages are durable. */
+  throwIfFailed(): void {
+    if (this.#error !== null) {
+      throw this.#error;
+    }
+  }
+
+  /** Waits until all added messages are durable. Rejects if the disk fails. */
+  async flush(): Promise<void> {
+    await this.#writing;
+    this.throwIfFailed();
+  }
+
+  /** Writes the added messages, and closes the file. */
   async close(): Promise<void> {
     await this.#writing;
+    const file = this.#file;
+    this.#file = null;
+    if (file !== null) {
+      await toPromise<void>(this.#options.clock, (done) => file.close(done));
+    }
   }
 
   async #reopenFile(): Promise<DiskFile> {
     const { clock, disk } = this.#options;
-    const before = this.#file;
-    if (before !== null) {
-      await toPromise<void>(clock, (done) => before.close(done));
-    }
+    await this.close();
     const file = await toPromise<DiskFile>(clock, (done) => disk.open(this.#path, done));
     this.#file = file;
     return file;
@@ -149,7 +159,7 @@ export class StoredState {
 
   /** Writes batches until no message is pending, or the disk fails. */
   async #write(): Promise<void> {
-    const { clock, onError } = this.#options;
+    const { clock, batchWindowMs, onError } = this.#options;
     try {
       while (this.#pending.length > 0) {
         await sleep(clock, batchWindowMs);
@@ -160,8 +170,8 @@ export class StoredState {
         this.position = position;
       }
     } catch (thrown) {
-      this.error = asChaosError(thrown, 'the database');
-      onError?.(this.error);
+      this.#error = asChaosError(thrown, 'the database');
+      onError?.(this.#error);
     }
     this.#writing = null;
   }
