@@ -119,6 +119,8 @@ export class ApplicationQueue {
     const startMs = nowMs(this.#clock);
     const endMs = this.#sliceEndMs ?? startMs + timeSliceMs;
     const shouldYield = (waitedMs = 0): boolean => nowMs(this.#clock) >= endMs + waitedMs;
+    // Messages behind a snapshot wait too, so they show that the application is saturated.
+    const waitingCount = this.#messages.length;
     const batch = this.#messages.slice(0, Math.min(maxCount, this.#pace.batchSize));
     const applying = startMs >= endMs ? 0 : this.#application.deliver(batch, shouldYield);
     const returnMs = nowMs(this.#clock);
@@ -126,7 +128,7 @@ export class ApplicationQueue {
     this.#await(applying, (count) => {
       const doneMs = nowMs(this.#clock);
       if (count > 0) {
-        this.#pace.record(count, startMs, returnMs, doneMs, count < maxCount);
+        this.#pace.record(count, startMs, returnMs, doneMs, count < waitingCount);
       }
       this.#messages.splice(0, count);
       this.position += count;
