@@ -384,7 +384,7 @@ export const ruleRows = {
     symptoms: ['loss', 'failed-but-delivered'],
     demand: 'an acknowledged write must be committed, and a refused one must not be',
   },
-  application: { ...safetyRule, demand: 'a node must keep what its application has not saved' },
+  application: { ...safetyRule, demand: 'a node must keep its contract with its application' },
   'late-request': { ...safetyRule, demand: 'a request that has failed must not be sent' },
   'membership-change': { ...safetyRule, demand: 'membership changes must be safe, and reach all nodes' },
 
@@ -395,7 +395,7 @@ export const ruleRows = {
   'bounded-resources': { ...livenessRule, demand: 'logs and queues must not grow without limit' },
   'catch-up': { ...livenessRule, demand: 'one snapshot must be enough for a follower to catch up' },
   'true-status': { ...livenessRule, demand: "a node's status and metrics must be true" },
-  handover: { ...livenessRule, demand: 'a leader that cannot go on must hand over' },
+  handover: { ...livenessRule, demand: 'a leader that cannot go on must hand over, after its job' },
 } satisfies Rows;
 
 /** A transaction anomaly has a variant for each further order that it needs: `G1c-realtime`. */

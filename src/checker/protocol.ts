@@ -46,8 +46,8 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `premature-ack`: an acknowledged message is delivered, and a message whose broadcast definitely
  *   failed is not.
  * - `application`: a node only discards messages that its application has saved, and stops if
- *   saving fails. It never restores a snapshot while it is still streaming another snapshot out of
- *   the state machine.
+ *   saving fails. Its calls of the application overlap only as documented, and end before `stop`
+ *   resolves.
  * - `stuck-request`: no caller waits for a response that will never arrive.
  * - `late-request`: a node never sends a request that has already failed or timed out.
  * - `membership-change`: an acknowledged change has taken effect, does not accidentally undo
@@ -68,7 +68,8 @@ import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
  * - `true-status`: a node's `status` and `metrics` match its actual state, including the followers'
  *   lag.
  * - `handover`: a leader that shuts down or whose disk hangs transfers its leadership to a node
- *   that is able to serve requests.
+ *   that is able to serve requests. A stop first waits for the leader's job, and a failed job runs
+ *   again.
  */
 export type ProtocolRule = keyof typeof ruleRows;
 
