@@ -467,7 +467,7 @@ describe('under random delays', () => {
   const allowedOverlaps = ['apply stream', 'read read', 'read snapshot', 'read stream'];
 
   /** A counter that is wrong during every update. Adds its calls and their overlaps to `seen`. */
-  function watchedCounter({ world, wait }: Cluster, seen: Set<string>, isBatching: boolean) {
+  function watchedCounter({ world, wait }: Cluster, seen: Set<string>, maxStreamMs: number) {
     const running: string[] = [];
     let count = 0;
     const enter = (call: string) => {
@@ -499,13 +499,13 @@ describe('under random delays', () => {
       const [state, leave] = await during('snapshot', () => [count, enter('stream')] as const);
       try {
         yield bytes(' ');
-        await wait(world.random.pick([1, 50, 4000]));
+        await wait(world.random.pick([1, 50, maxStreamMs]));
         yield bytes(`${state}`);
       } finally {
         await wait(5).then(leave);
       }
     }
-    const applying: Partial<StateMachine> = isBatching
+    const applying: Partial<StateMachine> = world.random.pick([false, true])
       ? { applyBatch: ({ length }) => add(length, (first) => range(first, count)) }
       : { apply: () => add(1, (first) => first) };
     const stateMachine: StateMachine = {
@@ -526,7 +526,8 @@ describe('under random delays', () => {
   async function run(tools: Cluster): Promise<string[]> {
     const { world, start, wait, failures } = tools;
     const seen = new Set<string>();
-    const counters = names.map(() => watchedCounter(tools, seen, world.random.pick([false, true])));
+    // The others compact their logs while n3 is away, and its own stream may last until it is back.
+    const counters = [100, 100, 4000].map((maxStreamMs) => watchedCounter(tools, seen, maxStreamMs));
     const rafts = await Promise.all(
       counters.map(({ stateMachine }, index) => start(names[index]!, { stateMachine, compaction })),
     );
@@ -564,8 +565,12 @@ describe('under random delays', () => {
     tags: 'integration',
   }, async () => {
     const allowed = ['apply', 'read', 'snapshot', 'stream', 'restore', ...allowedOverlaps];
-    // Only fixed seeds are sure to reach everything that is allowed.
-    expect(new Set([...(await simulate(3, run, 1)), ...(await simulate(3, run, 2))])).toEqual(new Set(allowed));
+    // Fixed seeds, as many as it takes, show that these runs reach everything that is allowed.
+    let seen = new Set<string>();
+    for (let seed = 1; seed <= 20 && seen.size < allowed.length; seed++) {
+      seen = new Set([...seen, ...(await simulate(3, run, seed))]);
+    }
+    expect(seen).toEqual(new Set(allowed));
     for (const offset of range(1, scaled(2))) {
       expect(allowed).toEqual(expect.arrayContaining(await simulate(3, run, (testSeed() + offset) % 2 ** 31)));
     }
