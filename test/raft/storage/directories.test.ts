@@ -58,7 +58,7 @@ describe('a directory', () => {
     }
     expect(wrongNode.message).toContain('node n1 of the cluster raft, not of n2 of raft');
     expect(wrongCluster.message).toContain('not of n1 of two');
-    expect(wrongNode.remedy).toMatch(/separate data directory/);
+    expect(wrongNode.remedy).toMatch(/its own directory/);
     expect(contents(path)).toEqual(before);
     const [again] = await started([config as RaftConfig]);
     expect(again?.status().boot).toBe(2);
