@@ -4,7 +4,7 @@
  *   node bench/raft/overload.mjs [--json] [--checkout FOLDER] [blocking|async|batch...]
  *
  * `--checkout` names another built checkout. The exit code is 1 if a cluster completes less than
- * 80 % of its capacity, or if 1 % of the outcomes are unknown.
+ * 80 % of its capacity, or if 1 % of the outcomes are unknown. With `--json`, the caller judges.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -92,6 +92,6 @@ for (const { kind, factor, completedPercent, unknownPercent } of results) {
   if (completedPercent < 80 || unknownPercent >= 1) {
     const figures = `${completedPercent.toFixed(1)} % of it completed, ${unknownPercent.toFixed(1)} % unknown`;
     process.stderr.write(`${kind} collapses at ${factor} times its capacity: ${figures}\n`);
-    process.exitCode = 1;
+    process.exitCode = values.json ? 0 : 1;
   }
 }

@@ -119,18 +119,22 @@ const overload = {
   title: 'Raft library under overload',
   script: 'raft/overload.mjs',
   tools: {},
-  about: `**No peer in this run.** Three processes have the default request timeout, election timeouts from 1.5 s, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
+  about: `Three processes have the default request timeout, election timeouts from 1.5 s, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
 async one, or an async \`applyBatch\`. Writes arrive at all nodes for 40 seconds, at a multiple of the measured capacity, whether or not earlier ones have ended.
-Each case runs once. It fails unless the last 20 seconds complete 80 % of the capacity, and under 1 % of all outcomes are unknown.`,
+Each case runs once. The table has the writes that succeed in the last 20 seconds. The goal is a ratio of 0.8, with under 1 % of all outcomes unknown.`,
   measure() {
     const results = resultOf(this.script, []);
-    const figures = results.flatMap(({ kind, factor, completedPercent, unknownPercent }) => [
-      alone(`${kind}, ${factor} times the capacity: completed`, '% of capacity', completedPercent),
-      alone(`${kind}, ${factor} times the capacity: unknown outcomes`, '%', unknownPercent),
-    ]);
+    const figures = results.map(({ kind, factor, capacity, completedPercent }) =>
+      rate(`${kind}, ${factor} times the capacity`, 'writes/s', (capacity * completedPercent) / 100, capacity),
+    );
     const worst = (pick, field) => rounded(pick(...results.map((result) => result[field]))).toLocaleString('en');
     const times = `the median write took ${worst(Math.max, 'writeMs')} ms, the median refusal ${worst(Math.max, 'refusalMs')} ms`;
-    return { figures, note: `At worst, ${times}, and ${worst(Math.min, 'readsPercent')} % of the reads succeeded.` };
+    const unknown = `${worst(Math.max, 'unknownPercent')} % of the outcomes were unknown`;
+    return {
+      peer: 'its capacity',
+      figures,
+      note: `At worst, ${unknown}, ${times}, and ${worst(Math.min, 'readsPercent')} % of the reads succeeded.`,
+    };
   },
 };
 
