@@ -113,7 +113,7 @@ const sqlite: Subject = {
     },
     read: (name) => raft.read(() => database.all('SELECT element FROM sets WHERE name = ?', name).map((row) => row.element)),
   };`,
-  fields: ready.fields,
+  fields: `${ready.fields}, raftLibrary: { digest: (file) => file.subarray(100) }`,
 };
 
 describe.each(Object.entries({ lock, jobs, ready, sqlite }))('the recipe %s', (_name, subject) => {
@@ -130,7 +130,11 @@ it('a full disk makes SQLite replicas diverge only if `apply` catches every erro
   // The mistake shows if a statement fails, but its position can still be stored. The harness's
   // full disk lets no file grow. So SQLite must keep its journal, and rows must exceed its cache.
   const pragmas = "database.exec('PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = 1');";
-  const careful = { ...sqlite, routes: pragmas + sqlite.routes.replace('zeroblob(0)', 'zeroblob(20000)') };
+  const careful = {
+    ...sqlite,
+    fields: ready.fields,
+    routes: pragmas + sqlite.routes.replace('zeroblob(0)', 'zeroblob(20000)'),
+  };
   // This file is an earlier version of the recipe.
   const careless = { ...careful, program: readFileSync(join(import.meta.dirname, 'careless-sqlite.txt'), 'utf8') };
 
