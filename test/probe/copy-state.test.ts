@@ -12,7 +12,7 @@ function createCounter(overrides: Partial<StateMachine> = {}) {
     ...overrides,
   });
   const apply = (position: number) =>
-    application.deliver([{ position, payload: new Uint8Array(), isInSession: false }], () => false);
+    application.deliver([{ index: position, position, payload: new Uint8Array(), isInSession: false }], () => false);
   return { application, apply };
 }
 
