@@ -159,8 +159,8 @@ class Counter implements StateMachine {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, this.applyMs);
   }
 
-  async *snapshot(count = this.count): AsyncGenerator<Uint8Array> {
-    yield new Uint8Array(count);
+  async *snapshot(): AsyncGenerator<Uint8Array> {
+    yield new Uint8Array(this.count);
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
