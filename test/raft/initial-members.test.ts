@@ -27,8 +27,7 @@ describe('the initial membership', () => {
     const [first, second] = (await started(all)) as [Raft, Raft, Raft];
     expect(await first.broadcast(bytes('of three'))).toBe(1);
     const n1 = all[0].peers['n1']!;
-    // It is not really alone, so it must not get the short timeouts of a single node.
-    const again = await restarted(first, { ...all[0], peers: { n1 }, params: { electionTimeoutMs: [800, 1200] } });
+    const again = await restarted(first, { ...all[0], peers: { n1 } });
     expect(idsOf(again)).toEqual(['n1', 'n2', 'n3']);
     expect(notices.filter((description) => description.includes('`peers` lists'))).toEqual([
       expect.stringMatching(/lists n1 at \S+, .*first start: .* n1 at .*n3 at .*addMember/),

@@ -27,16 +27,17 @@ export function newDirectory(): string {
   return directory;
 }
 
+/** In a cluster, a stall must not depose the leader. */
+const clusterParams = { electionTimeoutMs: [800, 1200] } as const;
+
 export function node(config: RaftConfig): Raft {
   if (tierOf(TestRunner.getCurrentTest()?.tags ?? []) === 'quick') {
     throw new Error('a real node times out on a busy machine: use inMemory, or tag this test as integration');
   }
 
-  // One that starts alone need not wait for others. In a cluster, a stall must not depose the
-  // leader.
+  // One that starts alone need not wait for others.
   const isAlone = Object.keys(config.peers ?? {}).length === 1;
-  const electionTimeoutMs: [number, number] = isAlone ? [50, 100] : [800, 1200];
-  const raft = new Raft({ params: { electionTimeoutMs }, ...config });
+  const raft = new Raft({ params: isAlone ? { electionTimeoutMs: [50, 100] } : clusterParams, ...config });
   if (running.length + directories.length === 0) {
     onTestFinished(cleanUp);
   }
@@ -49,7 +50,15 @@ export async function configs(count: number, more: (index: number) => Partial<Ra
   const addresses = await freeAddresses(count);
   const peers = Object.fromEntries(addresses.map((address, index) => [`n${index + 1}`, address]));
   const directory = newDirectory();
-  return Object.keys(peers).map((self, index) => ({ peers, self, path: join(directory, self), ...more(index) }));
+  // These also hold for a node that starts alone and is joined by the others.
+  const timing: Pick<RaftConfig, 'params'> = count > 1 ? { params: clusterParams } : {};
+  return Object.keys(peers).map((self, index) => ({
+    peers,
+    self,
+    path: join(directory, self),
+    ...timing,
+    ...more(index),
+  }));
 }
 
 export async function started(all: readonly RaftConfig[]): Promise<Raft[]> {
