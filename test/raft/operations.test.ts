@@ -43,6 +43,8 @@ describe('transferLeadership', () => {
     expect(rafts[0]?.status()).toMatchObject({ leader: 'n1', transferringTo: null });
     await rafts[1]?.stop();
     await expect(rafts[0]?.transferLeadership('n2', { timeoutMs: 1500 })).rejects.toBeInstanceOf(RaftError);
+    // A leader would refuse a silent target at once.
+    await eventually(() => rafts[0]?.status().leader === null);
     const waiting = expect(rafts[0]?.transferLeadership('n3')).rejects.toMatchObject({
       code: 'stopped',
       definite: false,
