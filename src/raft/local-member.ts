@@ -262,9 +262,8 @@ export class LocalMember {
   }
 
   /**
-   * A client session calls this when it accepts a message to broadcast. A graceful stop then waits
-   * for that message, until the returned function is called. Returns null if the node is already
-   * draining.
+   * Makes a graceful stop wait for a call that is more than one request to the leader, until the
+   * returned function is called. Returns null if the node is already draining.
    */
   admit(): (() => void) | null {
     return this.#isDraining ? null : this.#requests.delayDrain();
@@ -615,7 +614,8 @@ export class LocalMember {
   /**
    * Transfers leadership if this leader has been stuck for `maxStuckMs`. A leader is *stuck* while
    * no new entry becomes durable on it, and either its disk lacks committed entries, or it refuses
-   * new entries because its application is too far behind (`applyLag.isFull`).
+   * new entries because its application is too far behind (`applyLag.isFull`). It is also stuck
+   * while it sheds every message, which keeps its backlog from ever becoming full.
    *
    * The transfer is tried whenever the election timer fires, which on a leader triggers
    * CheckQuorum. The successor must have stored all committed entries, and its application must not
@@ -627,7 +627,7 @@ export class LocalMember {
     events: readonly Event[],
   ): void {
     const isStuck = durableIndex === before.durableIndex && (applyLag?.isFull || durableIndex < commitIndex);
-    if (role.name !== 'leader' || !isStuck) {
+    if (role.name !== 'leader' || !(isStuck || this.#driver?.shedsAll)) {
       this.#stuckSinceMs = null;
       return;
     }

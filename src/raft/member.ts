@@ -162,7 +162,8 @@ export async function assembleMember(
     snapshotEvery: compaction?.snapshotEvery ?? null,
     snapshotBytes,
     fixedIntervalEntries,
-    maxCommittedBytes: 2 * snapshotBytes + 4 * maxUnappliedBytes,
+    // Without compaction, the log may have any size when a snapshot is requested.
+    maxCommittedBytes: compaction === null ? Number.POSITIVE_INFINITY : 2 * snapshotBytes + 4 * maxUnappliedBytes,
     maxChunkBytes: maxChunkBytesFor(limits.chunkBytes),
     maxUnappliedBytes,
   };

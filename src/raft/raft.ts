@@ -143,7 +143,8 @@ export class Raft<Result = unknown> {
     { timeoutMs, signal }: CallLimits,
     isInSession = false,
   ): Promise<AppliedMessage<Result>> {
-    return this.#application.broadcastAndApply(broadcast, timeoutMs, { isInSession, signal });
+    const release = this.#member.admit();
+    return this.#application.broadcastAndApply(broadcast, timeoutMs, { isInSession, signal }).finally(release);
   }
 
   /**
@@ -261,8 +262,13 @@ export class Raft<Result = unknown> {
     }
     const { timeoutMs, signal } = this.#limitsOf(options);
     const deadlineMs = nowMs(this.#clock) + timeoutMs;
-    await this.#observe(null, () => this.#limiter.track(0, () => this.#member.read(timeoutMs, signal)));
-    return await this.#application.query(query, deadlineMs - nowMs(this.#clock), signal);
+    const release = this.#member.admit();
+    try {
+      await this.#observe(null, () => this.#limiter.track(0, () => this.#member.read(timeoutMs, signal)));
+      return await this.#application.query(query, deadlineMs - nowMs(this.#clock), signal);
+    } finally {
+      release?.();
+    }
   }
 
   /**

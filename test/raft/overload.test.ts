@@ -144,6 +144,46 @@ it('refuses writes while `apply` hangs', () => {
   );
 });
 
+it('replaces a leader that refuses all writes because its `apply` hangs', () => {
+  let costMs = 0;
+  return withCluster(
+    'async apply',
+    (_, node) => (node === 'n1' ? costMs : 0),
+    async ({ clock, rafts: [, n2] }) => {
+      costMs = 1e6;
+      await n2.apply(bytes('x'));
+      // New sessions are still stored, but they are no sign of recovery.
+      for (let second = 0; second < 9; second++) {
+        await Promise.all([n2.openSession(), sleep(clock, 1000)]);
+      }
+      expect(await offer(clock, [n2], 3, 0)).toMatchObject({ ok: 3 });
+    },
+  );
+});
+
+it.each([
+  ['async applyBatch', 90],
+  ['async applyBatch', 120],
+  ['blocking applyBatch', 30],
+] as const)('lets small batches of %s grow after a sync has slowed to %i ms', (kind, syncMs) => {
+  let costMs = 1;
+  return withCluster(
+    kind,
+    () => costMs,
+    async ({ clock, rafts: [n1] }) => {
+      costMs = syncMs;
+      await offer(clock, [n1], 2, 0);
+      expect(await offer(clock, [n1], 300, 0)).toMatchObject({ ok: 300 });
+    },
+  );
+});
+
+it('lets only the end of a sudden burst time out', () =>
+  withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
+    const { ok } = await offer(clock, [n1], 300, 0);
+    expect(ok).toBeGreaterThan((0.9 * requestTimeoutMs) / applyMs);
+  }));
+
 describe('refuses nothing', () => {
   it('on other nodes because one follower is slow', () =>
     withCluster('async apply', slowOn(['n3']), async ({ clock, rafts }) => {

@@ -1,7 +1,7 @@
-import { expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Raft, StateMachine } from '../../src/raft/index.ts';
-import { at, type Nodes, scenario } from './nodes.ts';
+import { at, Nodes, scenario } from './nodes.ts';
 import { bytes, recorder } from './rafts.ts';
 
 /** Its snapshots and restores take two seconds. */
@@ -103,4 +103,17 @@ scenario('a stop ends the wait for a snapshot', async (nodes) => {
 scenario('a snapshot is refused without a state machine', async (nodes) => {
   const raft = await nodes.start('n1', at('n1'));
   await expect(raft.snapshot()).rejects.toMatchObject({ code: 'bad-config', definite: true });
+});
+
+it('a snapshot of a long log without `compaction` does not block writes', { tags: ['integration'] }, () => {
+  const nodes = new Nodes();
+  const run = async () => {
+    const raft = await nodes.start('n1', at('n1'), { stateMachine: slowCounter(nodes), compaction: null });
+    for (let count = 0; count < 49; count++) {
+      await raft.broadcast(new Uint8Array(4 * 1024 * 1024));
+    }
+    const write = sleep(nodes.clock, 100).then(() => raft.apply(bytes('a'), { timeoutMs: 1000 }));
+    expect(await Promise.all([raft.snapshot(), write])).toMatchObject([49, { position: 50 }]);
+  };
+  return nodes.world.clock.drive(run());
 });

@@ -254,3 +254,21 @@ describe('a failed job', () => {
     }),
   );
 });
+
+it.each(['read', 'apply', 'session'] as const)('a graceful stop of a follower lets a pending %s finish', (kind) =>
+  simulate(3, async (cluster) => {
+    const rafts = cluster.names.map((name) => cluster.create(name, { apply: () => cluster.wait(20) }));
+    const follower = (await cluster.start(rafts))[1]!;
+    const writer = kind === 'session' ? await follower.openSession() : follower;
+    await Promise.all([kind === 'read' ? follower.read() : writer.apply(bytes('x')), follower.stop()]);
+  }),
+);
+
+it("a stop that cannot wait for a session's committed message gives no definite error", () =>
+  simulate(3, async (cluster) => {
+    const follower = (
+      await cluster.start(cluster.names.map((name) => cluster.create(name, { apply: cluster.work })))
+    )[1]!;
+    const applying = (await follower.openSession()).apply(bytes('x'));
+    await Promise.all([expect(applying).rejects.toMatchObject({ code: 'stopped', definite: false }), follower.stop()]);
+  }));

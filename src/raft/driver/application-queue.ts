@@ -34,7 +34,7 @@ export class ApplicationQueue {
   readonly #runGuarded: (task: () => void) => void;
   readonly #messages: Delivery[] = [];
   readonly #barriers: Task<Awaitable<void>>[] = [];
-  readonly #responses: Task<void>[] = [];
+  readonly #responses: (Task<void> & { readonly position: number })[] = [];
   #addedCount = 0;
   #doneCount = 0;
   /** When the application returned the promise that the queue waits for, if any. */
@@ -80,12 +80,15 @@ export class ApplicationQueue {
     });
   }
 
-  /** Calls `respond` once the application has all earlier messages and snapshots. */
-  whenApplied(respond: () => void): void {
+  /**
+   * Calls `respond` once the application has all earlier messages and snapshots, or those up to
+   * `position`. A burst is committed at once, and its first message must not wait for its last.
+   */
+  whenApplied(respond: () => void, position = Number.POSITIVE_INFINITY): void {
     if (this.#doneCount === this.#addedCount && this.#responses.length === 0) {
       respond();
     } else {
-      this.#responses.push({ after: this.#addedCount, run: respond });
+      this.#responses.push({ after: this.#addedCount, position, run: respond });
     }
   }
 
@@ -152,7 +155,9 @@ export class ApplicationQueue {
 
   #advance(count: number): void {
     this.#doneCount += count;
-    const firstWaiting = this.#responses.findIndex(({ after }) => after > this.#doneCount);
+    const firstWaiting = this.#responses.findIndex(
+      ({ after, position }) => after > this.#doneCount && position > this.position,
+    );
     for (const { run } of this.#responses.splice(0, firstWaiting < 0 ? this.#responses.length : firstWaiting)) {
       run();
     }

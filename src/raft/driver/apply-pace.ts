@@ -50,7 +50,9 @@ export class ApplyPace {
     this.#fixedCostMs = count === 1 ? durationMs : Math.min(this.#fixedCostMs, durationMs);
     const { targetMs, fixedCosts } = returnMs - startMs > durationMs / 2 ? blockingBatch : asyncBatch;
     const allowedMs = Math.max(targetMs, fixedCosts * this.#fixedCostMs);
-    this.batchSize = Math.min(maxBatchSize, Math.max(1, Math.round((count * allowedMs) / durationMs)));
+    // Round away from `count`, or small batches would never reveal that their cost is fixed.
+    const round = durationMs > allowedMs ? Math.floor : Math.ceil;
+    this.batchSize = Math.min(maxBatchSize, Math.max(1, round((count * allowedMs) / durationMs)));
 
     if (isSaturated) {
       // The time between calls counts, because the application shares the event loop.

@@ -199,6 +199,11 @@ export class RaftDriver {
     return waitMs > Math.min(maxWaitMs, maxQueuedShare * remainingMs);
   }
 
+  /** Whether the application is so far behind that this node refuses every message. */
+  get shedsAll(): boolean {
+    return this.#application.expectedWaitMs(0) > maxQueuedShare * this.#settings.requestTimeoutMs;
+  }
+
   /** On a leader, refuses the forwarded messages that would wait too long. Returns the rest. */
   #shedForwarded(origin: NodeId, message: MessageOf<'forward'>): Message {
     if (this.#state?.role.name !== 'leader') {
@@ -600,6 +605,7 @@ export class RaftDriver {
   }
 
   #reply({ requestId, reply }: Effect & { type: 'reply' }): void {
+    const isRead = !this.#throttle.isInFlight(requestId);
     this.#throttle.end(requestId);
     if (this.#throttle.queuedCount > 0) {
       this.#scheduleStep();
@@ -608,7 +614,10 @@ export class RaftDriver {
     // reported at once, or a slow application could turn a definite failure into a timeout.
     if (reply.ok) {
       this.#pendingCalls.confirm(requestId);
-      this.#application.whenApplied(() => this.#pendingCalls.complete(requestId, reply));
+      this.#application.whenApplied(
+        () => this.#pendingCalls.complete(requestId, reply),
+        isRead ? undefined : reply.position,
+      );
     } else {
       this.#pendingCalls.complete(requestId, reply);
     }
