@@ -838,8 +838,8 @@ export const mistakes = [
     to: 'resolve()',
     also: {
       file: 'driver/state-lock',
-      from: "this.#holders.stream++;\n        return () => this.#release('stream');",
-      to: 'return () => {};',
+      from: 'this.#holders[other] === 0',
+      to: "this.#holders[other] === 0 || (access === 'restore' && other === 'stream')",
     },
   },
   {
