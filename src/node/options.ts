@@ -20,7 +20,6 @@ import {
   maxPaddingBytes,
   type NodeSettings,
   type NodeTiming,
-  slowStoreMessages,
 } from './program/settings.ts';
 
 /** The built-in node's options, which users set with `--option`. */
@@ -55,7 +54,8 @@ export const raftOptions = {
   },
   padding: { summary: 'the maximum number of random bytes added to a message', default: '0' },
   'apply-delay': {
-    summary: `how long each message blocks the state machine of n1, such as 10ms; with application=store, all nodes await it for the first ${slowStoreMessages} messages`,
+    summary:
+      'how long each message blocks the state machine of n1, such as 10ms, for 15 s in all; with application=store, every node awaits it, for 6 s in all',
     default: 'none',
   },
   'stream-delay': {

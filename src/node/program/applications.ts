@@ -28,7 +28,7 @@ import type { ChangeResult } from './commands.ts';
 import { leaderJobAccess } from './leader-job.ts';
 import { runRestoreDrills } from './restore-drill.ts';
 import type { ApplicationKind } from './settings.ts';
-import { type NodeTimeouts, nodeTimeouts, slowStoreMessages } from './settings.ts';
+import { applyDelayMsAt, type NodeTimeouts, nodeTimeouts } from './settings.ts';
 import { directAccess, type StateAccess, sessionAccess } from './state-access.ts';
 import { StoredState } from './stored-state.ts';
 import { streamPauses } from './stream-delays.ts';
@@ -129,8 +129,8 @@ async function storeApplication(context: ApplicationContext): Promise<NodeApplic
   const random = seededRandom(settings.seed).fork(`store of ${settings.node} from ${clock.nowNs()}`);
   const pause = streamPauses(settings, clock);
   const write = async (messages: readonly DeliveredMessage[]): Promise<ChangeResult[]> => {
-    const slowCount = messages.filter(({ position }) => position <= slowStoreMessages).length;
-    await sleep(clock, storeCallMs + slowCount * settings.applyDelayMs);
+    const delayMs = messages.reduce((sum, { position }) => sum + applyDelayMsAt(position, settings), 0);
+    await sleep(clock, storeCallMs + delayMs);
     stored.throwIfFailed();
     return messages.map((message) => {
       stored.add(message);

@@ -24,7 +24,7 @@ import { clientApi, executeProcedure } from './client-api.ts';
 import { type ChangeResult, formatCommand } from './commands.ts';
 import { type NodeObserver, observeNetwork, observeStateMachine } from './node-observer.ts';
 import { NodeState, type ReplicatedState } from './node-state.ts';
-import { clientPort, isBlockedByApply, type NodeSettings, nodeTimeouts, peerPort } from './settings.ts';
+import { applyDelayMsAt, clientPort, isBlockedByApply, type NodeSettings, nodeTimeouts, peerPort } from './settings.ts';
 import type { StateAccess } from './state-access.ts';
 import { withSlowBackups } from './stream-delays.ts';
 import { planAtomically } from './transaction-plan.ts';
@@ -182,7 +182,7 @@ function withApplyDelay(machine: ReplicatedState, settings: NodeSettings, { even
   }
   return {
     apply: (message) => {
-      eventLoop.block(settings.applyDelayMs);
+      eventLoop.block(applyDelayMsAt(message.position, settings));
       return machine.apply(message);
     },
     snapshot: () => machine.snapshot(),

@@ -22,8 +22,11 @@ export function isBlockedByApply(node: string, settings: Pick<NodeSettings, 'app
   return node === 'n1' && settings.applyDelayMs > 0 && settings.application !== 'store';
 }
 
-/** A `store` is slow for only this many messages, so that a cluster can recover from overload. */
-export const slowStoreMessages = 150;
+/** Only the first messages are slow, so that a cluster can recover from the overload. */
+export function applyDelayMsAt(position: number, { application, applyDelayMs }: NodeSettings): number {
+  const totalDelayMs = application === 'store' ? 6000 : 15_000;
+  return position * applyDelayMs <= totalDelayMs ? applyDelayMs : 0;
+}
 
 export interface NodeTimeouts {
   /**
