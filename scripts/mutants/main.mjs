@@ -17,7 +17,12 @@ import { measureSubject } from './subject.mjs';
 import { mutantOf } from './switches.mjs';
 
 /** Swarms rarely or never reach the situation that these need. The page says so too. */
-const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all', 'stop-picks-longest-log'];
+const knownMisses = [
+  'configurations-compared-by-index',
+  'read-during-restore',
+  'slow-leader-takes-all',
+  'stop-picks-longest-log',
+];
 
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
 const product = { root, swarm, loadCode };
