@@ -519,8 +519,8 @@ export const mistakes = [
     what: 'a request that has timed out stays in the send queue, and is sent when the link heals',
     like: 'atomix/copycat#177',
     file: 'driver/driver',
-    from: 'this.#throttle.isInFlight(requestId)',
-    to: 'true',
+    from: '=> this.#throttle.isInFlight(requestId)',
+    to: '=> true',
   },
   {
     name: 'removes-live-majority',
