@@ -223,3 +223,13 @@ describe('refuses nothing', () => {
     );
   });
 });
+
+// A blocked node answers late, so a session resends. No refusal is definite after that.
+it('leaves few outcomes unknown for 3 sessions with blocking applyBatch', () =>
+  withCluster('blocking applyBatch', allSlow, async ({ clock, rafts }) => {
+    const sessions = await Promise.all(rafts.map((raft) => raft.openSession()));
+    const { ok, other } = await offer(clock, sessions, 5 * capacity);
+    expect(ok).toBeGreaterThan(0.8 * capacity);
+    expect(other / (5 * capacity)).toBeLessThan(0.03);
+    expect(await rafts[0].read()).toBeLessThanOrEqual(1 + ok + other);
+  }));
