@@ -32,6 +32,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'raft/codec/plain-data.ts': 'encodes the `Buffer` and `Date` values that it is given',
   'base/secrets/secrets.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/diagnostics.ts': 'publishes on a diagnostics channel, which calls its subscribers at once',
+  'raft/local-application.ts': 'lifts the listener limit of a signal with node:events, which has no other effect',
   'probe/creation.ts': 'subscribes to that channel',
   'system/raft-library.ts': 'computes SHA-256 with node:crypto, and joins a path',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',

@@ -63,7 +63,7 @@ describe('the result of a message', () => {
 
   it('is returned whether the message is applied before or after its position is known', async () => {
     const { clock, application, apply, broadcast } = scene();
-    apply(1);
+    await apply(1);
     const before = application.broadcastAndApply(broadcast(20, 2), 1000);
     const later = application.broadcastAndApply(broadcast(20, 3), 1000);
     clock.setTimer(10, () => apply(2));

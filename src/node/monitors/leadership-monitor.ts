@@ -36,7 +36,7 @@ export class LeadershipMonitor implements LeadershipObserver {
    * successful read, so a missing job is reported only while this number is 0.
    */
   #unsuccessfulReads = 0;
-  #failures = 0;
+  #backoffFactor = 1;
   /**
    * If the latest job has failed, the time that is left to hand over or to run it again. It is
    * counted down at quorum checks, so that a long pause of the process counts only once.
@@ -142,7 +142,8 @@ export class LeadershipMonitor implements LeadershipObserver {
   onJobFailure(maxElectionTimeoutMs: number): void {
     this.#job = null;
     // The delay doubles. A failed transfer takes one more timeout, and another is the margin.
-    this.#retryWithinMs = (2 ** this.#failures++ + 2) * maxElectionTimeoutMs;
+    this.#retryWithinMs = (this.#backoffFactor + 2) * maxElectionTimeoutMs;
+    this.#backoffFactor *= 2;
   }
 
   onStopped(): void {

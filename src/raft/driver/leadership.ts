@@ -90,7 +90,7 @@ export class LeaderTaskRunner {
    */
   async run(catchUp: () => Promise<unknown>, job: Job): Promise<void> {
     const [, firstBackoffMs] = this.#settings.timing.electionTimeoutMs;
-    let failures = 0;
+    let backoffFactor = 1;
     while (!this.#hasEnded) {
       const term = this.#term;
       if (term === null || this.#isHandingOver) {
@@ -111,10 +111,11 @@ export class LeaderTaskRunner {
       this.#controllers.delete(controller);
 
       if (nowMs(this.#clock) - startMs >= maxBackoffMs) {
-        failures = 0;
+        backoffFactor = 1;
       }
       if (hasFailed) {
-        await this.#handOver(term, Math.min(maxBackoffMs, firstBackoffMs * 2 ** failures++));
+        await this.#handOver(term, Math.min(maxBackoffMs, firstBackoffMs * backoffFactor));
+        backoffFactor *= 2;
       }
     }
   }
