@@ -19,7 +19,6 @@ import { mutantOf } from './switches.mjs';
 /** Swarms rarely or never reach the situation that these need. The page says so too. */
 const knownMisses = [
   'configurations-compared-by-index',
-  'read-during-restore',
   'slow-leader-takes-all',
   'stop-picks-longest-log',
 ];

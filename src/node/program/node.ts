@@ -5,7 +5,7 @@
 
 import { concatBytes } from '../../base/bytes.ts';
 import { errorCode } from '../../base/errors.ts';
-import { type Clock, toPromise } from '../../base/ports/clock.ts';
+import { type Clock, sleep, toPromise } from '../../base/ports/clock.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
 import { formatAddress, type Network, type RequestServer } from '../../base/ports/network.ts';
@@ -157,7 +157,7 @@ function stackFramesOf(error: Error): string {
 /**
  * If this node has a slow state machine, issues reads at a fixed rate until the node stops, as a
  * readiness probe would. Otherwise the node would get few reads, because all its clients are soon
- * blocked on earlier requests.
+ * blocked on earlier requests. Each query takes time, so that the library has to wait for it.
  */
 function probeIfSlow(messages: StateAccess, settings: NodeSettings, clock: Clock): void {
   let hasStopped = false;
@@ -166,7 +166,7 @@ function probeIfSlow(messages: StateAccess, settings: NodeSettings, clock: Clock
   };
   const probe = (): void => {
     if (!hasStopped) {
-      messages.read(() => null).catch(onError);
+      messages.read(() => sleep(clock, 2)).catch(onError);
       clock.setTimer(settings.timing.heartbeatIntervalMs / 4, probe);
     }
   };
