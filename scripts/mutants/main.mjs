@@ -17,11 +17,7 @@ import { measureSubject } from './subject.mjs';
 import { mutantOf } from './switches.mjs';
 
 /** Swarms rarely or never reach the situation that these need. The page says so too. */
-const knownMisses = [
-  'configurations-compared-by-index',
-  'slow-leader-takes-all',
-  'stop-picks-longest-log',
-];
+const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all', 'stop-picks-longest-log'];
 
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
 const product = { root, swarm, loadCode };
