@@ -5,11 +5,12 @@
 import { Command, CommanderError } from 'commander';
 import { errorToJson, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
-import { escapeControlLines, shellQuote } from '../base/escape.ts';
+import { escapeControlLines } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
 import { examplesOf, helpText, helpWidth } from './help.ts';
 import type { Exit } from './options.ts';
+import { withSuggestion } from './suggestions.ts';
 import { Terminal } from './terminal.ts';
 
 interface CommandModule {
@@ -67,7 +68,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
       return reportError(args, error);
     }
     await load(Object.keys(summaries));
-    return reportError(args, suggestSubcommand(program, error));
+    return reportError(args, withSuggestion(program, error));
   }
   return status;
 }
@@ -112,61 +113,6 @@ function addLazyCommands(program: Command, exit: Exit): (names: readonly string[
       }
     }
   };
-}
-
-/**
- * Adds a suggestion to a parse error if the user seems to have omitted a parent command. For
- * example, `check --depth 10` is rejected, but `model check --depth 10` would be accepted.
- */
-function suggestSubcommand(program: Command, error: CommanderError): CommanderError {
-  const [name, ...rest] = program.args;
-  const [problem = ''] = error.message.split('\n');
-  const suggest = (...args: readonly string[]): CommanderError => {
-    const command = ['raft-chaos', ...args.map(shellQuote)].join(' ');
-    return new CommanderError(error.exitCode, error.code, `${problem}\n(Did you mean \`${command}\`?)`);
-  };
-
-  const translated = name?.startsWith('-') ? translateRaftLite(program.args) : null;
-  if (translated !== null) {
-    return suggest(...translated);
-  }
-
-  const meant = program.commands.flatMap(({ commands }) => commands).find((command) => command.name() === name);
-  if (meant?.parent && wouldAccept(meant, error.code, problem, rest)) {
-    return suggest(meant.parent.name(), ...program.args);
-  }
-  return error;
-}
-
-/** Whether `command` would accept the arguments that commander has rejected with this error. */
-function wouldAccept(command: Command, errorCode: string, problem: string, args: readonly string[]): boolean {
-  switch (errorCode) {
-    case 'commander.unknownCommand':
-      return true;
-    case 'commander.missingArgument':
-      return args.length === 0;
-    case 'commander.unknownOption':
-      // The message quotes the option, as '--depth' or '--depth=10'.
-      return command.options.some(({ long }) => new RegExp(`'${long}['=]`).test(problem));
-    default:
-      return false;
-  }
-}
-
-/**
- * Translates a command line of raft-lite (another Raft implementation with a model checker), such
- * as `-m check -d 10`, to the equivalent here. Returns null for any other arguments.
- */
-function translateRaftLite(args: readonly string[]): string[] | null {
-  const flags = { '--mode': '-m', '-d': '--depth', '-s': '--nodes', '--server-count': '--nodes', '-n': '--network' };
-  const renames = new Map(Object.entries(flags));
-  const renamed = args.map((arg) => renames.get(arg) ?? arg);
-  const index = renamed.indexOf('-m');
-  const mode = index < 0 ? undefined : renamed[index + 1];
-  if (mode !== 'check' && mode !== 'explore') {
-    return null;
-  }
-  return ['model', mode, '--compat', 'raft-lite', ...renamed.toSpliced(index, 2)];
 }
 
 /** Reports why a command failed, as text and, with `--json`, as JSON. Returns the exit status. */
