@@ -14,13 +14,12 @@ describe('the README', () => {
     expect(main.script.startsWith(preparation)).toBe(true);
   });
 
-  it('names the systems with new bugs', () => {
+  it('lists only systems with new bugs', () => {
     const [, newBugs = ''] = pageAt('docs/found.md').split('\n## ');
     const systems = captured(newBugs, /^### ([^,\n]+)/gm);
-    expect(systems).not.toEqual([]);
-    for (const system of systems) {
-      expect(pageAt('README.md')).toContain(`**${system}**`);
-    }
+    const listed = captured(pageAt('README.md'), /^- \*\*(.+?)\*\*:/gm);
+    expect(listed).not.toEqual([]);
+    expect(systems).toEqual(expect.arrayContaining(listed));
   });
 });
 

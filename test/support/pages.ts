@@ -5,7 +5,7 @@ import { needsProgram } from './needs.ts';
 
 export const root = join(import.meta.dirname, '../..');
 
-/** All documentation pages except the changelog, which also mentions former behaviour. */
+/** All documentation pages except the changelog, which may mention former behaviour. */
 export const pagePaths = !needsProgram('git', '--version')
   ? []
   : execFileSync('git', ['ls-files', '*.md', ':!CHANGELOG.md'], { cwd: root, encoding: 'utf8' }).trim().split('\n');
