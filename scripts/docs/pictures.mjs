@@ -1,5 +1,5 @@
-// `npm run pictures`: runs the commands of the README and the docs, and writes their pictures and
-// sample outputs. Needs Chromium. The pictures in docs/found/ belong to
+// `npm run pictures [PAGE...]`: runs the commands of the README and the docs, and writes their
+// pictures and sample outputs. Needs Chromium and Docker. The pictures in docs/found/ belong to
 // `npm run verdicts -- found`.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,33 +16,49 @@ const latestReport = pathToFileURL(join(folder, 'runs/latest/report.html')).href
 const viewport = { width: 1000, height: 1100 };
 
 /**
- * A command, and its sample. The marker between them has the first word of each entry of the output
- * that is shown.
+ * A marker, and its sample. The marker has the first words of the entries of the output that are
+ * shown. The command is the last one before it, unless it says `output of ARGUMENTS`.
  */
-const sample =
-  /(```sh\n(?:npx raft-chaos|node dist\/cli\/main\.js) (.*)\n```\n\n<!-- output: (.*) -->\n```text\n)[^`]*/g;
+const sample = /(<!-- output(?: of (.*?))?: (.*) -->\n```text\n)[^`]*/g;
+const command = /```sh\n(?:npx raft-chaos|node dist\/cli\/main\.js) ([^`]*)\n```/g;
+
+/** A history, after a paragraph that names its file. */
+const history = /`(\w+\.jsonl)`(?:.|\n(?!\n))*\n\n```json\n([^`]*)/g;
 
 /**
  * Runs each command of a page that has a sample, and replaces the sample. `pictures[i]` gets the
  * report of the i-th command.
  */
-async function updatePage(path, pictures) {
+async function updatePage(path, pictures = []) {
   const text = readFileSync(join(root, path), 'utf8');
+  for (const [, name, lines] of text.matchAll(history)) {
+    writeFileSync(join(folder, name), lines);
+  }
+
   const samples = [];
-  for (const [index, [, head, args, shown]] of [...text.matchAll(sample)].entries()) {
-    const { stdout, stderr } = run(args.split(' '));
-    const entries = stdout.trim().split(/\n(?= {0,2}\S)/);
-    const lines = shown.split(' ').map((word) => entries.find((entry) => entry.trim().startsWith(word)));
-    if (lines.includes(undefined)) {
-      throw new Error(`expected ${shown} in:\n${stdout}${stderr}`);
-    }
-    samples.push(`${head}${lines.join('\n').trimEnd()}\n`);
-    if (index < pictures.length) {
+  for (const [index, match] of [...text.matchAll(sample)].entries()) {
+    const [, head, ownArgs, shown] = match;
+    const args = ownArgs ?? [...text.slice(0, match.index).matchAll(command)].at(-1)[1];
+    samples.push(`${head}${excerpt(run(args.split(/[\s\\]+/)), shown.split(' '))}\n`);
+    if (pictures[index]) {
       await open(latestReport, pictures[index]);
     }
   }
   const updated = text.replaceAll(sample, () => samples.shift());
   writeFileSync(join(root, path), updated);
+}
+
+/** Returns the first entry that begins with each word, but all checks that have a given mark. */
+function excerpt({ stdout, stderr }, words) {
+  const entries = `${stderr}${stdout}`.trim().split(/\n(?= {0,2}\S| +[\d.]+ s {2})/);
+  const shown = words.flatMap((word) => {
+    const found = entries.filter((entry) => entry.trim().startsWith(word));
+    if (found.length === 0) {
+      throw new Error(`expected ${word} in:\n${stderr}${stdout}`);
+    }
+    return /\w/.test(word) ? found[0] : found;
+  });
+  return shown.map((entry) => entry.trimEnd()).join('\n');
 }
 
 function run(args) {
@@ -104,19 +120,54 @@ async function saveExplorer() {
   }
 }
 
+/** The page tells this episode, so choose another seed if its steps change. */
+async function saveEpisode() {
+  const args = 'run --backend sim --nodes 3 --nemesis partition,kill --episodes 1 --final-restart none --seed 2';
+  excerpt(run(args.split(' ')), ['VALID']);
+  await open(latestReport, async (page) => {
+    const steps = page.locator('#incidents .episode-steps');
+    const story = await steps.textContent();
+    if (!/isolate the leader n1.*n1 returns.*isolate n1.*snapshot/s.test(story)) {
+      throw new Error(`docs/reference/faults.md tells another episode than this one: ${story}`);
+    }
+    await steps.evaluate((list) => list.ownerDocument.querySelector('#nodes').after(list));
+    await page.addStyleTag({
+      content: '.toolbar, #network, details { display: none } #nodes { display: block } .episode-steps { columns: 2 }',
+    });
+    await save(page, 'episode.png', '#timeline', '#nodes + .episode-steps');
+  });
+}
+
+const tutorialPictures = [
+  async (page) => {
+    await page.locator('#A1 summary', { hasText: 'Proof' }).click();
+    await save(page, 'tutorial/finding.webp', '#findings');
+    await page.addStyleTag({ content: '#verdict, #findings, #diagram { display: none }' });
+    await save(page, 'tutorial/timeline.webp', '#timeline', '#operations');
+  },
+  (page) => save(page, 'tutorial/diagram.webp', '#diagram-steps'),
+];
+
+const pages = {
+  'README.md': (path) => updatePage(path, [null, (page) => save(page, 'report.png', '#verdict', '#nodes')]),
+  'docs/concepts/checkers.md': updatePage,
+  'docs/concepts/isolation.md': updatePage,
+  'docs/concepts/verdicts.md': updatePage,
+  'docs/guides/running.md': updatePage,
+  'docs/guides/simulator.md': updatePage,
+  'docs/raft/model-checker.md': saveExplorer,
+  'docs/reference/faults.md': saveEpisode,
+  'docs/tutorials/find-the-cause.md': (path) => updatePage(path, tutorialPictures),
+  'docs/tutorials/node-service.md': saveDuplicateOrder,
+};
+
 try {
-  await updatePage('README.md', [(page) => save(page, 'report.png', '#verdict', '#nodes')]);
-  await updatePage('docs/tutorials/find-the-cause.md', [
-    async (page) => {
-      await page.locator('#A1 summary', { hasText: 'Proof' }).click();
-      await save(page, 'tutorial/finding.webp', '#findings');
-      await page.addStyleTag({ content: '#verdict, #findings, #diagram { display: none }' });
-      await save(page, 'tutorial/timeline.webp', '#timeline', '#operations');
-    },
-    (page) => save(page, 'tutorial/diagram.webp', '#diagram-steps'),
-  ]);
-  await saveExplorer();
-  await saveDuplicateOrder();
+  for (const path of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(pages)) {
+    if (!(path in pages)) {
+      throw new Error(`${path} has nothing to remake: name some of ${Object.keys(pages).join(', ')}`);
+    }
+    await pages[path](path);
+  }
 } finally {
   rmSync(folder, { recursive: true });
 }
