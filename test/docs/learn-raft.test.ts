@@ -43,7 +43,7 @@ describe('docs/raft/learn.md', () => {
 
   it('names only mutants that exist', () => {
     const known = captured(pageAt('scripts/mutants/planted.mjs'), /^ {4}name: '([\w-]+)'/gm);
-    const named = captured(page, /(?:^|`|The )mutant `?([a-z]+-[a-z-]+)/gm);
+    const named = captured(page, /(?:^|`|The )mutant\s`?([a-z]+-[a-z-]+)/gm);
     expect(named).not.toHaveLength(0);
     expect(named.filter((name) => !known.includes(name))).toEqual([]);
   });

@@ -49,9 +49,9 @@ export function rowsOf(page: string, header: string): string[][] {
   return rows.slice(1, end).map((row) => row.slice(1, -1).split(/(?<!\\)\|/));
 }
 
-/** The names between two phrases on a page. */
+/** The names between two phrases on a page, wherever its lines break. */
 export function between(begin: string, end: string): Listing {
-  return (page) => namesIn(after(page, begin).split(end, 1).join());
+  return (page) => namesIn(after(withoutBlocks(page).replaceAll(/\s+/g, ' '), begin).split(end, 1).join());
 }
 
 /** Those of the given names that appear anywhere on the page. */
