@@ -10,7 +10,7 @@
  * smaller history.
  */
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -23,7 +23,7 @@ const { values, positionals } = parseArgs({
     rounds: { type: 'string', default: '3' },
     timeout: { type: 'string', default: '20' },
     json: { type: 'boolean', default: false },
-    corpus: { type: 'string', default: process.env['RAFT_CHAOS_CORPUS'] || join(root, '../shared/corpus') },
+    corpus: { type: 'string', default: process.env['RAFT_CHAOS_CORPUS'] },
     child: { type: 'string' },
     model: { type: 'string' },
   },
@@ -93,10 +93,10 @@ function compare() {
     if (!isChosen('corpus')) {
       return;
     }
-    if (existsSync(`${values.corpus}/manifest.jsonl`)) {
+    if (values.corpus) {
       compareCorpus(porcupine, folder);
     } else {
-      print(`skipped: Porcupine's own histories, because there is no corpus in ${values.corpus}`);
+      print("skipped: Porcupine's own histories, because neither --corpus nor RAFT_CHAOS_CORPUS names their folder");
     }
   } finally {
     rmSync(folder, { recursive: true });

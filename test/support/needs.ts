@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { appendFileSync, existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../src/cluster/docker/engine.ts';
 import { findPrograms } from '../../src/simulator/databases/postgres/installed/programs.ts';
 
@@ -49,20 +48,17 @@ export function needsSimulatedRedis(): boolean {
 }
 
 /**
- * The directory of recorded histories with known verdicts: RAFT_CHAOS_CORPUS, or a folder beside
- * the repository. False if there is none. The corpus is not part of the repository, so its absence
- * is an error only if RAFT_CHAOS_CORPUS names it.
+ * The directory of recorded histories with known verdicts, or false if RAFT_CHAOS_CORPUS names
+ * none. The corpus is not part of the repository, so even CI may lack it.
  */
 export function needsCorpus(): string | false {
-  const configured = process.env['RAFT_CHAOS_CORPUS'];
-  const directory = configured || fileURLToPath(new URL('../../../shared/corpus', import.meta.url));
-  if (existsSync(`${directory}/manifest.jsonl`)) {
-    return directory;
+  const directory = process.env['RAFT_CHAOS_CORPUS'];
+  if (directory && !existsSync(`${directory}/manifest.jsonl`)) {
+    throw new Error(`RAFT_CHAOS_CORPUS is ${directory}, which has no manifest.jsonl`);
   }
-  if (configured) {
-    throw new Error(`RAFT_CHAOS_CORPUS is ${configured}, which has no manifest.jsonl`);
-  }
-  return skip('the corpus', 'set RAFT_CHAOS_CORPUS to a folder of histories from Porcupine, Knossos and Elle');
+  return (
+    directory || skip('the corpus', 'set RAFT_CHAOS_CORPUS to a folder of histories from Porcupine, Knossos and Elle')
+  );
 }
 
 /** The path of another version of Node.js, installed from the npm registry. False if that fails. */
