@@ -18,7 +18,7 @@ inputs:
     description: "If true, each failure gets an issue. The job needs `permissions: { issues: write }`."
     default: "true"
   name:
-    description: The name of the artifact, and the cache key for earlier results. Each job with a nightly run needs its own. A job's second use of a name gets the suffix -2.
+    description: The name of the artifact, and the cache key for earlier results. Each job with a nightly run, and each system, needs its own. Slashes become hyphens. A job's second use of a name gets the suffix -2.
     default: nightly
 
 outputs:

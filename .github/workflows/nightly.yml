@@ -29,6 +29,8 @@ jobs:
         with: { persist-credentials: false }
       - uses: ./
         with:
+          # Each system has its own ledger and issues.
+          name: nightly${{ inputs.system && '-' }}${{ inputs.system }}
           system: ${{ inputs.system }}
           budget: ${{ inputs.budget }}
           shard: ${{ matrix.shard }}
@@ -41,9 +43,24 @@ jobs:
     permissions: { contents: read, issues: write }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { persist-credentials: false }
+        with: { persist-credentials: false, fetch-depth: 0 } # to list a new failure's commits
       - uses: ./
-        with: { merge: true }
+        with:
+          name: nightly${{ inputs.system && '-' }}${{ inputs.system }}
+          merge: true
+
+  # Fails if a package that users install has a known vulnerability.
+  audit:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false }
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: 24, package-manager-cache: false }
+      - name: Audit the runtime dependencies
+        run: npm audit --omit=dev
 
   # Fails if the swarm does not kill a mutant of the Raft library.
   mutants:

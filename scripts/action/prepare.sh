@@ -16,8 +16,9 @@ done
 [ -n "$node" ] || fail "raft-chaos needs Node.js 20.19 or newer. Add actions/setup-node before it."
 output node "$node"
 
-# Each use in a job needs its own artifact and ledger.
-[[ $NAME =~ ^[[:alnum:]][[:alnum:]\ ._-]*$ ]] || fail "The name may only have letters, digits, spaces and ._-"
+# Each use in a job needs its own artifact and ledger. A name may include a system's path.
+NAME=${NAME//\//-}
+[[ $NAME =~ ^[[:alnum:]][[:alnum:]\ ._-]*$ ]] || fail "The name may only have letters, digits, spaces and ._-/, and must begin with a letter or digit."
 name=$NAME
 suffix=${SHARD:+-shard-${SHARD%/*}}
 uses=1

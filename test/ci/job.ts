@@ -183,7 +183,7 @@ export class Job {
 }
 
 /** Replaces the expressions in a text. False and null become the empty string. */
-function fill(text: string, values: ReadonlyMap<string, string>): string {
+export function fill(text: string, values: ReadonlyMap<string, string>): string {
   const evaluate = (expression: string): string => {
     const [, left = '', operator, right = ''] =
       /^(.*) (&&) (.*)$/.exec(expression) ?? /^(.*) ([=!]=) (.*)$/.exec(expression) ?? [];
@@ -196,7 +196,7 @@ function fill(text: string, values: ReadonlyMap<string, string>): string {
     if (expression.startsWith('!')) {
       return evaluate(expression.slice(1)) ? '' : 'true';
     }
-    expect(expression).toMatch(/^('\w*'|[\w.-]+|always\(\))$/);
+    expect(expression).toMatch(/^('[\w-]*'|[\w.-]+|always\(\))$/);
     return expression.startsWith("'") ? expression.slice(1, -1) : (values.get(expression) ?? '');
   };
   return text.replace(/\$\{\{ (.*?) \}\}/g, (_, expression: string) => evaluate(expression));

@@ -5,12 +5,15 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { withDirectory } from '../cli/command-line.ts';
+import { fill, temporaryFolder } from './job.ts';
 import { failing } from './nightly-job.ts';
 import {
   action,
   gitHubRecipe,
   gitLabRecipe,
   readRepoFile,
+  root,
+  runStep,
   startScript,
   steps,
   type Workflow,
@@ -30,6 +33,7 @@ const skippedSteps = {
   'Build the site': 'it takes minutes',
   'Publish a package': 'it needs npm',
   "Move the action's major tag, and create the release": 'it needs GitHub',
+  'Audit the runtime dependencies': "it needs npm's advisories, which change",
   'Build the agent': '`.ci/run` has built it',
   'Run all checks': 'these tests are among them',
   "Run the README's test command": 'it needs macOS',
@@ -106,6 +110,22 @@ it('the nightly and release workflows run the slow tests, and publishing waits f
     site: { needs: ['npm', 'image'] },
     github: { needs: 'site' },
   });
+});
+
+it.each([
+  ['', 'nightly'],
+  ['systems/etcd.ts', 'nightly-systems-etcd.ts'],
+])('the nightly workflow gives the system "%s" the ledger %s', { tags: 'integration' }, async (system, ledger) => {
+  for (const step of steps.filter(({ uses }) => uses === './')) {
+    const NAME = fill(String(step.with?.['name']), new Map([['inputs.system', system]]));
+    const folder = temporaryFolder();
+    const { outputs, output } = await runStep('Prepare', folder, {
+      NAME,
+      GITHUB_ACTION_PATH: root,
+      RUNNER_TEMP: folder,
+    });
+    expect(outputs['name'], output).toBe(ledger);
+  }
 });
 
 it('the nightly workflow runs every shard of its suites of verdicts', () => {
