@@ -14,6 +14,7 @@
 // CI job. A regression always fails the job, because its entry in `accept` may be left over from
 // before the fix.
 
+import { createHash } from 'node:crypto';
 import { formatCount, plural } from '../base/format.ts';
 import { ownValue } from '../base/value-checks.ts';
 import {
@@ -39,7 +40,7 @@ import {
   type RunSummary,
   type StoredOptions,
 } from './nightly-record.ts';
-import type { TestCase } from './scheduler.ts';
+import { systemOf, type TestCase } from './scheduler.ts';
 import { systemOptionsOf } from './secret-options.ts';
 
 export interface Night {
@@ -58,7 +59,7 @@ interface Sighting extends Pick<LedgerEntry, 'system' | 'signature'> {
 const maxRetests = 2;
 const minRunsNeeded = 10;
 
-/** Returns all failures after a night: those that fail the job first, and then by severity. */
+/** Returns all failures after a night, in the order in which every report lists them. */
 export function nextFailures(before: Ledger, night: Night, accept: readonly Acceptance[]): readonly Failure[] {
   const known = new Map(before.failures.map((entry) => [keyOf(entry), entry]));
   const systems = new Map(night.tests.map((test) => [test.name, systemOf(test)]));
@@ -88,10 +89,15 @@ export function nextFailures(before: Ledger, night: Night, accept: readonly Acce
     })
     .sort(
       (a, b) =>
-        Number(failsJob(b)) - Number(failsJob(a)) ||
+        rankOf(a) - rankOf(b) ||
         bySeverity(a.signature, b.signature) ||
         failureStates.indexOf(a.state) - failureStates.indexOf(b.state),
     );
+}
+
+/** Ranks new and regressed failures first, and last those that did not occur tonight. */
+function rankOf({ state, failedRuns }: Failure): number {
+  return failureStates.indexOf(state === 'regressed' ? 'new' : state) + (failedRuns === 0 ? failureStates.length : 0);
 }
 
 /**
@@ -113,24 +119,19 @@ export function sightingsOf(runs: readonly RunSummary[], tests: readonly TestCas
   );
 }
 
-/**
- * Returns the system's name in the ledger. A system with a planted bug (`--bug`) gets a name of its
- * own, so that its failures cannot hide real ones.
- */
-export function systemOf({ system, bug }: Pick<TestCase, 'system' | 'bug'>): string {
-  return bug === null ? system : `${system} with bug ${bug}`;
-}
-
 /** Updates or creates the entry of a failure that occurred tonight. */
 function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }: Ledger, night: Night): Failure {
   const { system, signature, runs } = sighting;
   const example = runs[0]!;
-  // Find the last night on which one of the failing workloads passed without this failure.
-  const lastGood = nights.findLast(
-    ({ passedWorkloads, failures }) =>
-      ownValue(passedWorkloads, system)?.some((workload) => runs.some((run) => run.workload === workload)) &&
-      !failures.some(({ key, state }) => key === keyOf(sighting) && state !== 'fixed'),
-  );
+  // Find the last night on which one of the failing workloads passed without this failure. A night
+  // on which they only failed in other ways is the second choice, because those may have hidden it.
+  const lastNightWith = (workloads: 'passedWorkloads' | 'failedWorkloads') =>
+    nights.findLast(
+      (past) =>
+        ownValue(past[workloads], system)?.some((workload) => runs.some((run) => run.workload === workload)) &&
+        !past.failures.some(({ key, state }) => key === keyOf(sighting) && state !== 'fixed'),
+    );
+  const lastGood = lastNightWith('passedWorkloads') ?? lastNightWith('failedWorkloads');
   const state = stateWhenSeen(known?.state);
   const onset = known && state === 'ongoing' ? known : { lastGood: lastGood ? refOf(lastGood) : null, commits: [] };
   return {
@@ -260,8 +261,10 @@ function countPassed(batches: Night['batches'], tests: string[], wanted: Pick<Pr
     .reduce((sum, { runs }) => sum + runs, 0);
 }
 
-export function retestName(entry: LedgerEntry, options: StoredOptions): string {
-  return `retest ${entry.retests.indexOf(options) + 1} of ${keyOf(entry)}, seed ${options['seed']}`;
+/** Names a retest after its run, so that all failures of that run share it. */
+export function retestName({ system, configured }: LedgerEntry, options: StoredOptions): string {
+  const hash = createHash('sha256').update(JSON.stringify([options, configured]));
+  return `retest of ${system}, seed ${options['seed']} (${hash.digest('hex').slice(0, 8)})`;
 }
 
 /** Names the extra test that tries new seeds, to collect the similar runs that prove a fix. */

@@ -61,6 +61,7 @@ const nightSchema = v.object({
   counts: v.object({ valid: count, invalid: count, inconclusive: count }),
   failures: v.array(v.object({ key: string, state: v.picklist(failureStates), failedRuns: count })),
   passedWorkloads: v.record(string, strings),
+  failedWorkloads: v.optional(v.record(string, strings), {}),
   runs: v.record(string, count),
   // What the runs have tested, such as `fault: kill`.
   reached: strings,

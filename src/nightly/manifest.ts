@@ -2,7 +2,7 @@
 // the pods of a Kubernetes Job take these from the manifest, and do not plan again.
 //
 // A *test* is a set of run options, which is usually run with many seeds. A *retest* repeats one
-// seed that failed on an earlier night; its field `failure` names that failure. `obstacles` are
+// seed that failed on an earlier night, once for all failures of that run. `obstacles` are
 // sentences that explain why planned tests cannot run.
 
 import { availableParallelism, totalmem } from 'node:os';
@@ -19,7 +19,7 @@ import { versions } from '../controller/versions.ts';
 import { canBeSimulated, canRunInDocker } from '../system/backends.ts';
 import { isKubernetesPods } from '../system/image.ts';
 import { usableMs } from './execute.ts';
-import { failsJob, furtherSeedsName, retestName, systemOf } from './failures.ts';
+import { failsJob, furtherSeedsName, retestName } from './failures.ts';
 import type { NightlyManifest } from './folder.ts';
 import { currentCommit } from './git.ts';
 import { keyOf, readLedger } from './ledger.ts';
@@ -28,7 +28,7 @@ import { type NightlyOptions, type NightlyValues, nightlyOptions } from './optio
 import { createTestCase, expandTests, type PlanContext } from './plan.ts';
 import { countRecentRuns } from './recent-nightlies.ts';
 import { retestOptions } from './retest-options.ts';
-import { estimateDurationMs, type TestCase } from './scheduler.ts';
+import { estimateDurationMs, systemOf, type TestCase } from './scheduler.ts';
 
 interface ManifestRequest {
   /** The options that the user gave. They override those of the tests. */
@@ -98,10 +98,13 @@ async function planTests(request: ManifestRequest, seed: number, warn: (message:
     onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),
   };
   const wanted = [...(await expandTests(values.tests, plan))];
-  for (const entry of ledger.failures) {
+  // Fixed failures go last, so that a retest that they share with an open one is no regression
+  // test.
+  for (const entry of ledger.failures.toSorted((a, b) => Number(a.state === 'fixed') - Number(b.state === 'fixed'))) {
     try {
       const planned = wanted.filter((test) => test.failure === undefined && systemOf(test) === entry.system);
-      wanted.push(...(await testsOfFailure(entry, planned, request, plan)));
+      const tests = await testsOfFailure(entry, planned, request, plan);
+      wanted.push(...tests.filter(({ name }) => !wanted.some((test) => test.name === name)));
     } catch (error) {
       if (!(error instanceof ChaosError)) {
         throw error;

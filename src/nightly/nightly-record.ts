@@ -45,11 +45,13 @@ export interface NightlyRecord {
   readonly skippedTests: readonly string[];
   /** Shards that were missing when the nightly run was merged, such as `2/4`. */
   readonly missingShards: readonly string[];
-  /** All known failures, even fixed ones. Those that fail the CI job come first, by severity. */
+  /** All known failures: new and regressed ones first, and last those that did not occur. */
   readonly failures: readonly Failure[];
   readonly accept: readonly Acceptance[];
   /** For each system, the workloads that had a valid run. */
   readonly passedWorkloads: Readonly<Record<string, readonly string[]>>;
+  /** For each system, the workloads that had an invalid run. */
+  readonly failedWorkloads: Readonly<Record<string, readonly string[]>>;
   /** Runs that had no verdict, grouped by reason. */
   readonly inconclusive: readonly InconclusiveReason[];
   /** The situations that were planned or reached. */
@@ -157,7 +159,10 @@ export interface LedgerEntry {
   readonly since: NightlyRef;
   readonly firstSeen: NightlyRef;
   readonly lastSeen: NightlyRef;
-  /** The last nightly run that passed this workload before the failure appeared or regressed. */
+  /**
+   * The last nightly run that passed this workload before the failure appeared or regressed. If
+   * none did, the last in which it failed only in other ways.
+   */
   readonly lastGood: NightlyRef | null;
   /** The commits between `lastGood` and the failure. In a shallow clone, only their range. */
   readonly commits: readonly string[];
@@ -247,6 +252,7 @@ export interface PastNightly extends NightlyRef {
   readonly counts: RunCounts;
   readonly failures: readonly { readonly key: string; readonly state: FailureState; readonly failedRuns: number }[];
   readonly passedWorkloads: NightlyRecord['passedWorkloads'];
+  readonly failedWorkloads: NightlyRecord['failedWorkloads'];
   /** The number of runs of each test, and of each of its variants. */
   readonly runs?: Readonly<Record<string, number>>;
   /** The situations that were reached, such as `fault: kill`. */

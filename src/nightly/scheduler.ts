@@ -42,7 +42,7 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'variants' | 'rec
   readonly isRegressionTest?: boolean;
   /**
    * The earlier failure for which this test was added, if any, as `SYSTEM: SIGNATURE-ID`. A
-   * signature identifies the same failure in different runs.
+   * signature identifies the same failure in different runs. Other failures may share a retest.
    */
   readonly failure?: string;
   /**
@@ -60,6 +60,14 @@ export interface TestCase extends Omit<NightlyTest, 'counts' | 'variants' | 'rec
    * run's seed.
    */
   readonly swarmSize?: number;
+}
+
+/**
+ * Returns the system's name in the ledger. A system with a planted bug (`--bug`) gets a name of its
+ * own, so that its failures cannot hide real ones.
+ */
+export function systemOf({ system, bug }: Pick<TestCase, 'system' | 'bug'>): string {
+  return bug === null ? system : `${system} with bug ${bug}`;
 }
 
 /** A group of runs of the same test, executed in one process. */
@@ -148,7 +156,7 @@ export class BatchScheduler {
   readonly #runsPerTest: number;
   readonly #shardCount: number;
   readonly #budgetMs: number;
-  /** The earlier failures (see `TestCase.failure`) that have occurred again tonight. */
+  /** The failures (see `TestCase.failure`) that have occurred tonight, in any test. */
   readonly #unfixed = new Set<string | undefined>();
 
   /** `runsPerTest` is the number of runs for each test. Infinity means as many as time allows. */
@@ -208,8 +216,8 @@ export class BatchScheduler {
     progress.durationsMs.set(index, seconds * 1000);
     // `subsumed` lists the other failures that a failure has probably caused. They count too.
     const signatures = runs.flatMap((run) => run.signatures).flatMap((each) => [each, ...(each.subsumed ?? [])]);
-    if (signatures.some(({ id }) => progress.test.failure?.endsWith(`: ${id}`))) {
-      this.#unfixed.add(progress.test.failure);
+    for (const { id } of signatures) {
+      this.#unfixed.add(`${systemOf(progress.test)}: ${id}`);
     }
     progress.records.push(record);
   }

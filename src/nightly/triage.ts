@@ -20,7 +20,7 @@ import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';
 import { failedStartCode } from './batch-record.ts';
 import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
-import { accepts, currentFailures, failsJob, formatStates, nextFailures, refOf, systemOf } from './failures.ts';
+import { accepts, currentFailures, failsJob, formatStates, nextFailures, refOf } from './failures.ts';
 import type { NightlyMetadata } from './folder.ts';
 import { keyOf, type Ledger } from './ledger.ts';
 import type {
@@ -34,7 +34,7 @@ import type {
   VariantResult,
 } from './nightly-record.ts';
 import { countRuns, formatVariant } from './recent-nightlies.ts';
-import type { TestCase } from './scheduler.ts';
+import { systemOf, type TestCase } from './scheduler.ts';
 import { blameFailedStarts, describeAbandoned, excuseRuns } from './unchecked-runs.ts';
 
 /**
@@ -122,17 +122,22 @@ export function triage(
     missingShards,
     failures,
     accept,
-    passedWorkloads: passedWorkloadsOf(planned, batches),
+    passedWorkloads: workloadsOf(planned, batches, ({ passed = [] }) => passed),
+    failedWorkloads: workloadsOf(planned, batches, ({ runs }) => runs.filter((run) => run.valid === false)),
     inconclusive,
     coverage,
   };
 }
 
-/** Returns, for each system, the workloads with which a run has passed. */
-function passedWorkloadsOf(tests: readonly TestCase[], batches: readonly BatchRecord[]) {
+/** Returns, for each system, the workloads of the runs that `select` picks. */
+function workloadsOf(
+  tests: readonly TestCase[],
+  batches: readonly BatchRecord[],
+  select: (batch: BatchRecord) => readonly { workload: string }[],
+) {
   const bySystem = new Map<string, Set<string>>();
   for (const test of tests) {
-    for (const { workload } of batches.flatMap((batch) => (batch.test === test.name && batch.passed) || [])) {
+    for (const { workload } of batches.filter((batch) => batch.test === test.name).flatMap(select)) {
       addToSet(bySystem, systemOf(test), workload);
     }
   }
@@ -328,7 +333,7 @@ function describeUnchecked({ name }: NightlyTest, allBatches: readonly BatchReco
 
 /** Extracts the results that later nightly runs need from this nightly run. */
 export function toPastNightly(nightly: NightlyRecord): PastNightly {
-  const { valid, tests, passedWorkloads } = nightly;
+  const { valid, tests, passedWorkloads, failedWorkloads } = nightly;
   const recoveryMs = tests.flatMap((test) => test.recoveryMs).toSorted((a, b) => a - b);
   const median = quantile(recoveryMs, 0.5);
   const max = recoveryMs.at(-1);
@@ -343,6 +348,7 @@ export function toPastNightly(nightly: NightlyRecord): PastNightly {
       failedRuns: each.failedRuns,
     })),
     passedWorkloads,
+    failedWorkloads,
     runs: countRuns(tests),
     reached: nightly.coverage.filter(isReached).map(situationKey),
     recoveryMs: median === null || max === undefined ? null : { median, max },

@@ -5,9 +5,8 @@ import { shellQuote } from '../base/escape.ts';
 import { argsOf, parseOptions } from '../base/options.ts';
 import { runOptions } from '../controller/spec/run-options.ts';
 import { type BatchRecord, failedStartCode, noEffectCode } from './batch-record.ts';
-import { systemOf } from './failures.ts';
 import type { Ledger } from './ledger.ts';
-import { isAbandoned, type TestCase } from './scheduler.ts';
+import { isAbandoned, systemOf, type TestCase } from './scheduler.ts';
 
 /**
  * A run is inconclusive if its faults had no effect. This function removes such runs from each

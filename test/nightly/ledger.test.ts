@@ -1,14 +1,18 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { Interrupt } from '../../src/base/interrupt.ts';
+import { parseOptions, withDefaults } from '../../src/base/options.ts';
 import type { Signature } from '../../src/controller/signature.ts';
 import { type BatchRecord, summarizeBatch } from '../../src/nightly/batch-record.ts';
 import { retestName } from '../../src/nightly/failures.ts';
 import { finalizeNightly } from '../../src/nightly/finalize.ts';
 import { keyOf, readLedger, restoreFailures } from '../../src/nightly/ledger.ts';
+import { createManifest } from '../../src/nightly/manifest.ts';
 import type { Acceptance, NightlyRecord } from '../../src/nightly/nightly-record.ts';
+import { nightlyOptions } from '../../src/nightly/options.ts';
 import { reportFailures } from '../../src/nightly/report/issues.ts';
-import type { TestCase } from '../../src/nightly/scheduler.ts';
+import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
 import { withDirectory } from '../cli/command-line.ts';
 import { signatureOf } from './report/fixtures.ts';
 import { withGitHub } from './report/github-api.ts';
@@ -18,6 +22,7 @@ const crash = signatureOf('TypeError', { severity: 'crash' });
 const accept = [{ signature: loss.id, reason: 'It is rare.' }];
 const labels = { backend: 'sim', system: 'depot', workload: 'set', nemesis: null, nodes: 1, bug: null } as const;
 const swarm: TestCase = { ...labels, name: 'swarm', options: {}, timeLimitMs: 1 };
+const empty = summarizeBatch({ kind: 'swarm' as const, completed: 0, interrupted: false, notValid: [] }, swarm, '');
 
 type Outcome = Partial<BatchRecord>;
 
@@ -41,7 +46,6 @@ interface Settings {
 function record(nightlyDir: string, day: number, outcomes: Outcome[], settings: Settings = {}): NightlyRecord {
   const { retest = passes(1), accept = [], wasInterrupted = false } = settings;
   const startedAt = `2026-12-0${day}T23:00:00.000Z`;
-  const empty = summarizeBatch({ kind: 'swarm' as const, completed: 0, interrupted: false, notValid: [] }, swarm, '');
   const batch = (test: string, { runs = [], ...outcome }: Outcome): BatchRecord => {
     return { ...empty, ...outcome, test, index: 0, startedAt, seconds: 1, runs: runs.map((run) => ({ ...run, test })) };
   };
@@ -50,7 +54,7 @@ function record(nightlyDir: string, day: number, outcomes: Outcome[], settings: 
   });
   const batches = [
     ...outcomes.map((outcome) => batch(swarm.name, outcome)),
-    ...retests.flatMap(({ name }) => (retest === null ? [] : batch(name, retest))),
+    ...[...new Set(retests.map(({ name }) => name))].flatMap((name) => (retest === null ? [] : batch(name, retest))),
   ];
   const manifest = {
     ...{ id: `${day}`, startedAt, commit: `c${day}`, versions: {}, machines: [], command: '', missingShards: [] },
@@ -73,7 +77,10 @@ describe('a failure', () => {
     withDirectory(async (folder) => {
       record(folder, 1, [fails(loss)]);
       const { valid, failures } = record(folder, 2, [outcome], settings);
-      expect(failures[0]).toMatchObject({ state: 'ongoing', status: expect.stringContaining(`this time; ${reason}`) });
+      expect(failures.at(-1)).toMatchObject({
+        state: 'ongoing',
+        status: expect.stringContaining(`this time; ${reason}`),
+      });
       expect(valid).toBe(false);
     }),
   );
@@ -89,6 +96,59 @@ describe('a failure', () => {
       expect(record(folder, 4, [passes(6)]).summary).toBe('All 7 runs passed.');
       expect(record(folder, 5, [fails(loss)]).failures).toMatchObject([{ state: 'regressed', commits: ['c4...c5'] }]);
     }));
+
+  it('comes first if it is new or regressed, and last if it did not occur, whatever its severity', () =>
+    withDirectory(async (folder) => {
+      const [absent, ongoing] = [signatureOf('absent'), signatureOf('ongoing')];
+      const stall = signatureOf('stall', { severity: 'liveness' });
+      record(folder, 1, [fails(crash)]);
+      record(folder, 2, [passes(10), fails(absent), fails(ongoing)]);
+      const { failures } = record(folder, 3, [fails(loss, ongoing, stall, crash)], { accept });
+      expect(failures.map(({ state, failedRuns }) => `${state} ${failedRuns}`).join(', ')).toBe(
+        'regressed 1, new 1, ongoing 1, accepted 1, ongoing 0',
+      );
+    }));
+
+  const inBank = { runs: [{ ...fails(loss).runs![0]!, workload: 'bank' }] };
+  it.each([
+    ['names its commits if an older one failed every run', [fails(loss), fails(loss)], ['c2...c3']],
+    ['names the commits since the last pass if an older one may have hidden it', [passes(1), fails(loss)], ['c1...c3']],
+    ['names no commits if its workload never had a verdict', [inBank, {}], []],
+  ])('%s', (_, earlier, commits) =>
+    withDirectory(async (folder) => {
+      const nights = [...earlier, fails(crash)].map((outcome, index) => record(folder, index + 1, [outcome]));
+      expect(nights[2]?.failures[0]).toMatchObject({ state: 'new', commits });
+    }),
+  );
+
+  it('shares its retest with the other failures of the same run', { tags: 'integration' }, () =>
+    withDirectory(async (nightlyDir) => {
+      const runWith = (nodes: number, ...signatures: Signature[]) => ({
+        ...fails(...signatures).runs![0]!,
+        command: `raft-chaos run --backend sim --workload set --nodes ${nodes} --seed 1`,
+      });
+      const { failures } = record(nightlyDir, 1, [{ runs: [runWith(3, loss, crash), runWith(5, crash)] }]);
+      restoreFailures(nightlyDir, [{ ...failures[0]!, state: 'fixed' }]);
+
+      const options = { nightlyDir, backend: 'sim', tests: [{ workload: 'set' }] } as const;
+      const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, options));
+      const context = { interrupt: new Interrupt(), emit: () => {} };
+      const { tests } = await createManifest({ options, defaults: {}, values }, context);
+      expect(tests.filter(({ seed }) => seed === 1)).toMatchObject([
+        { nodes: 3, isRegressionTest: false },
+        { nodes: 5, isRegressionTest: false },
+      ]);
+    }),
+  );
+
+  it('gets no further seeds once any test has shown it again', () => {
+    const further = [loss, crash].map((signature) => {
+      return { ...swarm, name: signature.id, failure: keyOf({ system: 'depot', signature }), furtherSeeds: 1 };
+    });
+    const scheduler = new BatchScheduler([swarm, ...further], 1, 1, { number: 1, count: 1 });
+    scheduler.recordResult({ ...empty, ...fails(loss), test: swarm.name, index: 0, startedAt: '', seconds: 1 });
+    expect(further.map(() => scheduler.next('sim', () => true)?.test.name)).toEqual([crash.id, undefined]);
+  });
 
   it('can be accepted, but that excuses neither another signature nor a night without a pass', () =>
     withDirectory(async (folder) => {
@@ -140,7 +200,7 @@ describe('a failure', () => {
     withDirectory(async (folder) => {
       record(folder, 1, [fails(crash)]);
       const { failures } = record(folder, 2, [passes(10)], { accept, retest: fails(loss) });
-      expect(failures[0]).toMatchObject({ state: 'ongoing', retests: [{ seed: '2' }] });
+      expect(failures.at(-1)).toMatchObject({ state: 'ongoing', retests: [{ seed: '2' }] });
     }));
 
   it('keeps the retest of each backend, and its lowest rate', () =>

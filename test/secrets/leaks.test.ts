@@ -55,7 +55,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
   it('stay out of nightly runs and issues, and the failure is retested', { tags: 'slow' }, () =>
     withLeakyProject('sim', async (project) => {
       expect(await failingNightlyRun(project, 130)).toMatch(/"shrunk": \{\s+".*": "runs/);
-      expect(await failingNightlyRun(project, 40)).toMatch(/"tests": \[[^\]]*"retest 1/);
+      expect(await failingNightlyRun(project, 40)).toMatch(/"tests": \[[^\]]*"retest of/);
     }),
   );
 

@@ -35,7 +35,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     signature: describeSignature(signature.id),
     note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,
     'first seen': state !== 'new' && formatNightlyRun(firstSeen),
-    'last good': isOpen && lastGood && formatNightlyRun(lastGood),
+    'absent on': isOpen && lastGood && formatNightlyRun(lastGood),
     commits: isOpen && commits.join('; '),
     caution: isCommandStored && 'the command comes from a stored file, so read it before you run it',
   };

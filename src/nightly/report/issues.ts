@@ -170,7 +170,7 @@ function reconcile(stored: LedgerEntry, { failures }: ReportedNight): LedgerEntr
   // If the ledger was lost, it reports a known failure as new. The issue then supplies its history.
   const knownState = hasRecurred ? stateWhenSeen(stored.state) : stored.state;
   const { firstSeen, lastGood, commits } = stored;
-  // `lastGood` is the last night that passed before the failure, and `commits` lists the commits in
+  // `lastGood` is the last night without the failure, and `commits` lists the commits in
   // between. If the ledger lacks them, take them from the issue, unless they predate a fix.
   const onset = inLedger.lastGood === null && stored.state !== 'fixed' && { lastGood, commits };
   return { ...inLedger, ...onset, firstSeen, state: inLedger.state === 'new' ? knownState : inLedger.state };

@@ -47,6 +47,7 @@ export function passingNightly(): NightlyRecord {
     failures: [],
     accept: [],
     passedWorkloads: {},
+    failedWorkloads: {},
     inconclusive: [],
   };
 }
