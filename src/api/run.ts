@@ -91,7 +91,9 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
     }
     const { scenario } = resolveSpec(request, seeds.firstSeed);
     if (period > 1 && scenario !== undefined) {
-      loggerOf(context)(`scenario ${describeScenario(scenario)}. --seeds ${period} runs all scenarios`);
+      // In the simulator, several seeds give a swarm, which has other scenarios.
+      const advice = backend === 'docker' ? `. --seeds ${period} runs all scenarios` : '';
+      loggerOf(context)(`scenario ${describeScenario(scenario)}${advice}`);
     }
     return runSeed({ request, seed: seeds.firstSeed, missing: [] }, settings, context);
   }
@@ -145,7 +147,9 @@ async function runSeed(
 ): Promise<RunResult> {
   const options = resolveSpec(plan.request, plan.seed, plan.missing);
   const replan = (error: ChaosError) => planWithout(error, plan, context);
-  return (await runAndReport({ options, replan, ...definitionsOf(plan.request), ...settings }, context)).result;
+  const scenarioPeriod = scenarioPeriodOf(plan.request, 'single');
+  const request = { options, replan, scenarioPeriod, ...definitionsOf(plan.request), ...settings };
+  return (await runAndReport(request, context)).result;
 }
 
 /**

@@ -324,6 +324,8 @@ export interface ErrorGroup {
   readonly count: number;
   /** How many of them ended after the final restart had begun. Absent if none did. */
   readonly afterFinalRestart?: number | undefined;
+  /** How many coincided with neither a fault nor the final restart. Absent if none. */
+  readonly unexplained?: number | undefined;
 }
 
 /** Something that the user should know about a run, but that does not change its verdict. */

@@ -1,5 +1,4 @@
 import type { RunResult } from '../api/run-result.ts';
-import { exitStatusOf } from '../api/status.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
@@ -10,7 +9,7 @@ import type { BatchRecord } from '../nightly/batch-record.ts';
 import type { ProgressEvent } from '../nightly/progress.ts';
 import { formatRunCounts } from '../nightly/report/format.ts';
 import { IncidentPrinter } from './print-incidents.ts';
-import { printRun } from './print-run.ts';
+import { hasVerdict, printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
 
 /**
@@ -86,8 +85,7 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
 function printRunError(terminal: Terminal, run: RunResult): void {
   terminal.setStatus('');
   // The verdict of a stored run already mentions an interruption, so do not print that twice.
-  const isInVerdict =
-    run.kind === 'checked' && run.status === exitStatusOf(run.valid) && run.error?.code === 'interrupted';
+  const isInVerdict = hasVerdict(run) && run.error?.code === 'interrupted';
   if (run.error !== undefined && !isInVerdict) {
     terminal.printError(run.error);
   }

@@ -2,7 +2,7 @@
 // nightly run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
 
 import type { RunSeries, RunsResult } from '../api/run.ts';
-import type { SwarmRunResult } from '../api/run-result.ts';
+import type { RunResult, SwarmRunResult } from '../api/run-result.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
 import type { RunShrinkResult } from '../api/shrink/run.ts';
 import { exitStatus } from '../api/status.ts';
@@ -10,7 +10,7 @@ import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
 import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { formatCount, formatDuration, plural } from '../base/format.ts';
 import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
-import { describeErrors } from '../checker/health/failed-requests.ts';
+import { describeErrors, describeUnexplained } from '../checker/health/failed-requests.ts';
 import { abbreviate, formatList, type Validity } from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { groupBySignature, oftenOccursWith } from '../controller/signature.ts';
@@ -20,19 +20,22 @@ import type { NightlyResult } from '../nightly/finalize.ts';
 import { formatCoverage } from '../nightly/report/coverage-section.ts';
 import { failureFacts, reproduceCommand, titleOf } from '../nightly/report/format.ts';
 import { describeNotTested, unavailableNames } from '../report/digest.ts';
-import { describeSignature } from '../report/format.ts';
 import { situationNouns } from '../search/swarm/situations.ts';
-import { printRun, printScenario } from './print-run.ts';
+import { printFitted, type Take } from './layout.ts';
+import { hasVerdict, printRun, runRows, scenarioRows } from './print-run.ts';
 import {
-  errorNotes,
   headlineOf,
   type Note,
+  noteRow,
+  noteRows,
+  partialRows,
   printNotes,
   printReportPath,
   printResults,
   printVerbatim,
+  verbatimRow,
 } from './print-verdict.ts';
-import type { Terminal } from './terminal.ts';
+import { type Row, rowLabel, type Terminal, verdictRow } from './terminal.ts';
 
 export function printRuns(terminal: Terminal, result: RunsResult): void {
   if (result.kind === 'swarm') {
@@ -52,9 +55,10 @@ export function printSeries(terminal: Terminal, result: RunSeries, extraNotes: r
   const { runs } = result;
   const last = runs.at(-1);
   // Say what was not tested only if all runs passed.
-  const notes = result.status === exitStatus.valid ? [...notTestedByAnyRun(result), ...extraNotes] : extraNotes;
+  const notes = (take: Take) =>
+    result.status === exitStatus.valid ? [...notTestedByAnyRun(result, take), ...extraNotes] : extraNotes;
   if (last !== undefined) {
-    printRun(terminal, last, runs.length === 1 ? notes : []);
+    printRun(terminal, last, runs.length === 1 ? notes : undefined);
   }
   if (runs.length < 2) {
     return;
@@ -66,7 +70,7 @@ export function printSeries(terminal: Terminal, result: RunSeries, extraNotes: r
   const undecided = runs.length - valid - invalid;
   terminal.print('');
   terminal.print(`${runs.length} runs: ${describeVerdicts({ valid, invalid, 'without a verdict': undecided })}`);
-  printNotes(terminal, notes);
+  printFitted(terminal, true, (take) => notes(take).map(noteRow));
   const worst = runs.find(({ status }) => status === result.status);
   if (worst?.kind === 'checked') {
     printReportPath(terminal, worst.report);
@@ -74,7 +78,7 @@ export function printSeries(terminal: Terminal, result: RunSeries, extraNotes: r
 }
 
 /** Returns a note on what none of the runs has tested, according to their summaries (`digest`). */
-function notTestedByAnyRun({ runs }: RunSeries): Note[] {
+function notTestedByAnyRun({ runs }: RunSeries, take: Take): Note[] {
   const [first, ...others] = runs.flatMap((run) => (run.kind === 'checked' ? [run.digest] : []));
   if (first === undefined) {
     return [];
@@ -88,7 +92,7 @@ function notTestedByAnyRun({ runs }: RunSeries): Note[] {
     others.every((other) => other.untestedFaults.includes(kind)),
   );
   const gaps = describeNotTested({ notTested, untestedFaults });
-  return gaps === null ? [] : [['not tested', `${gaps}; try \`${first.nextCommand}\``]];
+  return gaps === null ? [] : [['not tested', [gaps, ...take('advice', [`try \`${first.nextCommand}\``])].join('; ')]];
 }
 
 const maxPrintedSeeds = 10;
@@ -98,20 +102,34 @@ const maxPrintedSeeds = 10;
  * shrunk run, if there is one.
  */
 function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
-  const { status } = swarm;
-  const counts = `${describeCounts(swarm)}${swarm.interrupted ? '; interrupted' : ''}`;
-  if (status === exitStatus.valid) {
-    terminal.printVerdict(true, counts);
-  } else if (status === exitStatus.unknown) {
-    terminal.printVerdict('unknown', counts);
-  } else {
-    terminal.printText('', counts);
-  }
+  const { status, notValid } = swarm;
+  const isValid = status === exitStatus.valid;
+  const failures = isValid
+    ? []
+    : notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
+  // Prefer a stored run, because it has a report.
+  const shown = isValid
+    ? undefined
+    : (shownRunOf(swarm) ?? failures.find(({ valid }) => valid === false) ?? failures[0]);
+  const others = otherFailures(failures, shown?.seed);
 
-  printNotes(terminal, swarmNotes(swarm));
-  if (status !== exitStatus.valid) {
-    printSwarmFailures(terminal, swarm);
-  }
+  printFitted(terminal, isValid, (take) => {
+    const listed = take('other failures', others);
+    const rest = others.length - listed.length;
+    const text = [
+      describeCounts(swarm),
+      swarm.interrupted && 'interrupted',
+      rest > 0 && `--json has ${plural(rest, 'more failure')}`,
+    ]
+      .filter(Boolean)
+      .join('; ');
+    return [
+      isValid || status === exitStatus.unknown ? verdictRow(isValid || 'unknown', text) : { label: '', text },
+      ...swarmRows(swarm, take),
+      ...listed,
+      ...(shown === undefined ? [] : [{ label: '', text: '' }, ...shownRunRows(swarm, shown, take)]),
+    ];
+  });
 }
 
 /** Sums up a swarm, as in `6 of 6 runs: 6 valid; simulated in 12 s, at 30 runs a minute`. */
@@ -133,29 +151,40 @@ export function describeCounts({
   return `${total}: ${verdicts}; simulated in ${formatDuration(seconds * 1e9)}, at ${plural(perMinute, 'run')} a minute`;
 }
 
-function swarmNotes(swarm: SwarmResult): Note[] {
-  const { status, notValid } = swarm;
-  const notes: Note[] = [
-    ['tested', describeTested(swarm)],
-    ...swarm.servers.map((server): Note => ['server', server]),
-    ['operations', describeOutcomes(swarm.outcomes)],
-    ...swarmErrorNotes(swarm),
-    // What was not tested matters only if no anomaly was found.
-    ...(status === exitStatus.invalid ? [] : describeGaps(swarm)).map((gap): Note => ['not tested', gap]),
-  ];
+/** A swarm has no report, so what does not fit is only in `--json`. */
+function swarmRows(swarm: SwarmResult, take: Take): Row[] {
+  const tested = describeTested(swarm);
+  const warnings = swarm.warnings.map(
+    ({ sentence, runs, seed }) => `${sentence} (${plural(runs, 'run')}, such as seed ${seed})`,
+  );
+  // The failure needs the room. What was not tested matters only if no anomaly was found.
+  if (swarm.status === exitStatus.invalid) {
+    return [
+      ...noteRows('tested', take('tested', tested.slice(0, 1))),
+      ...noteRows('warning', take('background', warnings)),
+    ];
+  }
 
-  const unknown = notValid.filter(({ valid }) => valid === 'unknown');
-  if (unknown.length > 0) {
-    const effect = swarm.unknownReason ?? "too few runs to change the swarm's verdict";
-    notes.push(['no verdict', `${seedsOf(unknown)}; ${effect}`]);
-  }
-  for (const { sentence, runs: count, seed } of swarm.warnings) {
-    notes.push(['warning', `${sentence} (${plural(count, 'run')}, such as seed ${seed})`]);
-  }
-  return notes;
+  const unknown = swarm.notValid.filter(({ valid }) => valid === 'unknown');
+  const effect = swarm.unknownReason ?? "too few runs to change the swarm's verdict";
+  const gaps = describeGaps(swarm);
+  const rules = rulesOf(swarm.systemKind);
+  const errors = describeUnexplained(swarm.errors, rules);
+  // These show how the user's code handles faults.
+  const located = swarm.errors.filter(({ source, unexplained }) => source !== undefined && unexplained === undefined);
+  const allErrors = [...errors, ...describeErrors(located)];
+  return [
+    noteRow(['tested', take('tested', tested, 1).join('\n')]),
+    ...noteRows('server', take('servers', swarm.servers)),
+    ...noteRows('operations', take('operations', [describeOutcomes(swarm.outcomes)])),
+    ...partialRows('errors', take('errors', allErrors, Math.min(errors.length, 1)), allErrors.length, '--json'),
+    ...partialRows('not tested', take('gaps', gaps, 1), gaps.length, '--json'),
+    ...noteRows('no verdict', unknown.length === 0 ? [] : [`${seedsOf(unknown)}; ${effect}`]),
+    ...partialRows('warning', take('warnings', warnings, 1), warnings.length, '--json'),
+  ];
 }
 
-function describeTested({ situations, firstSeed, livenessChecked, verified }: SwarmResult): string {
+function describeTested({ situations, firstSeed, livenessChecked, verified }: SwarmResult): string[] {
   const reached = (['workload', 'fault', 'scenario'] as const).flatMap((kind) => {
     const names = situations.filter((each) => each.kind === kind && each.runs > 0).map(({ name }) => name);
     if (names.length > 1) {
@@ -166,28 +195,11 @@ function describeTested({ situations, firstSeed, livenessChecked, verified }: Sw
   const lines = [
     [...reached, `seeds from ${firstSeed} up`].join(', '),
     livenessChecked > 0 &&
-      `availability during a fault, in the ${plural(livenessChecked, 'run')} with a fault long and mild enough to check it`,
+      `availability during a fault, in the ${plural(livenessChecked, 'run')} with one long and mild enough`,
     verified > 0 && `determinism, by repeating ${plural(verified, 'run')} and getting the same history`,
   ];
-  return lines.filter(Boolean).join('\n');
+  return lines.filter((line) => line !== false);
 }
-
-/**
- * Lists the clients' errors. Errors are routine while a replicated system has faults, so a valid
- * swarm of such a system lists only errors that point to a line of the user's code.
- */
-function swarmErrorNotes({ status, errors, systemKind: kind }: SwarmResult): Note[] {
-  const rules = rulesOf(kind);
-  if (status !== exitStatus.valid) {
-    return errorNotes(describeErrors(errors, rules));
-  }
-  const notable = errors.filter(({ source }) => !rules.mayFailRequests || source !== undefined);
-  return notable.length === 0
-    ? []
-    : errorNotes([...describeErrors(notable, rules), 'These errors did not affect the verdict.']);
-}
-
-const maxPrintedStates = 3;
 
 /** Lists what no run has tested, because a bug that depends on it cannot have been found. */
 function describeGaps(swarm: SwarmResult): string[] {
@@ -197,7 +209,7 @@ function describeGaps(swarm: SwarmResult): string[] {
     gaps.push(`${formatList(untestedFaults)} faults; try more --seeds, or choose them with --nemesis`);
   }
   if (livenessChecked === 0) {
-    gaps.push('whether clients are served during a fault; that needs a long fault that leaves enough nodes healthy');
+    gaps.push('whether clients are served during a fault; none was long and mild enough');
   }
   if (skippedScenarios.length > 0) {
     const noun = skippedScenarios.length === 1 ? 'scenario' : 'scenarios';
@@ -207,8 +219,7 @@ function describeGaps(swarm: SwarmResult): string[] {
   const unreached = rareStates.filter((state) => !coverage[state]);
   if (unreached.length > 0) {
     const share = `${unreached.length} of ${plural(rareStates.length, ...situationNouns['rare-state'])}`;
-    const hint = unreached.length > maxPrintedStates ? ' (--json lists all)' : '';
-    gaps.push(`${share}: ${abbreviate(unreached, maxPrintedStates, String).join('; ')}${hint}`);
+    gaps.push(`${share}, which --json lists`);
   }
   return gaps;
 }
@@ -218,50 +229,36 @@ function seedsOf(runs: readonly SwarmRunResult[]): string {
   return `${runs.length === 1 ? 'seed' : 'seeds'} ${seeds.join(', ')}`;
 }
 
-function printSwarmFailures(terminal: Terminal, { status, firstSeed, shrunk, notValid, runs }: SwarmResult): void {
-  // One failed run is shown in full, if possible a stored run, because it has a report. Invalid
-  // runs are grouped by signature, which identifies a failure across runs. Runs that ended in an
-  // error get a line each.
-  const failures = notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
-  const shown = shownRunOf({ status, runs }) ?? failures.find(({ valid }) => valid === false) ?? failures[0];
+/** Invalid runs are grouped by signature. Runs that ended in an error get a row each. */
+function otherFailures(failures: readonly SwarmRunResult[], shownSeed: number | undefined): Row[] {
   const invalid = failures.filter(({ valid }) => valid === false).sort((a, b) => a.seed - b.seed);
-  if (invalid.some(({ seed }) => seed !== shown?.seed)) {
-    printFailureGroups(terminal, invalid);
-  }
-  for (const run of failures.filter(({ seed, valid }) => seed !== shown?.seed && valid !== false)) {
-    terminal.printRow(shownVerdict(run), `seed ${run.seed}`, run.summary);
-  }
-  if (shown === undefined) {
-    return;
-  }
-
-  terminal.print('');
-  const isStored = 'status' in shown;
-  if (!isStored) {
-    terminal.printVerdict(shownVerdict(shown), `seed ${shown.seed}: ${shown.summary}`);
-    printScenario(terminal, shown.options.scenario);
-    printVerbatim(terminal, 'reproduce', shown.command);
-  } else {
-    // Seeds wrap around at 2^32.
-    const runNumber = ((shown.seed - firstSeed) >>> 0) + 1;
-    const shrinkNotes = shrunk === null ? [] : describeShrinking(shrunk, '--shrink');
-    printRun(terminal, shrunk?.run ?? shown, [
-      ['found in', `run ${runNumber}, with seed ${shown.seed}`],
-      ...shrinkNotes,
-    ]);
-  }
+  const groups = invalid.some(({ seed }) => seed !== shownSeed) ? groupBySignature(invalid) : [];
+  return [
+    ...groups.map(({ signature: { id }, runs }) => {
+      const companions = oftenOccursWith(id, invalid).map((other) => `; often occurs with ${other}`);
+      const text = `${id}, in ${plural(runs.length, 'run')} (${seedsOf(runs)})${companions.join('')}`;
+      return { label: rowLabel(false, `seed ${runs[0]!.seed}`), text };
+    }),
+    ...failures
+      .filter(({ seed, valid }) => seed !== shownSeed && valid !== false)
+      .map((run) => ({ label: rowLabel(shownVerdict(run), `seed ${run.seed}`), text: run.summary.split('\n')[0]! })),
+  ];
 }
 
-function printFailureGroups(terminal: Terminal, invalid: readonly SwarmRunResult[]): void {
-  for (const { signature, runs } of groupBySignature(invalid)) {
-    terminal.printWrappedRow(false, `seed ${runs[0]!.seed}`, signature.title);
-    printVerbatim(terminal, 'signature', describeSignature(signature.id));
-    const companions = oftenOccursWith(signature.id, invalid).map((id) => `\noften occurs with ${id}`);
-    printNotes(terminal, [
-      ['example', signature.sentence],
-      ['seen in', `${plural(runs.length, 'run')} (${seedsOf(runs)})${companions.join('')}`],
-    ]);
+function shownRunRows({ firstSeed, shrunk }: SwarmResult, shown: RunResult | SwarmRunResult, take: Take): Row[] {
+  if (!('status' in shown)) {
+    return [
+      verdictRow(shownVerdict(shown), `seed ${shown.seed}: ${shown.summary}`),
+      ...scenarioRows(shown.options.scenario, take),
+      verbatimRow('reproduce', shown.command),
+    ];
   }
+  // Seeds wrap around at 2^32.
+  const found: Note = ['found in', `run ${((shown.seed - firstSeed) >>> 0) + 1}, with seed ${shown.seed}`];
+  const run = shrunk?.run ?? shown;
+  return hasVerdict(run)
+    ? runRows(run, [found, ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink'))], take)
+    : [];
 }
 
 /**
@@ -296,7 +293,7 @@ export function printShrinkResult(terminal: Terminal, result: ShrinkResult): voi
   if (result.to === null) {
     printNotes(terminal, notes);
   } else if ('run' in result) {
-    printRun(terminal, result.run, notes);
+    printRun(terminal, result.run, () => notes);
   } else {
     terminal.printVerdict(false, headlineOf(result));
     printResults(terminal, result);

@@ -1,43 +1,42 @@
-import type { RunResult } from '../api/run-result.ts';
+import type { CheckedRun, RunResult } from '../api/run-result.ts';
 import { exitStatusOf } from '../api/status.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
 import { describeSignature } from '../report/format.ts';
-import { type Note, printDigest, printNotes, printReportPath, printVerbatim } from './print-verdict.ts';
-import type { Terminal } from './terminal.ts';
+import { printFitted, type Take } from './layout.ts';
+import { digestRows, type Note, noteRow, noteRows, partialRows, reportRow, verbatimRow } from './print-verdict.ts';
+import type { Row, Terminal } from './terminal.ts';
 
 /**
  * Prints a run's result, ending with the path of its report. It does not print the run's error, if
  * any, because that was printed when the run ended.
  */
-export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
-  // A run without a folder failed before it recorded any history, so it has no result.
-  if (run.kind === 'failed') {
-    return;
+export function printRun(terminal: Terminal, run: RunResult, notes: (take: Take) => readonly Note[] = () => []): void {
+  printDetached(terminal, run.kind === 'checked' ? run.detached : []);
+  if (hasVerdict(run)) {
+    printFitted(terminal, run.valid, (take) => runRows(run, notes(take), take));
   }
-  // The exit status differs from that of the verdict if the harness failed and no anomaly was
-  // found. Such a run's verdict is not printed.
-  if (run.status !== exitStatusOf(run.valid)) {
-    printDetached(terminal, run.detached);
-    return;
-  }
-
-  printDigest(terminal, run);
-  printScenario(terminal, run.valid === true ? undefined : run.scenario);
-  printNotes(terminal, notes);
-  printDetached(terminal, run.detached);
-  // A signature identifies the same failure across runs.
-  for (const { id } of run.signatures) {
-    printVerbatim(terminal, 'signature', describeSignature(id));
-  }
-  printVerbatim(terminal, 'reproduce', run.command);
-  printReportPath(terminal, run.report);
 }
 
-export function printScenario(terminal: Terminal, name: string | undefined): void {
-  if (name !== undefined) {
-    printNotes(terminal, [['scenario', describeScenario(name)]]);
-  }
+/** False if the harness failed and no anomaly was found. */
+export function hasVerdict(run: RunResult): run is CheckedRun {
+  return run.kind === 'checked' && run.status === exitStatusOf(run.valid);
+}
+
+export function runRows(run: CheckedRun, notes: readonly Note[], take: Take): Row[] {
+  const signatures = run.signatures.map(({ id }, index) => (index === 0 ? describeSignature(id) : id));
+  return [
+    ...digestRows(run, take),
+    ...scenarioRows(run.valid === true ? undefined : run.scenario, take),
+    ...notes.map(noteRow),
+    ...partialRows('signature', take('signatures', signatures, 1), signatures.length),
+    verbatimRow('reproduce', run.command),
+    reportRow(run.report),
+  ];
+}
+
+export function scenarioRows(name: string | undefined, take: Take): Row[] {
+  return noteRows('scenario', take('scenario', name === undefined ? [] : [describeScenario(name)]));
 }
 
 /** Prints how to reach the nodes that are still running, and how to remove them. */

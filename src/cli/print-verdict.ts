@@ -2,9 +2,9 @@
 
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
+import { escapeControl } from '../base/escape.ts';
 import { formatCount, formatElapsed, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
-import { describePlainActions } from '../checker/health/actions.ts';
 import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
@@ -13,15 +13,15 @@ import { isProtocolRule } from '../checker/protocol.ts';
 import {
   type Anomaly,
   abbreviate,
-  checkOutcome,
   type FaultRecord,
   type Finding,
   formatList,
   type Results,
 } from '../checker/verdict.ts';
-import type { RunDigest } from '../report/digest.ts';
+import { type CheckLine, groupChecks, listChecks } from '../report/digest.ts';
 import { markSimulated } from '../report/format.ts';
-import type { Terminal } from './terminal.ts';
+import type { Take } from './layout.ts';
+import { checkRow, type Row, type Terminal, verdictRow } from './terminal.ts';
 
 /** A labelled line of output, such as `['outage', 'from 3 s to 8 s']`. */
 export type Note = readonly [label: string, text: string];
@@ -31,96 +31,143 @@ const maxListed = 3;
 /** How many line numbers of the history file are printed for one anomaly. */
 const maxLines = 8;
 
-const labelOf = (label: string): string => `  ${`${label}:`.padEnd(11)} `;
+export function noteRow([label, text]: Note): Row {
+  return { label: `  ${`${escapeControl(label)}:`.padEnd(11)} `, text };
+}
+
+export function noteRows(label: string, texts: readonly string[]): Row[] {
+  return texts.map((text) => noteRow([label, text]));
+}
+
+/** Rows for the `shown` part of a list. The last one says where to find the rest. */
+export function partialRows(label: string, shown: readonly string[], total: number, place = 'the report'): Row[] {
+  const rest = total > shown.length ? [`(${place} has ${total - shown.length}${shown.length > 0 ? ' more' : ''})`] : [];
+  return total === 0 ? [] : noteRows(label, [...shown.slice(0, -1), [...shown.slice(-1), ...rest].join(' ')]);
+}
+
+/** A command or a path, which is never wrapped. */
+export function verbatimRow(label: string, text: string): Row {
+  return { ...noteRow([label, text]), isVerbatim: true };
+}
+
+/** The report's path, relative to the current folder if it is inside that folder. */
+export function reportRow(report: string): Row {
+  const path = relative(process.cwd(), report);
+  return verbatimRow('report', path.startsWith('..') ? report : path);
+}
 
 export function printNotes(terminal: Terminal, notes: readonly Note[]): void {
-  for (const [label, text] of notes) {
-    terminal.printText(labelOf(label), text);
-  }
+  terminal.printRows(notes.map(noteRow));
 }
 
-/** Prints a command or a path, which is never wrapped. */
 export function printVerbatim(terminal: Terminal, label: string, text: string): void {
-  terminal.print(`${labelOf(label)}${text}`);
+  terminal.printRows([verbatimRow(label, text)]);
 }
 
-/** Prints the report's path, relative to the current folder if it is inside that folder. */
 export function printReportPath(terminal: Terminal, report: string): void {
-  const path = relative(process.cwd(), report);
-  printVerbatim(terminal, 'report', path.startsWith('..') ? report : path);
+  terminal.printRows([reportRow(report)]);
 }
 
 /** Returns the headline that follows VALID, INVALID or UNKNOWN. */
-export function headlineOf({ valid, findings, checkers, summary }: Results): string {
+export function headlineOf(results: Results): string {
+  const { valid, findings, summary } = results;
   if (valid !== true) {
     return findings[0]?.title ?? summary;
   }
-  const all = Object.values(checkers).map(checkOutcome);
-  const passed = all.filter((outcome) => outcome === true).length;
+  const all = listChecks(results);
+  const passed = all.filter(({ outcome }) => outcome === true).length;
   const text = `${plural(passed, 'check')} passed`;
   return passed === all.length ? `All ${text}` : `${text}, ${all.length - passed} tested nothing`;
 }
 
 /** Prints what follows the headline of a checked history: findings, all checks and figures. */
 export function printResults(terminal: Terminal, results: Results): void {
-  printFindings(terminal, results);
+  terminal.printRows(findingRows(results, (_, items) => [...items]));
   terminal.print('');
-  const checks = Object.entries(results.checkers).map(([name, check]) => ({
-    outcome: checkOutcome(check),
-    name,
-    text: check.reason,
-  }));
-  printChecks(terminal, results, checks);
+  terminal.printRows(
+    checkRows(
+      results,
+      listChecks(results).map(({ brief: _, ...check }) => check),
+    ),
+  );
   terminal.print('');
   printNotes(terminal, [...describeStats(results.stats), ...describeCircumstances(results)]);
 }
 
-/**
- * Prints the verdict of a run with its `digest`, a short summary. The faults are not listed,
- * because they were printed as they happened.
- */
-export function printDigest(terminal: Terminal, run: CheckedRun): void {
-  const { valid, digest, outages, servers = [] } = run;
-  terminal.printVerdict(valid, markSimulated(valid === true ? digest.activity : headlineOf(run), run.backend));
-  printFindings(terminal, run, run);
-  printChecks(terminal, run, digest.checks);
-
-  const unexplained = outages.filter(({ faults }) => faults.length === 0);
-  printNotes(terminal, [
-    describeOperations(run.stats),
-    // The operator's actions that ran without a fault being injected into them.
-    ...describePlainActions(run.faults).map((text): Note => ['actions', text]),
-    ...errorNotes(digest.errors),
-    ...servers.map((server): Note => ['server', server]),
-    ...abbreviate(unexplained, maxListed, describeOutage).map((text): Note => ['outage', `${text} (no fault)`]),
-    ...(valid === false ? [] : digest.triedCases).map((text): Note => ['only tried', text]),
-    ...(valid === false ? [] : digest.missedCases).map((text): Note => ['not tested', text]),
-    ...digest.warnings.map((warning): Note => ['warning', warning]),
-  ]);
+/** The verdict of a run. The faults are not listed, because they were printed as they happened. */
+export function digestRows(run: CheckedRun, take: Take): Row[] {
+  const { valid, digest, servers = [] } = run;
+  const { errors, warnings, activity, hardCases } = digest;
+  const isInvalid = valid === false;
+  const activityRows =
+    hardCases === null
+      ? noteRows('activity', take('activity', activity === '' ? [] : [activity]))
+      : noteRows('hard cases', [[hardCases, ...take('activity', [activity])].filter(Boolean).join('; ')]);
+  return [
+    verdictRow(valid, markSimulated(valid === true ? digest.headline : headlineOf(run), run.backend)),
+    ...findingRows(run, take),
+    ...fittedCheckRows(run, take),
+    ...(isInvalid ? [] : activityRows),
+    ...take('operations', [noteRow(describeOperations(run.stats))]),
+    ...partialRows('errors', take('errors', errors, 1), errors.length),
+    ...noteRows('server', take('servers', servers)),
+    ...partialRows(
+      'warning',
+      take(isInvalid ? 'background' : 'warnings', warnings, isInvalid ? 0 : 1),
+      warnings.length,
+    ),
+  ];
 }
 
-type Cause = Pick<CheckedRun, 'cause' | 'causeRule'>;
+type Diagnosed = Results & Pick<CheckedRun, 'cause' | 'causeRule'>;
 
-/** Prints the findings, preceded by the `cause` of an invalid or unknown verdict, if any. */
-function printFindings(terminal: Terminal, results: Results, diagnosis: Cause = {}): void {
-  const { cause } = diagnosis;
-  if (cause !== undefined) {
-    printNotes(terminal, [['cause', cause]]);
-  }
-  for (const [index, finding] of results.findings.entries()) {
-    if (index > 0) {
-      terminal.printText(labelOf('also'), finding.title);
-    }
-    printNotes(terminal, describeFinding(results, finding, index === 0 ? diagnosis : {}));
-  }
+/** The findings, preceded by the `cause` of an invalid or unknown verdict, if any. */
+function findingRows(results: Diagnosed, take: Take): Row[] {
+  const { cause, findings } = results;
+  const shown = take('findings', findings, 1);
+  const notes = shown.flatMap((finding, index): Note[] =>
+    index === 0
+      ? [...describeEvidence(results, finding, results), ...describeIncidents(results, finding, take)]
+      : [
+          ['also', finding.title],
+          ...describeEvidence(results, finding),
+          ...take('background', describeIncidents(results, finding, take)),
+        ],
+  );
+  const rest = findings.slice(shown.length).map(({ title }) => title);
+  return [
+    ...noteRows('cause', cause === undefined ? [] : [cause]),
+    ...notes.map(noteRow),
+    ...noteRows('also', rest.length === 0 ? [] : [abbreviate(rest, maxListed, String).join('; ')]),
+  ];
 }
 
-function printChecks(terminal: Terminal, { valid, quotedCheckers = [] }: Results, checks: RunDigest['checks']): void {
+/** Names every check. Those without a row of their own share one for each outcome. */
+function fittedCheckRows(run: CheckedRun, take: Take): Row[] {
+  const { checks } = run.digest;
+  const failed = checks.filter(({ outcome }) => outcome === false);
+  const undecided = checks.filter(({ outcome }) => outcome === 'unknown');
+  const passed = (role: CheckLine['role']) =>
+    checks.filter((check) => check.role === role && (check.outcome === true || check.outcome === 'untested'));
+  const explained =
+    run.valid === false
+      ? take('checks of a failure', [...failed, ...undecided, ...passed('guarantee')])
+      : [
+          ...take('caveats', [...undecided, ...passed('caveat')]),
+          ...take('guarantees', passed('guarantee'), 1),
+          ...take('recovery', passed('recovery')),
+        ];
+  const own = checks.filter((check) => explained.includes(check));
+  const shared = groupChecks(checks.filter((check) => !explained.includes(check)));
+  return [...checkRows(run, own), ...shared.map(({ outcome, names }) => checkRow(outcome, '', names))];
+}
+
+function checkRows({ valid, quotedCheckers = [] }: Results, checks: readonly CheckLine[]): Row[] {
   const width = Math.max(...checks.map(({ name }) => name.length));
-  for (const { outcome, name, text } of checks) {
+  return checks.map(({ outcome, name, text, brief = text }) => {
     const isInHeadline = valid === 'unknown' && quotedCheckers.includes(name);
-    terminal.printCheck(outcome, name.padEnd(width), isInHeadline ? 'no verdict' : text);
-  }
+    return checkRow(outcome, name.padEnd(width), isInHeadline ? 'no verdict' : brief);
+  });
 }
 
 /**
@@ -149,13 +196,12 @@ function describeCircumstances({ faults, outages, servers = [], warnings = [] }:
   return notes;
 }
 
-/**
- * Returns notes with an example of a finding, the Raft rule that was violated, and the incidents
- * that coincided with it. `cause` has already been printed, so notes that would repeat it are left
- * out.
- */
-function describeFinding(results: Results, finding: Finding, { cause, causeRule }: Cause): Note[] {
-  const { anomalies, faults } = results;
+/** An example of a finding and the Raft rule that was violated, unless they repeat the `cause`. */
+function describeEvidence(
+  { anomalies }: Results,
+  finding: Finding,
+  { cause, causeRule }: Partial<Diagnosed> = {},
+): Note[] {
   const notes: Note[] = [];
   const [exampleIndex] = finding.anomalies;
   const example = exampleIndex === undefined ? undefined : anomalies[exampleIndex];
@@ -168,11 +214,16 @@ function describeFinding(results: Results, finding: Finding, { cause, causeRule 
   if (cause === undefined && violation !== undefined) {
     notes.push(['violation', violation.sentence]);
   }
+  return notes;
+}
 
+/** The faults and the episode that coincided with a finding. */
+function describeIncidents(results: Results, finding: Finding, take: Take): Note[] {
+  const notes: Note[] = [];
   const names = nameIncidents(results, finding.faults);
-  const active = names.slice(0, maxListed);
-  if (names.length > maxListed) {
-    active.push(`and ${names.length - maxListed} more that coincided with these anomalies`);
+  const active = take('faults', names.slice(0, maxListed), 1);
+  if (names.length > active.length) {
+    active[active.length - 1] += ` (and ${names.length - active.length} more)`;
   }
   if (active.length > 0 && finding.precedesFaults) {
     active.push('also seen without a fault');
@@ -180,13 +231,16 @@ function describeFinding(results: Results, finding: Finding, { cause, causeRule 
   // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
   const { episode } = finding;
   const needsFaults = episode === undefined || finding.precedesFaults || (episode.hasEnded && active.length > 0);
-  if (needsFaults && faults.length > 0 && finding.operations.length > 0) {
+  if (needsFaults && results.faults.length > 0 && finding.operations.length > 0) {
     notes.push(['faults', active.join('\n') || describeNoFault(results, finding)]);
   }
   if (episode !== undefined) {
     // Only one finding lists its steps, to keep the verdict short. The report has those of all.
     const isFirst = finding === results.findings.find((each) => each.episode !== undefined);
-    notes.push(['episode', tellEpisode(isFirst ? episode : { ...episode, steps: [] }).join('\n')]);
+    const [heading, ...steps] = tellEpisode(isFirst ? episode : { ...episode, steps: [] });
+    const latest = take('steps', steps.toReversed(), 1).reverse();
+    const part = latest.length < steps.length ? ` the last ${latest.length} of ${steps.length} steps` : '';
+    notes.push(['episode', [heading + part, ...latest].join('\n')]);
   }
   return notes;
 }
@@ -209,10 +263,6 @@ function describeOperations(stats: Results['stats']): Note {
   const speed = describeThroughput(stats);
   const total = `${formatCount(stats.operations)} (${describeOutcomes(stats)})`;
   return ['operations', speed === null ? total : `${total}; ${speed}`];
-}
-
-export function errorNotes(errors: readonly string[]): Note[] {
-  return errors.length === 0 ? [] : [['errors', errors.join('\n')]];
 }
 
 function describeStats(stats: Results['stats']): Note[] {

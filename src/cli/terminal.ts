@@ -12,6 +12,15 @@ const eraseLineSequence = '\r\u001b[2K';
 /** The interval in milliseconds between status lines when the output goes to a log, as in CI. */
 const logIntervalMs = 10_000;
 
+export const defaultWidth = 100;
+
+export interface Row {
+  /** Printed as it is, so it must be escaped already. */
+  readonly label: string;
+  readonly text: string;
+  readonly isVerbatim?: true;
+}
+
 /**
  * Prints results to standard output and everything else to standard error. Control characters are
  * escaped, because the text may come from an untrusted file. Only verdicts are coloured.
@@ -46,14 +55,17 @@ export class Terminal {
    * verdict.
    */
   printVerdict(valid: Validity | null, summary: string): void {
-    const word = valid === null ? 'FAILED' : styled(valid, 'word');
-    this.#writeLine(process.stdout, wrapAfterLabel(`${word}  `, summary));
+    this.printRows([verdictRow(valid, summary)]);
   }
 
   printCheck(outcome: CheckOutcome, name: string, reason: string): void {
-    const nameColumn = name === '' ? '' : `${escapeControl(name)}  `;
-    const label = `  ${styled(outcome, 'mark')} ${nameColumn}`;
-    this.#writeLine(process.stdout, wrapAfterLabel(label, reason));
+    this.printRows([checkRow(outcome, name, reason)]);
+  }
+
+  printRows(rows: readonly Row[]): void {
+    for (const { label, text, isVerbatim } of rows) {
+      this.#writeLine(process.stdout, isVerbatim ? escapeLine(label + text) : wrapAfterLabel(label, text));
+    }
   }
 
   /**
@@ -64,11 +76,6 @@ export class Terminal {
     const label = rowLabel(valid, name);
     const firstLine = escapeControl(summary.replace(/\r?\n.*/s, ''));
     this.#writeLine(process.stdout, label + truncate(firstLine, terminalWidth() - widthOf(label)));
-  }
-
-  /** Prints a row like `printRow`, but wraps the text instead of cutting it. */
-  printWrappedRow(valid: Validity, name: string, text: string): void {
-    this.#writeLine(process.stdout, wrapAfterLabel(rowLabel(valid, name), text));
   }
 
   /**
@@ -170,7 +177,7 @@ function escapeLine(text: string): string {
 }
 
 export function terminalWidth(stream: NodeJS.WriteStream = process.stdout): number {
-  return Number(process.env['COLUMNS']) || stream.columns || 100;
+  return Number(process.env['COLUMNS']) || stream.columns || defaultWidth;
 }
 
 /** The least room that text gets, however narrow the terminal and however long its label. */
@@ -198,7 +205,15 @@ function breakLine(line: string, columns: number): string[] {
   return wrapAnsi(glued, columns).replaceAll(glue, ' ').split('\n');
 }
 
-function rowLabel(valid: Validity | null, name: string): string {
+export function verdictRow(valid: Validity | null, text: string): Row {
+  return { label: `${valid === null ? 'FAILED' : styled(valid, 'word')}  `, text };
+}
+
+export function checkRow(outcome: CheckOutcome, name: string, text: string): Row {
+  return { label: `  ${styled(outcome, 'mark')} ${name && `${escapeControl(name)}  `}`, text };
+}
+
+export function rowLabel(valid: Validity | null, name: string): string {
   const word = valid === null ? '-' : styled(valid, 'word');
   const padding = ' '.repeat('INVALID'.length - widthOf(word));
   return `  ${word}${padding}  ${escapeControl(name)}  `;
@@ -214,11 +229,12 @@ const widthOf = (text: string): number => stripVTControlCharacters(text).length;
 
 /** Wraps text after a label, with a hanging indent. */
 function wrapAfterLabel(label: string, text: string): string {
-  const indent = widthOf(label);
-  return (
-    label +
-    wrap(escapeControlLines(withPasteableCommands(text)), terminalWidth() - indent).join(`\n${' '.repeat(indent)}`)
-  );
+  return label + wrapBeside(label, text, terminalWidth()).join(`\n${' '.repeat(widthOf(label))}`);
+}
+
+/** Returns the lines of a text as they are printed to the right of a label. */
+export function wrapBeside(label: string, text: string, width: number): string[] {
+  return wrap(escapeControlLines(withPasteableCommands(text)), width - widthOf(label));
 }
 
 const verdictStyles = {

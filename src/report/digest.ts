@@ -9,12 +9,14 @@ import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
-import { describeErrors } from '../checker/health/failed-requests.ts';
+import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
+import { describeOutage } from '../checker/health/outages.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
 import { checkedTraces } from '../checker/protocol.ts';
 import {
+  abbreviate,
   type CheckerResult,
   checkOutcome,
   formatList,
@@ -33,18 +35,25 @@ import type { RunData } from './input.ts';
 
 /** A run in a few lines, for people. The wording may change. */
 export interface RunDigest {
-  /** Such as `7 of 7 hard cases reached, 2 other faults, 11 elections, slowest failover 0.7 s`. */
+  /** What held under which faults, if the run is valid. */
+  readonly headline: string;
+  /** Such as `7 of 9 reached, 2 only tried`. Null if the run had none. */
+  readonly hardCases: string | null;
+  /** Such as `11 elections, slowest failover 0.7 s`. */
   readonly activity: string;
-  /**
-   * One line for each guarantee. The last line combines the general checks that passed, such as
-   * those for crashes and progress.
-   */
+  /** All checks, by the names that every output uses. */
   readonly checks: readonly {
     readonly outcome: boolean | 'unknown' | 'untested';
     readonly name: string;
     readonly text: string;
+    /** Replaces `text` in a summary. */
+    readonly brief?: string;
+    /** The kinds of anomalies that it found. */
+    readonly kinds: readonly string[];
+    /** Why a summary should quote it even if it passed. A `routine` check is only named. */
+    readonly role: 'guarantee' | 'caveat' | 'recovery' | 'routine';
   }[];
-  /** A line for each of the most frequent kinds of errors. */
+  /** A line for each kind of error that neither a fault nor the final restart explains. */
   readonly errors: readonly string[];
   /**
    * The run's warnings, except those about nodes that a kind of fault never hit, which `notTested`
@@ -63,7 +72,7 @@ export interface RunDigest {
   readonly nextCommand: string;
 }
 
-type CheckLine = RunDigest['checks'][number];
+export type CheckLine = RunDigest['checks'][number];
 
 export function digestOf(run: RunData, incidents: readonly Incident[] = findIncidents(run.operations)): RunDigest {
   const { test, results } = run;
@@ -74,9 +83,14 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
     unlisted.length === 0 ? [] : [`faults that the system does not list in "survives" (${unlisted.join(', ')})`];
   return {
     activity: describeActivity(run, incidents),
-    checks: checkLines(run),
-    errors: describeErrors(results.errors, rulesOf(test.options.system.kind)),
-    warnings: warningsOf(results, 'behaviour', 'unavailable-fault', 'restarts', 'coverage'),
+    headline: describeHeld(results),
+    hardCases: countHardCases(results),
+    checks: listChecks(results, run),
+    errors: describeUnexplained(results.errors, rulesOf(test.options.system.kind)),
+    warnings: [
+      ...warningsOf(results, 'behaviour', 'unavailable-fault', 'restarts', 'coverage'),
+      ...faultlessOutages(results),
+    ],
     missedCases: describeUnreached(results, 'missed'),
     triedCases: describeUnreached(results, 'tried'),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
@@ -87,31 +101,51 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
   };
 }
 
+export function faultlessOutages({ outages }: Results): string[] {
+  return outages
+    .filter(({ faults }) => faults.length === 0)
+    .map((outage) => `an outage without a fault: ${describeOutage(outage)}`);
+}
+
 /**
- * Sums up the faults and the cluster's reactions. A hard case counts once, and the faults within it
- * are not counted, so that the numbers match the printed list of incidents.
+ * The headline of a valid run. What a workload's check proves depends on the guarantee that the
+ * system claims, so the headline only names it. A broadcast always has the same guarantee.
  */
-function describeActivity(
-  { test, results: { faults, hardCases = [] }, operations }: RunData,
-  incidents: readonly Incident[],
-) {
+export function describeHeld({ checkers, stats, faults }: Results): string {
+  const passed = Object.keys(checkers).filter(
+    (name) => !generalChecks.has(name) && checkOutcome(checkers[name]!) === true,
+  );
+  const under = describeFaults(faults.filter((fault) => !isPlainAction(fault)));
+  const broadcast = passed.map((name) => checkers[name]!).find(isBroadcastCheck);
+  if (broadcast !== undefined) {
+    return `${plural(Number(broadcast.stats?.['acknowledged']), 'message')}, none lost or reordered, ${under}`;
+  }
+  const operations = plural(stats.operations, 'operation');
+  if (passed.length === 0) {
+    return `${operations}, whose results were not checked, ${under}`;
+  }
+  const subject = passed.length === 1 ? `The ${passed[0]} check` : `${passed.length} checks of the workload`;
+  return `${subject} passed on ${operations}, ${under}`;
+}
+
+function countHardCases({ hardCases = [] }: Results): string | null {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
-  const reached = new Set(hardCases.filter((hardCase) => hardCase.reached).map(({ name }) => name)).size;
-  const tried = unreachedCases(hardCases).filter(({ isTried }) => isTried).length;
+  const unreached = unreachedCases(hardCases);
+  const tried = unreached.filter(({ isTried }) => isTried).length;
+  const parts = [
+    `${planned - unreached.length} of ${planned} reached`,
+    tried > 0 && `${tried} only tried`,
+    unreached.length > tried && `${unreached.length - tried} not tested`,
+  ];
+  return planned === 0 ? null : parts.filter(Boolean).join(', ');
+}
+
+function describeActivity({ test, results, operations }: RunData, incidents: readonly Incident[]): string {
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
   const failoverNs = incidents.reduce((max, incident) => Math.max(max, incident.failoverNs ?? 0), 0);
-  const singleFaults = incidents
-    .flatMap((incident) => (incident.isHardCase ? [] : incident.faults))
-    .flatMap((index) => faults[index] ?? [])
-    .filter((fault) => !isPlainAction(fault));
-  const attempts = incidents.filter(({ isHardCase }) => isHardCase).length;
-  const actions = faults.filter(isPlainAction);
-  const retries = attempts > reached + tried ? ` in ${plural(attempts, 'attempt')}` : '';
+  const actions = results.faults.filter(isPlainAction);
   const parts = [
     test.options.episodes !== undefined && countEpisodes(test.options.episodes, operations),
-    planned > 0 &&
-      `${reached} of ${plural(planned, 'hard case')} reached${tried > 0 ? ` and ${tried} only tried` : ''}${retries}`,
-    (attempts === 0 || singleFaults.length > 0) && describeFaults(singleFaults, attempts > 0 ? 'other ' : ''),
     actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
     failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
@@ -124,64 +158,82 @@ function describeActions(actions: Results['faults']): string {
   return plural(actions.length, 'operator action') + (failed === 0 ? '' : ` (${formatCount(failed)} failed)`);
 }
 
-function describeFaults(faults: Results['faults'], prefix: string): string {
+function describeFaults(faults: Results['faults']): string {
   const [kind, ...others] = new Set(faults.map(({ nemesis, action }) => action?.fault ?? nemesis));
   if (kind === undefined) {
-    return 'no faults';
+    return 'without faults';
   }
   const ineffective = faults.filter(({ effective }) => !effective).length;
   const note = ineffective === 0 ? '' : ` (${formatCount(ineffective)} with no effect seen)`;
   if (others.length > 0) {
-    return `${plural(faults.length, `${prefix}fault`)} of ${others.length + 1} kinds${note}`;
+    return `under ${plural(faults.length, 'fault')} of ${others.length + 1} kinds${note}`;
   }
-  return plural(faults.length, `${prefix || `${kind} `}fault`) + note;
+  return `under ${plural(faults.length, `${kind} fault`)}${note}`;
 }
 
-/**
- * Maps each general check to its name in the combined `health` line. A check that maps to null is
- * not mentioned if it passes.
- */
-const healthChecks: ReadonlyMap<string, string | null> = new Map([
-  ['protocol', 'Raft invariants'],
-  ['crashes', 'crashes'],
-  ['progress', 'progress'],
-  ['recovery', 'recovery'],
-  ['errors', 'errors'],
-  ['shutdowns', 'graceful shutdown'],
-  ['subscriptions', 'subscriptions'],
-  ['logs', "the nodes' log output"],
-  ['faults', null],
-  ['sanity', null],
+/** The checks that are only named if they pass. */
+const routineChecks = new Set([
+  'protocol',
+  'crashes',
+  'progress',
+  'recovery',
+  'errors',
+  'shutdowns',
+  'subscriptions',
+  'logs',
+  'faults',
+  'sanity',
 ]);
 
-function checkLines({ test, results, operations }: RunData): CheckLine[] {
-  // The `protocol` check sees every step of the nodes if an observer `watched` them or their traces
-  // were checked. Otherwise it sees only their status responses, and "Raft invariants" would claim
-  // too much. The check then gets a line of its own, which says what it saw.
-  const seesOnlyStatus = !test.options.watched && checkedTraces(operations) === undefined;
-  const lines: CheckLine[] = [];
-  const passed: string[] = [];
-  for (const [name, check] of Object.entries(results.checkers)) {
+/** The checks that `checkRun` adds to those of the workload. */
+const generalChecks = new Set([...routineChecks, 'run', 'events', 'replicas', 'results', 'finalChecks', 'drivers']);
+
+const isBroadcastCheck = ({ stats }: CheckerResult): boolean => stats?.['endReads'] !== undefined;
+
+/** The one list of checks that all outputs show. `run` adds to their texts, but changes no name. */
+export function listChecks({ checkers }: Results, run?: RunData): CheckLine[] {
+  const operations = run?.operations ?? [];
+  // Without an observer or traces, `protocol` sees only the nodes' status, so a bare tick would
+  // claim too much.
+  const seesOnlyStatus = run !== undefined && !run.test.options.watched && checkedTraces(operations) === undefined;
+  return Object.entries(checkers).flatMap(([name, check]): CheckLine | CheckLine[] => {
+    if (name === 'total-order' && isBroadcastCheck(check)) {
+      return totalOrderLines(check, operations, run?.test.options.nodes.length ?? Infinity);
+    }
     const outcome = checkOutcome(check);
-    const healthName = name === 'protocol' && seesOnlyStatus ? undefined : healthChecks.get(name);
-    // An untested `progress` check is listed in `notTested` instead.
-    if (outcome === 'untested' && name === 'progress') {
-      continue;
+    const line = { outcome, name, text: check.reason, kinds: [...new Set(check.anomalies.map(({ kind }) => kind))] };
+    if (outcome === true && (check.hasCaveat || (name === 'protocol' && seesOnlyStatus))) {
+      return { ...line, role: 'caveat' };
     }
-    const isClean = outcome === true && !check.hasCaveat;
-    if (isClean && name === 'recovery' && finalRestartIndex(operations) >= 0) {
+    if (outcome === true && name === 'recovery' && finalRestartIndex(operations) >= 0) {
       const event = hasFinalPowerCut(operations) ? 'power cut' : 'restart';
-      lines.push({ outcome, name, text: `the system served clients again, also after a final ${event} of all nodes` });
-    } else if (isClean && healthName !== undefined) {
-      passed.push(...(healthName === null ? [] : [healthName]));
-    } else if (name === 'total-order' && check.stats?.['endReads'] !== undefined) {
-      lines.push(...totalOrderLines(check, operations, test.options.nodes.length));
-    } else {
-      lines.push({ outcome, name, text: check.reason });
+      return {
+        ...line,
+        role: 'recovery',
+        brief: `the system served clients again, also after a final ${event} of all nodes`,
+      };
     }
-  }
-  const health = { outcome: true, name: 'health', text: `checked: ${passed.join(', ')}` };
-  return passed.length === 0 ? lines : [...lines, health];
+    // The full reason defines each rule, which is too much for a summary of many.
+    if (name === 'protocol' && line.kinds.length > 2) {
+      return {
+        ...line,
+        role: 'routine',
+        brief: `Raft invariants violated: ${abbreviate(line.kinds, 2, String).join(', ')}`,
+      };
+    }
+    return { ...line, role: routineChecks.has(name) ? 'routine' : 'guarantee' };
+  });
+}
+
+/** Joins the names of the checks with the same outcome. */
+export function groupChecks(checks: readonly CheckLine[]): { outcome: CheckLine['outcome']; names: string }[] {
+  const prefixes = { false: 'failed: ', unknown: 'no verdict: ', true: 'passed: ', untested: 'not checked: ' };
+  return ([false, 'unknown', true, 'untested'] as const).flatMap((outcome) => {
+    const names = checks
+      .filter((check) => check.outcome === outcome)
+      .map(({ name, role }) => (role === 'caveat' ? `${name} (with a caveat)` : name));
+    return names.length === 0 ? [] : { outcome, names: prefixes[`${outcome}`] + names.join(', ') };
+  });
 }
 
 /**
@@ -198,7 +250,8 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[],
   const { valid, reason, anomalies, unlisted = {}, stats = {}, otherFinalStates = [] } = check;
   const violations = new Map<string, string[]>();
   const guaranteeOf = (kind: string): string => anomalyKind(kind).guarantee ?? 'total-order';
-  for (const kind of new Set(anomalies.map((anomaly) => anomaly.kind))) {
+  const foundKinds = [...new Set(anomalies.map(({ kind }) => kind))];
+  for (const kind of foundKinds) {
     const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
     addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));
   }
@@ -211,7 +264,7 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[],
   const isComplete = [check, ...otherFinalStates].every(
     (result) => result.valid !== 'unknown' && result.stats?.['missing'] === 0 && result.stats['acknowledged'] !== 0,
   );
-  const line = (name: string, text: string): CheckLine => {
+  const line = (name: string, text: string): Omit<CheckLine, 'kinds' | 'role'> => {
     const found = violations.get(name);
     if (found !== undefined) {
       return { outcome: false, name, text: found.join(', ') };
@@ -236,9 +289,15 @@ function totalOrderLines(check: CheckerResult, operations: readonly Operation[],
   const readers = Number(stats['nodes']) < nodeCount ? `the ${nodes} that clients read from` : 'every node';
   return [
     line('total-order', `${messages}, in one order on ${nodes}`),
-    ...(reads === 0 ? [] : [line('linearizability', `${plural(reads, 'read')}, none stale${note}`)]),
+    ...(reads === 0 && !violations.has('linearizability')
+      ? []
+      : [line('linearizability', `${plural(reads, 'read')}, none stale${note}`)]),
     line('convergence', `${readers} delivered all of the messages`),
-  ];
+  ].map((each) => ({
+    ...each,
+    role: 'guarantee',
+    kinds: foundKinds.filter((kind) => guaranteeOf(kind) === each.name),
+  }));
 }
 
 /**
@@ -335,12 +394,16 @@ export function untestedFaults(spec: RunSpec, results: Results): readonly string
  * The command does not ask for the untested kinds of faults by name, because the system may not be
  * meant to survive them.
  */
-function nextCommand({ options, command }: RunData['test'], untestedKinds: readonly string[]): string {
+function nextCommand(
+  { options, command, scenarioPeriod = 1 }: RunData['test'],
+  untestedKinds: readonly string[],
+): string {
   const { system, workload, backend, scenario } = options;
   // Copy flags from the run's command, not from `options`, which also holds defaults and the
   // scenario's choices, which other seeds must be free to vary.
   const words = shellSplit(command);
   const keep = (flag: string) => words.includes(flag) && `${flag} ${shellQuote(words[words.indexOf(flag) + 1] ?? '')}`;
+  const seriesLength = scenarioPeriod > 1 ? scenarioPeriod : 8;
   const parts = [
     'raft-chaos run',
     system.module !== null && `--system ${shellQuote(system.module)}`,
@@ -349,7 +412,7 @@ function nextCommand({ options, command }: RunData['test'], untestedKinds: reado
     ...['--nodes', '--latency', '--kubernetes', '--config'].map(keep),
     ...['--op-timeout', '--recovery-timeout', '--quiet-time', '--final-restart'].map(keep),
     backend === 'sim' && '--backend sim',
-    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : 8}`,
+    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : seriesLength}`,
   ];
   return parts.filter((part) => part !== false).join(' ');
 }

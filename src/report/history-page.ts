@@ -1,6 +1,7 @@
 import { plural } from '../base/format.ts';
 import { hasMeasurableTimes } from '../checker/figures.ts';
 import { copyableCommand } from './command.ts';
+import { listChecks } from './digest.ts';
 import { renderDocument } from './document.ts';
 import { verdictLabel } from './format.ts';
 import { html } from './html.ts';
@@ -30,7 +31,7 @@ export function renderHistoryReport(history: ImportedHistory): string {
   const pairs = clientOperations(operations);
   const timeline = buildTimeline(input);
   const findings = findingsSection(input, timeline);
-  const checks = checksSection(results, noteList('Warnings about the file', warnings));
+  const checks = checksSection(listChecks(results), noteList('Warnings about the file', warnings));
 
   // The history to draw on the time axis, or null if the page can have no time axis.
   const drawn = hasTimes ? history : inFileUnits(history);

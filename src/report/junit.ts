@@ -1,14 +1,14 @@
 import { describeOperationCounts } from '../checker/figures.ts';
-import type { CheckerResult } from '../checker/verdict.ts';
 import { formatNemesis } from '../nemesis/spec.ts';
 import type { Explanation } from '../system/explanation.ts';
+import { listChecks } from './digest.ts';
 import { findingFacts } from './finding-facts.ts';
 import { markSimulated } from './format.ts';
 import type { RunData } from './input.ts';
 import { type JunitCase, junitDocument } from './junit-document.ts';
 
 /**
- * The verdict as JUnit XML, with one test case for the run and one for each checker. `explanations`
+ * The verdict as JUnit XML, with one test case for the run and one for each check. `explanations`
  * holds what the traces reveal about each finding, in the same order.
  */
 export function renderJunit(run: RunData, explanations: readonly Explanation[] = []): string {
@@ -18,10 +18,8 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
     const facts = findingFacts(run, finding, explanations[index]).map(([label, text]) => `  ${label}: ${text}`);
     return { ...finding, text: [finding.title, ...facts].join('\n') };
   });
-  const findingsOf = ({ anomalies }: CheckerResult) =>
-    findings.filter(({ kind, related = {} }) =>
-      anomalies.some((anomaly) => anomaly.kind === kind || Object.hasOwn(related, anomaly.kind)),
-    );
+  const findingsOf = (kinds: readonly string[]) =>
+    findings.filter(({ kind, related = {} }) => kinds.some((found) => found === kind || Object.hasOwn(related, found)));
 
   const runCase: JunitCase = {
     group: test.name,
@@ -35,14 +33,14 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
     ].join('\n\n'),
   };
 
-  const checkerCases = Object.entries(results.checkers).map(([name, checker]): JunitCase => {
-    const checkerFindings = findingsOf(checker);
+  const checkerCases = listChecks(results, run).map(({ name, outcome, kinds, text: reason }): JunitCase => {
+    const checkerFindings = findingsOf(kinds);
     return {
       group: test.name,
-      name: `checker ${name}`,
-      valid: checker.valid,
-      message: checkerFindings.map(({ title }) => title).join('; ') || checker.reason,
-      text: checkerFindings.map(({ text }) => text).join('\n\n') || checker.reason,
+      name: `check ${name}`,
+      valid: outcome === 'untested' || outcome,
+      message: checkerFindings.map(({ title }) => title).join('; ') || reason,
+      text: checkerFindings.map(({ text }) => text).join('\n\n') || reason,
     };
   });
 

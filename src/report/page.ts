@@ -41,7 +41,7 @@ export function renderReport(input: ReportInput): string {
     // If the nodes' roles are drawn below, collapse the findings' details to keep them in view.
     isBrief: hasRoles(input),
   });
-  const checks = checksSection(results, runLimits(input, digest));
+  const checks = checksSection(digest.checks, runLimits(input, digest));
   const { workload, system, seed } = test.options;
   const status = input.live === 'running' ? 'running' : verdictLabel(results.valid);
   const operations = operationsPanel(input, `${runFiles.history} in the run’s folder`);

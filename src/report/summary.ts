@@ -3,8 +3,9 @@ import { describeLatency, describeOperationCounts, describeThroughput } from '..
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
-import { checkMarks, checkOutcome, type Results } from '../checker/verdict.ts';
+import { checkMarks, type Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
+import { listChecks } from './digest.ts';
 import { describeCause, findingFacts } from './finding-facts.ts';
 import { faultPeriod, markSimulated } from './format.ts';
 import type { RunData } from './input.ts';
@@ -26,7 +27,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...(results.valid === 'unknown' ? unknownReasons(results, explanations[0]) : []),
     escapeMarkdown(runFacts(run).join(' · ')),
     ...findings(run, explanations),
-    ...list('### Checks', checks(results)),
+    ...list('### Checks', checks(run)),
     ...faults(results),
     ...list('### Outages without a fault', outages(results)),
     ...list('### Errors', describeErrors(results.errors).map(escapeMarkdown)),
@@ -81,10 +82,10 @@ function findings(run: RunData, explanations: readonly Explanation[]): string[] 
   return [...sections, ...andMore(all.length - maxFindings)];
 }
 
-function checks({ checkers }: Results): string[] {
-  return Object.entries(checkers).map(([name, check]) => {
-    const mark = checkMarks[`${checkOutcome(check)}`];
-    return `${mark} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(check.reason, 400))}`;
+function checks(run: RunData): string[] {
+  return listChecks(run.results, run).map(({ outcome, name, text }) => {
+    const mark = checkMarks[`${outcome}`];
+    return `${mark} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(text, 400))}`;
   });
 }
 

@@ -55,7 +55,7 @@ it('lets the repeats of a fault share a line, before the next kind of fault', ()
 
 it('wraps the title of a failure instead of cutting it', () => {
   const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
-  new Terminal().printWrappedRow(false, 'seed 1', `${'long '.repeat(60)}title`);
+  new Terminal().printCheck(false, 'seed 1', `${'long '.repeat(60)}title`);
   const output = write.mock.calls.join();
   write.mockRestore();
   expect(output).toMatch(/seed 1 .*\n +long.*title\n$/s);

@@ -34,14 +34,14 @@ it('prints each finding and failed check once, the figures, and last the report'
       readFileSync(join(runs, 'latest/results.json'), 'utf8'),
     );
     const text = stdout.replaceAll(/\s+/g, ' ');
-    expect(text).toMatch(/^INVALID .* cause: .* example: lost: .* faults: .* ✓ health /);
+    expect(text).toMatch(/^INVALID .* cause: .* example: lost: .* faults: .* ✓ .*crashes/);
     for (const { title } of findings) {
       expect(text.split(title)).toHaveLength(2);
     }
     for (const [name, { valid }] of Object.entries(checkers)) {
-      expect(stdout.includes(`\n  ✗ ${name} `)).toBe(valid === false);
+      expect(new RegExp(`\n  ✗ (failed: .*)?${name}\\b`).test(stdout)).toBe(valid === false);
     }
-    expect(text).toMatch(/✗ total-order .* [✗?] linearizability .* [✗?] convergence /);
+    expect(text).toMatch(/✗ total-order .* linearizability.* convergence /);
     expect(text).toContain(`operations: ${stats.operations} (${stats.ok} ok, ${stats.fail} failed,`);
     expect(widerThan(70, stdout)).toEqual([]);
     expect(stdout).toMatch(/\n {2}reproduce: +raft-chaos run .* --rate 30\n {2}report: +\S+report\.html\n$/);
@@ -64,11 +64,13 @@ it('reports each fault in the words of the report, and then gives a short verdic
     for (const [, , outcome] of lines) {
       expect(report).toContain(`>${outcome}</td>`);
     }
-    expect(stdout).toMatch(new RegExp(`^VALID +${faults.length} partition faults, \\d elections, slowest failover`));
+    expect(stdout).toMatch(
+      new RegExp(`^VALID +\\d+ messages, none lost or reordered, under ${faults.length} partition faults`),
+    );
     expect(stdout.match(/not tested.*/g)).toEqual([expect.stringContaining('`raft-chaos run')]);
-    const [errors = ''] = /^ {2}errors:.*\n(?: {3}.*\n)*/m.exec(stdout) ?? [];
-    expect(errors.match(/\d ×/g)?.length).toBeLessThanOrEqual(3);
-    expect(linesOf(stdout.replace(errors, '')).length).toBeLessThanOrEqual(11);
+    expect(stdout).not.toContain('errors:');
+    expect(report).toContain('All errors');
+    expect(linesOf(stdout).length).toBeLessThanOrEqual(12);
   });
 });
 
@@ -121,15 +123,18 @@ it.each([
 
 it('prints the shrunk failure of a swarm in full, and a line for each cause', { tags: 'slow' }, async () => {
   await withDirectory(async (runs) => {
-    const { stdout } = await cli(`${lostAck} ${partition} --seeds 4 --keep-going --shrink 5 --runs-dir ${runs}`);
+    const { stdout } = await cli(`${lostAck} ${partition} --seeds 4 --keep-going --shrink 5 --runs-dir ${runs}`, {
+      COLUMNS: '200',
+    });
     const [, invalid] = /(\d+) invalid/.exec(stdout) ?? [];
     expect(stdout.match(/^INVALID /gm)).toHaveLength(1);
     expect(stdout.match(/^ {2}INVALID {2}seed /gm)).toHaveLength(1);
     const counts = [...stdout.matchAll(/(\d+) runs? \(seeds? /g)].map(([, count]) => Number(count));
     expect(counts.reduce((sum, count) => sum + count, 0)).toBe(Number(invalid));
-    expect(widerThan(100, stdout)).toEqual([]);
+    expect(widerThan(200, stdout)).toEqual([]);
     const [, run, seed] = /found in: +run (\d+), with seed (\d+)\n/.exec(stdout) ?? [];
-    expect(Number(seed) - Number(run) + 1).toBe(Number(/seeds\s+from\s+(\d+)/.exec(stdout)?.[1] ?? 0));
+    expect(Number(run)).toBe(Number(seed ?? 0));
+    expect(linesOf(stdout).length).toBeLessThanOrEqual(20);
     expect(stdout).toMatch(/shrunk: +from .*reproduce: +raft-chaos replay .*report\.html\n$/s);
   });
 });

@@ -11,7 +11,7 @@ it('a check that tested nothing is neither ticked nor counted as passed', () =>
     const { stdout } = await runInProcess([...args.split(' '), '--runs-dir', directory]);
     const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
     const read = (name: string) => readFileSync(join(directory, files.find((f) => f.endsWith(name)) ?? name), 'utf8');
-    expect(stdout).toMatch(/✓ health +checked: crashes, errors\n/);
+    expect(stdout).toMatch(/✓ passed: crashes, errors.*\n +– not checked: progress/);
     expect(stdout).toMatch(/not tested: .*availability/);
     expect(read('summary.md')).toContain('– **progress**');
     expect(read('summary.md')).toContain('### Not tested');

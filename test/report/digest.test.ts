@@ -1,7 +1,11 @@
 import { expect, it } from 'vitest';
+import { requestsOf } from '../../src/checker/health/failed-requests.ts';
 import { atEachFinalState } from '../../src/checker/health/final-restart.ts';
+import { disruptionTest } from '../../src/checker/health/outages.ts';
 import type { CheckerResult } from '../../src/checker/verdict.ts';
 import { describeNotTested, digestOf } from '../../src/report/digest.ts';
+import { renderJunit } from '../../src/report/junit.ts';
+import { renderSummary } from '../../src/report/summary.ts';
 import { validRun } from './fixture-run.ts';
 
 it('suggests a command for the same system and workload, with other faults and seeds', () => {
@@ -68,4 +72,44 @@ it('gives the reason for an unknown verdict once', () => {
 it('names the untested kinds of faults together', () => {
   const gaps = { notTested: ['snapshots'], untestedFaults: ['pause', 'kill'] };
   expect(describeNotTested(gaps)).toBe('snapshots; pause and kill faults');
+});
+
+it('suggests as many seeds as run all scenarios', () => {
+  const run = validRun(1);
+  const test = { ...run.test, scenarioPeriod: 9, options: { ...run.test.options, scenario: 'standard' } };
+  expect(digestOf({ ...run, test }).nextCommand).toMatch(/--seeds 9$/);
+});
+
+const passed = { valid: true, reason: '', anomalies: [] };
+
+it.each([
+  [{ 'total-order': totalOrder(true, []) }, /^9 messages, none lost or reordered, /],
+  [{ replicas: passed, bank: passed, crashes: passed }, /^The bank check passed on /],
+  [{ bank: { ...passed, untested: true }, crashes: passed }, /results were not checked/],
+])('claims only what was checked, and has the checks of JUnit and the summary: %#', (checkers, expected) => {
+  const base = validRun(1);
+  const run = { ...base, results: { ...base.results, checkers } };
+  const { headline, checks } = digestOf(run);
+  const names = checks.map(({ name }) => name);
+  expect(headline).toMatch(expected);
+  expect(renderJunit(run).match(/(?<=name="check )[\w-]+/g)).toEqual(names);
+  expect(renderSummary(run).match(/(?<=^- . \*\*)[\w-]+/gm)).toEqual(names);
+});
+
+it('explains an error only by an effective fault at its time, or by the final restart', () => {
+  const { results, operations } = validRun();
+  const fault = { ...results.faults[0]!, startTime: 5e9, endTime: 6e9, effective: true };
+  const faults = [fault, { ...fault, startTime: 10e9, endTime: 12e9, effective: false }];
+  const restart = {
+    index: 0,
+    time: 20e9,
+    type: 'invoke',
+    process: 'nemesis',
+    f: 'final-restart',
+    value: ['n1'],
+  } as const;
+  const isExplained = disruptionTest({ ...results, faults, outages: [] }, [restart]);
+  const request = requestsOf(operations)[0]!;
+  const explained = [1, 5, 7, 9, 11, 21].filter((s) => isExplained({ ...request, beginNs: s * 1e9, endNs: s * 1e9 }));
+  expect(explained).toEqual([5, 7, 21]);
 });

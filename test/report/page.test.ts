@@ -123,7 +123,7 @@ describe('the report of other runs', () => {
     const page = renderReport(reportInput(validRun()));
     expect(page).toContain('✓ valid');
     const start = page.slice(page.indexOf('<header'), page.indexOf('id="faults"'));
-    expect(start).toMatch(/✓<\/span> total-order.*✓<\/span> health.*not tested.*id="lanes"/s);
+    expect(start).toMatch(/✓<\/span> total-order.*recovery.*not tested.*id="lanes"/s);
     expect(page).toMatch(/Not tested.*disk.*faults/);
   });
 

@@ -21,8 +21,6 @@ export function countFaultsAndActions(
   hardCases: readonly Pick<HardCaseRecord, 'faults'>[] = [],
 ): string {
   const actions = records.filter(isPlainAction).length;
-  // The run's summary line counts each hard case once, whereas this total counts every fault in it.
-  // Saying how many faults belong to hard cases explains the difference.
   const indices = new Set(hardCases.flatMap((hardCase) => hardCase.faults));
   const within = records.filter((record, index) => indices.has(index) && !isPlainAction(record)).length;
   const faults =

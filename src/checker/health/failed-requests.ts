@@ -194,7 +194,11 @@ export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegEx
  * Groups failures by message and source line, the most frequent first. `restartIndex` is the index
  * of the final restart in the history, or -1 if there was none.
  */
-export function groupErrors(failures: readonly FailedRequest[], restartIndex: number): ErrorGroup[] {
+export function groupErrors(
+  failures: readonly FailedRequest[],
+  restartIndex: number,
+  isExplained = (_: Request) => true,
+): ErrorGroup[] {
   // Leave out the calls by which a workload discovers that the client lacks the optional methods
   // `readEnd` and `watchFromNow`.
   const isProbe = ({ f, error }: Operation) => ['read-end', 'watch'].includes(f) && error?.code === 'not-supported';
@@ -213,6 +217,7 @@ export function groupErrors(failures: readonly FailedRequest[], restartIndex: nu
           source,
           count: 1,
           afterFinalRestart,
+          unexplained: isExplained(failure) ? undefined : 1,
         };
       }),
   );
@@ -227,7 +232,11 @@ export function mergeErrors<Group extends ErrorGroup>(groups: readonly Group[]):
     const key = describeError(group);
     const first = merged.get(key);
     const afterFinalRestart = (first?.afterFinalRestart ?? 0) + (group.afterFinalRestart ?? 0) || undefined;
-    merged.set(key, first === undefined ? group : { ...first, count: first.count + group.count, afterFinalRestart });
+    const unexplained = (first?.unexplained ?? 0) + (group.unexplained ?? 0) || undefined;
+    merged.set(
+      key,
+      first === undefined ? group : { ...first, count: first.count + group.count, afterFinalRestart, unexplained },
+    );
   }
   return [...merged.values()].sort((a, b) => b.count - a.count || (describeError(a) < describeError(b) ? -1 : 1));
 }
@@ -254,24 +263,18 @@ export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 
   return source === undefined ? message : `${message} (at ${source})`;
 }
 
-/**
- * How many groups of errors are listed. A replicated system gets fewer, because its errors are
- * routine during faults.
- */
 const maxListedErrors = 12;
-const maxRoutineErrors = 3;
 
 /**
  * Returns a line for each group. 5xx responses come first, because other errors, such as timeouts,
- * are usually direct effects of faults. `mayFailRequests` says that errors are routine.
+ * are usually direct effects of faults.
  */
 export function describeErrors(
-  groups: readonly (ErrorGroup & { readonly seed?: number })[] = [],
-  { mayFailRequests } = { mayFailRequests: false },
+  groups: readonly (ErrorGroup & { readonly seed?: number | undefined })[] = [],
 ): string[] {
   const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
-  const sorted = (mayFailRequests ? mergeVariants(groups) : groups).toSorted((a, b) => rank(a) - rank(b));
-  const lines = sorted.slice(0, mayFailRequests ? maxRoutineErrors : maxListedErrors).map((group) => {
+  const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
+  const lines = sorted.slice(0, maxListedErrors).map((group) => {
     const { message, example, source, count, afterFinalRestart: late, seed } = group;
     const suffix = example !== undefined && count > 1 ? ', or similar' : '';
     const parts = [
@@ -283,4 +286,20 @@ export function describeErrors(
   });
   const rest = sorted.length - lines.length;
   return rest === 0 ? lines : [...lines, `and ${plural(rest, 'other kind')} of error`];
+}
+
+/** Returns a line for each kind of error that neither a fault nor the final restart explains. */
+export function describeUnexplained(
+  groups: readonly ErrorGroup[] = [],
+  { mayFailRequests } = { mayFailRequests: false },
+): string[] {
+  // A swarm's first seed with an error need not be one in which it was unexplained.
+  const unexplained = groups.flatMap((group) =>
+    group.unexplained === undefined
+      ? []
+      : { ...group, count: group.unexplained, afterFinalRestart: undefined, seed: undefined },
+  );
+  return (mayFailRequests ? mergeVariants : mergeErrors)(unexplained).map(
+    (group) => `outside faults: ${describeErrors([group])}`,
+  );
 }

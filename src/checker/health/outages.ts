@@ -9,11 +9,16 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
+import { IntervalIndex } from '../../base/interval-index.ts';
 import { quantile } from '../../base/quantile.ts';
+import { eventsOf } from '../../history/events.ts';
+import type { Operation } from '../../history/operation.ts';
 import { nameIncidents } from '../incidents.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
+import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
+import { finalRestartIndex } from './final-restart.ts';
 import { affectedNodes, indexFaults, preserveQuorum } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
@@ -55,6 +60,28 @@ export function faultsAt(
     return active.length > 0 ? active : since(timeNs - aftermathNs);
   });
   return [...new Set(blamed)].sort((a, b) => a - b);
+}
+
+/**
+ * Returns a test of whether a request overlapped a fault, its aftermath, an outage that began in
+ * those, or the time from the final restart until the recovery from it.
+ */
+export function disruptionTest(
+  { faults, outages }: Results,
+  history: readonly Operation[],
+): (request: Request) => boolean {
+  const periods = faults
+    .filter(mayHaveEffect)
+    .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + aftermathNs }));
+  const byTime = indexFaults(faults);
+  periods.push(...outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0));
+  const restart = history[finalRestartIndex(history)];
+  if (restart !== undefined) {
+    const recovery = eventsOf(history, 'recovery').find(({ index }) => index > restart.index);
+    periods.push({ fromNs: restart.time ?? 0, toNs: recovery?.time ?? Infinity });
+  }
+  const index = new IntervalIndex(periods, ({ fromNs, toNs }) => [fromNs, toNs]);
+  return ({ beginNs, endNs }) => index.indices(beginNs, endNs).length > 0;
 }
 
 /**

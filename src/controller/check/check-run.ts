@@ -23,6 +23,7 @@ import { failedRequests, groupErrors, requestsOf, type ServerErrors } from '../.
 import { atEachFinalState, finalRestartIndex } from '../../checker/health/final-restart.ts';
 import { checkLogMatches, describeSuspicious } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
+import { disruptionTest } from '../../checker/health/outages.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
 import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from '../../checker/health/settle.ts';
@@ -141,7 +142,7 @@ function checkStartedRun(
     servers: spec.system.servers && describeServers(spec.system),
     notTried: shortfalls.notTried?.(),
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
-    errors: groupErrors(failures, finalRestartIndex(history)),
+    errors: groupErrors(failures, finalRestartIndex(history), disruptionTest(results, history)),
     warnings: [
       ...toWarnings('behaviour', caveats),
       ...toWarnings('unavailable-fault', (spec.unavailableFaults ?? []).map(describeUnavailable)),

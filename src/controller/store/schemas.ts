@@ -38,6 +38,8 @@ export const testRecordSchema = v.object({
   name: v.string(),
   /** The command that repeats the run, including the seed. */
   command: v.string(),
+  /** How many consecutive seeds of a series run all scenarios. */
+  scenarioPeriod: v.optional(number),
   runId: v.string(),
   startedAt: v.string(),
   options: runSpecSchema,
@@ -140,7 +142,17 @@ export const resultsSchema = v.object({
   outages: v.array(
     v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
   ),
-  errors: v.optional(v.array(v.object({ message: v.string(), source: v.optional(v.string()), count: number }))),
+  errors: v.optional(
+    v.array(
+      v.object({
+        message: v.string(),
+        example: v.optional(v.string()),
+        source: v.optional(v.string()),
+        count: number,
+        unexplained: v.optional(number),
+      }),
+    ),
+  ),
   warnings: v.optional(v.array(v.object({ kind: v.string(), sentence: v.string() }))),
   quotedCheckers: v.optional(strings),
   servers: v.optional(strings),

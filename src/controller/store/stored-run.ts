@@ -73,6 +73,7 @@ export interface StoredRunRequest extends Definitions {
   readonly shrunkFrom?: TestRecord['shrunkFrom'];
   /** The command line that repeats the run. */
   readonly command: string;
+  readonly scenarioPeriod?: TestRecord['scenarioPeriod'];
   /** Whether the run replays an earlier one. A replay does not update the link `runs/latest`. */
   readonly isReplay?: boolean;
   readonly runsDirectory: string;
@@ -472,6 +473,7 @@ class Recorder {
       runId,
       startedAt,
       command,
+      scenarioPeriod: request.scenarioPeriod,
       options: stored,
       versions: versions(),
       cluster: {},

@@ -1,13 +1,8 @@
-import {
-  abbreviate,
-  type CheckOutcome,
-  checkMarks,
-  checkOutcome,
-  formatList,
-  type Results,
-  warningsOf,
-} from '../../checker/verdict.ts';
-import { type RunDigest, untestedFaults } from '../digest.ts';
+import { describeThroughput } from '../../checker/figures.ts';
+import { describePlainActions } from '../../checker/health/actions.ts';
+import { describeErrors } from '../../checker/health/failed-requests.ts';
+import { abbreviate, type CheckOutcome, checkMarks, formatList, warningsOf } from '../../checker/verdict.ts';
+import { type CheckLine, faultlessOutages, type RunDigest, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';
 import { verdictClass } from './header-section.ts';
@@ -16,11 +11,11 @@ import { verdictClass } from './header-section.ts';
  * Renders one line for each check, those that did not pass first. `limits` says what the verdict
  * does not cover.
  */
-export function checksSection({ checkers }: Results, limits: Content): Html {
+export function checksSection(checks: readonly CheckLine[], limits: Content): Html {
   const ordered = [false, 'unknown', 'untested', true].flatMap((outcome) =>
-    Object.entries(checkers).filter(([, checker]) => checkOutcome(checker) === outcome),
+    checks.filter((check) => check.outcome === outcome),
   );
-  const lines = ordered.map(([name, checker]) => checkLine(checkOutcome(checker), name, checker.reason));
+  const lines = ordered.map(({ outcome, name, text }) => checkLine(outcome, name, text));
   return html`<section id="checks" aria-labelledby="checks-title"><h2 id="checks-title">Checks</h2>
 <dl class="lines">${lines}</dl>${limits}</section>`;
 }
@@ -31,7 +26,7 @@ export function checkLine(outcome: CheckOutcome, name: string, text: string): Ht
   return html`<dt><span class="${verdict}" role="img" aria-label="${verdict}">${mark}</span> ${name}</dt><dd>${text}</dd>`;
 }
 
-/** Lists the run's warnings, and all that it did not test. */
+/** Lists the run's warnings and errors, and all that it did not test. */
 export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
   const { notTried = [] } = results;
   const kinds = untestedFaults(test.options, results);
@@ -39,7 +34,15 @@ export function runLimits({ test, results }: RunData, digest: RunDigest): Conten
   return [
     // The kind of server that simulated each dependency, such as `db: installed`.
     noteList('Servers', results.servers ?? []),
-    noteList('Warnings', warningsOf(results, 'behaviour', 'restarts', 'coverage')),
+    noteList('Warnings', [...warningsOf(results, 'behaviour', 'restarts', 'coverage'), ...faultlessOutages(results)]),
+    noteList(
+      'Activity',
+      [digest.activity, describeThroughput(results.stats) ?? '', ...describePlainActions(results.faults)].filter(
+        Boolean,
+      ),
+    ),
+    noteList('Errors that no fault explains', digest.errors),
+    noteList('All errors', describeErrors(results.errors)),
     noteList('Not tested', [
       ...warningsOf(results, 'unavailable-fault'),
       ...digest.missedCases,

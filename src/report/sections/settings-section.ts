@@ -1,6 +1,7 @@
 import { formatBytes, formatCount, plural, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { describeScenario } from '../../controller/scenarios/table.ts';
+import { signaturesOf } from '../../controller/signature.ts';
 import { optionsOfSpec } from '../../controller/spec/command.ts';
 import { replayCommandOf, runFiles } from '../../controller/store/run-folder.ts';
 import { copyableCommand } from '../command.ts';
@@ -24,6 +25,12 @@ export function settingsSection(input: ReportInput): Html {
     id: runId,
     started: formatTimestamp(startedAt),
     scenario: options.scenario && describeScenario(options.scenario),
+    signatures:
+      input.live === undefined
+        ? signaturesOf(options, input.results, input.operations)
+            .map(({ id }) => id)
+            .join('; ') || null
+        : null,
     'expected guarantee': options.system.guarantee,
     'optional guarantees': options.system.optionalGuarantees?.join(', ') ?? null,
   };

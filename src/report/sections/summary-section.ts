@@ -1,5 +1,4 @@
-import { capitalize } from '../../checker/verdict.ts';
-import { describeNotTested, type RunDigest } from '../digest.ts';
+import { describeNotTested, groupChecks, type RunDigest } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { momentLink } from '../timeline/timeline.ts';
@@ -13,10 +12,8 @@ import { verdictClass } from './header-section.ts';
  */
 export function summarySection({ results, explanations }: ReportInput, digest: RunDigest): Html {
   const isValid = results.valid === true;
-  const lines = isValid
-    ? [digest.checks.map(({ outcome, name, text }) => checkLine(outcome, name, text)), limits(digest)]
-    : html`<dt>Reason</dt><dd>${results.summary}</dd>`;
-  const headlines = { true: capitalize(digest.activity), false: 'A check failed', unknown: 'No verdict' };
+  const lines = isValid ? [checkLines(digest), limits(digest)] : html`<dt>Reason</dt><dd>${results.summary}</dd>`;
+  const headlines = { true: digest.headline, false: 'A check failed', unknown: 'No verdict' };
   const headline = headlines[`${results.valid}`];
 
   const cause = explanations[0]?.cause ?? null;
@@ -26,12 +23,23 @@ export function summarySection({ results, explanations }: ReportInput, digest: R
 <dl class="lines">${causeLine}${lines}</dl></section>`;
 }
 
-/** Renders the first warning, and what the run did not test. */
+function checkLines({ checks }: RunDigest): Content {
+  const routine = groupChecks(checks.filter(({ role }) => role === 'routine'));
+  return [
+    checks.map(({ outcome, name, role, text, brief = text }) => role !== 'routine' && checkLine(outcome, name, brief)),
+    routine.map(({ outcome, names }) => checkLine(outcome, '', names)),
+  ];
+}
+
+/** Renders the hard cases, the first warning and unexplained error, and what the run did not test. */
 function limits(digest: RunDigest): Content {
   const [warning, ...others] = digest.warnings;
   const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
   const gaps = describeNotTested(digest);
   return [
+    digest.hardCases !== null &&
+      html`<dt class="note">hard cases</dt><dd>${[digest.hardCases, digest.activity].filter(Boolean).join('; ')}</dd>`,
+    digest.errors.length > 0 && html`<dt class="note"><a href="#checks">errors</a></dt><dd>${digest.errors[0]!}</dd>`,
     warning !== undefined && html`<dt class="note">warning</dt><dd>${warning}${more}</dd>`,
     gaps !== null &&
       html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}; try <code>${digest.nextCommand}</code></dd>`,

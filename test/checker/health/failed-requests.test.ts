@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import {
   describeErrors,
+  describeUnexplained,
   failedRequests,
   groupErrors,
   requestsOf,
@@ -33,18 +34,16 @@ it('shows a real example of similar errors, and counts those of the final restar
   ]);
 });
 
-it('lists three kinds of errors for a replicated system', () => {
-  const groups = [...'abcdef'].map((message) => ({ message, count: 1 }));
-  expect(describeErrors(groups, { mayFailRequests: true }).filter((line) => line.includes('×'))).toHaveLength(3);
-});
-
 it('lists errors that differ only in their details as one kind, unless they are those of a service', () => {
   const groups = [
-    { message: 'leadership was lost', count: 5 },
-    { message: 'leadership was lost; cannot reach #', count: 2 },
+    { message: 'leadership was lost', count: 9, unexplained: 5 },
+    { message: 'leadership was lost; cannot reach #', count: 2, unexplained: 2 },
+    { message: 'explained', count: 2 },
   ];
-  expect(describeErrors(groups, { mayFailRequests: true })).toEqual(['7 × leadership was lost, or similar']);
-  expect(describeErrors(groups, { mayFailRequests: false })).toHaveLength(2);
+  expect(describeUnexplained(groups, { mayFailRequests: true })).toEqual([
+    'outside faults: 7 × leadership was lost, or similar',
+  ]);
+  expect(describeUnexplained(groups, { mayFailRequests: false })).toHaveLength(2);
 });
 
 it('shortens a long error between words', () => {

@@ -1,5 +1,6 @@
 // @module-tag slow
 
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import type { FaultRecord } from '../../../src/checker/verdict.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
@@ -142,12 +143,13 @@ it('keeps to a time limit, and names the cases for which it left no time', async
 it('counts each case once in the verdict, and says why one was missed or only tried', async () => {
   const args = `run --backend sim --seed 1 --nodes 3 --rate 40 --time-limit 15 --option snapshot-every=never
     --nemesis partition:case=deposed-leader+interrupted-catch-up+lagging-candidate --runs-dir`;
-  const { stdout } = await withDirectory((directory) => runInProcess([...args.split(/\s+/), directory]));
-  expect(stdout).toMatch(/^VALID.* 1 of 3 hard cases reached and 1 only tried/);
-  expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(/only tried: the hard case ".* campaigns", because .* --nodes 5/);
-  expect(stdout.replaceAll(/\s+/g, ' ')).toMatch(
-    /not tested: the hard case ".* snapshot", because n\d took no snapshot/,
-  );
+  await withDirectory(async (directory) => {
+    const { stdout } = await runInProcess([...args.split(/\s+/), directory]);
+    expect(stdout).toMatch(/^VALID.*hard cases: 1 of 3 reached, 1 only tried, 1 not tested/s);
+    const report = readFileSync(`${directory}/latest/report.html`, 'utf8');
+    expect(report).toMatch(/only tried: the hard case [^<]* campaigns[^<]*, because [^<]* --nodes 5/);
+    expect(report).toMatch(/<li>the hard case [^<]* snapshot[^<]*, because n\d took no snapshot/);
+  });
 });
 
 it('refuses a case that needs partitions in a run without them', () => {
