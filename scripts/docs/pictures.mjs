@@ -143,7 +143,7 @@ const tutorialPictures = [
     await page.locator('#A1 summary', { hasText: 'Proof' }).click();
     await save(page, 'tutorial/finding.webp', '#findings');
     await page.addStyleTag({ content: '#verdict, #findings, #diagram { display: none }' });
-    await save(page, 'tutorial/timeline.webp', '#timeline', '#operations');
+    await save(page, 'tutorial/timeline.webp', '#key', '#operations');
   },
   (page) => save(page, 'tutorial/diagram.webp', '#diagram-steps'),
 ];

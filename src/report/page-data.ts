@@ -72,7 +72,7 @@ export interface OperationSeries {
 export interface ChartData {
   readonly operations: readonly OperationSeries[];
   readonly usage: readonly { readonly node: string; readonly samples: readonly (NodeUsage & { time: number })[] }[];
-  /** The faults, whose `style` is a colour. Those in one row never overlap. */
+  /** The faults and the harness's waits, whose `style` is a colour. `row` places the label. */
   readonly bands: readonly (Bar & { readonly row?: number; readonly isIdle?: boolean })[];
 }
 

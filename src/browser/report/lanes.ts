@@ -59,6 +59,6 @@ function drawBar(bar: Bar, { y, height }: Track, [from, to]: Range, widthPx: num
  */
 function drawCommits(indexes: readonly number[], [min, max]: Range): Content {
   const points = indexes.map((index, column) => `${column},${100 - (100 * (index - min)) / (max - min || 1)}`);
-  const box = html`y="52%" width="100%" height="45%" viewBox="0 -3 ${commitColumns} 106" preserveAspectRatio="none"`;
+  const box = html`y="56%" width="100%" height="42%" viewBox="0 -3 ${commitColumns} 106" preserveAspectRatio="none"`;
   return points.length > 0 && html`<svg ${box}><polyline class="commit" points="${points.join(' ')}"/></svg>`;
 }

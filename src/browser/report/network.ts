@@ -46,7 +46,8 @@ function draw(data: NetworkData, at: number): void {
   const captions = incidents.map(
     ({ title, outcome }) => html`<p title="${title}: ${outcome}"><b>${title}</b> <span>${outcome}</span></p>`,
   );
-  const state = faults.length === 0 && ' (no fault is active)';
+  const isAllCut = links.length > 0 && !links.some(Boolean);
+  const state = faults.length === 0 ? ' (no fault is active)' : isAllCut && ' (no link works)';
   byId('network').innerHTML = html`<svg viewBox="-90 -76 180 152" role="img" aria-label="${sentences.join('; ')}">
 <marker id="reaches" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="5" markerHeight="5" orient="auto"><path d="M0 0L8 4L0 8z"/></marker>
 ${links}${nodes}</svg><div><p class="note">Who can reach whom at ${formatSeconds(at, 2)}${state}</p>${captions}</div>`.text;

@@ -4,6 +4,7 @@ import type { ClientOperation } from '../outcomes.ts';
 import { pack } from '../pack.ts';
 import { type ChartData, dataElement, outcomes, outcomeWord, quantileNames, seriesColour } from '../page-data.ts';
 import { bar } from '../timeline/axis.ts';
+import { phaseKinds } from '../timeline/phases.ts';
 import { operationSeries, usageSeries } from '../timeline/series.ts';
 import type { Timeline } from '../timeline/timeline.ts';
 import { citedIndices } from './cited-operations.ts';
@@ -22,7 +23,7 @@ type LegendEntry = readonly [series: string | number, label: string, style: stri
 export function chartsSection(run: AnalyzedHistory, pairs: readonly ClientOperation[], timeline: Timeline): Html {
   const operations = operationSeries(pairs, new Set(citedIndices(run.results)));
   const usage = usageSeries(run.operations);
-  const bands = timeline.bands.map((band) => {
+  const bands = timeline.drawnBands.map((band) => {
     const { id, fault, colour, row } = band;
     return {
       ...bar(band, `fault-${colour}`, ''),
@@ -31,7 +32,16 @@ export function chartsSection(run: AnalyzedHistory, pairs: readonly ClientOperat
       isIdle: !fault.effective,
     };
   });
-  const packed = pack<ChartData>({ operations, usage, bands: bands.sort((a, b) => a.from - b.from) });
+  // Shade the periods in which the harness waits. Their labels go below those of faults.
+  const idle = [
+    ...timeline.phases.filter(({ kind }) => !['load', 'closing'].includes(phaseKinds[kind][0])),
+    ...timeline.loadPauses.map((pause) => ({ ...pause, kind: 'load paused' })),
+  ].map((period) => ({
+    ...bar(period, 'silent', ''),
+    labels: [period.kind],
+    row: period.kind === 'load paused' ? 3 : 2,
+  }));
+  const packed = pack<ChartData>({ operations, usage, bands: [...bands, ...idle].sort((a, b) => a.from - b.from) });
   const ticks = timeline.ticks.map(({ atNs, ...tick }) => ({ ...tick, time: atNs / 1e9 }));
 
   return html`<section id="charts" aria-labelledby="charts-title" data-packed="${packed}"><h2 id="charts-title">Charts</h2>

@@ -1,9 +1,10 @@
 import { plural } from '../../base/format.ts';
 import type { Incident } from '../../checker/incidents.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
-import { type Content, type Html, html } from '../html.ts';
+import { type Content, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { pack } from '../pack.ts';
+import { legendList } from '../timeline/axis.ts';
 import { hasRoles, type Lanes, nodeLanes, traceNotes } from '../timeline/lanes.ts';
 import { networkData } from '../timeline/network-data.ts';
 import { momentLink, type Timeline } from '../timeline/timeline.ts';
@@ -38,11 +39,11 @@ export function nodesSection(input: ReportInput, timeline: Timeline, incidents: 
 
   const lanes = nodeLanes(input, timeline);
   return html`<section id="nodes" aria-label="Nodes"${moment}>${lanes.markup}
-<div class="key">${legend(input, timeline, lanes)}${notes}${twoLeaders}</div>
+<div class="key">${legend(input, lanes)}${notes}${twoLeaders}</div>
 <div id="network" data-packed="${pack(networkData(input, timeline, incidents))}"></div>${hatchPattern}</section>`;
 }
 
-/** The hatch pattern for periods in which a node was unresponsive. */
+/** The hatch pattern for periods in which a node showed no sign of life. */
 const hatchPattern = html`<svg class="definitions" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse">
 <rect width="6" height="6"/><path d="M-1,7 L7,-1 M-1,1 L1,-1 M5,7 L7,5"/></pattern></defs></svg>`;
 
@@ -53,7 +54,11 @@ const symbolLabels = {
   'role pre-candidate': 'pre-candidate',
   'role follower': 'follower',
   'role mixed': 'role changes too fast to draw',
-  silent: 'unresponsive',
+  'silent killed': 'killed by the test',
+  'silent stopped': 'stopped by the test',
+  'silent paused': 'paused by the test',
+  'silent crashed': 'crashed',
+  'silent unresponsive': 'unresponsive',
   'mark snapshot': 'snapshot taken',
   'mark installed': 'snapshot installed',
   'mark members': 'membership change',
@@ -61,17 +66,10 @@ const symbolLabels = {
 };
 
 /** Explains only the symbols that the lanes have. */
-function legend({ traces }: ReportInput, { bands }: Timeline, lanes: Lanes): Html {
+function legend({ traces }: ReportInput, lanes: Lanes): Content {
   // Without traces, roles come from status requests, which cannot tell a follower from a candidate.
   const isTraced = [...traces.values()].some(({ lines }) => lines > 0);
   const labels = isTraced ? symbolLabels : { ...symbolLabels, 'role follower': 'not leader' };
   const symbols = Object.entries(labels).filter(([classes]) => lanes.styles.includes(classes));
-  const kinds = new Map(bands.map(({ fault, colour }) => [fault.nemesis, [`hit c${colour}`, fault.nemesis] as const]));
-  const heading = isTraced ? 'Roles, numbered by term:' : 'Reported roles:';
-  return html`${legendList(heading, symbols)}${legendList('Shading on the affected nodes:', [...kinds.values()])}`;
-}
-
-function legendList(heading: string, entries: readonly (readonly [classes: string, label: string])[]): Content {
-  const items = entries.map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
-  return items.length > 0 && html`<ul class="legend static"><li class="heading">${heading}</li>${items}</ul>`;
+  return legendList(isTraced ? 'Roles, numbered by term:' : 'Reported roles:', symbols);
 }

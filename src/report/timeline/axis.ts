@@ -1,7 +1,7 @@
 // The parts that all lanes share. A lane is an empty SVG with its data, of which
 // browser/report/lanes.ts draws the visible range.
 
-import { type Html, html } from '../html.ts';
+import { type Content, type Html, html } from '../html.ts';
 import { pack } from '../pack.ts';
 import type { Bar, LaneData } from '../page-data.ts';
 import type { TimeRange } from './lane-segments.ts';
@@ -13,6 +13,11 @@ export const cursorLayer = html`<svg class="plot marks" aria-hidden="true"><line
 export function lanePlot(height: number, attributes: Html, data: LaneData): Html {
   const tracks = data.tracks.map((track) => ({ ...track, bars: track.bars.toSorted((a, b) => a.from - b.from) }));
   return html`<svg class="plot" height="${height}" ${attributes} data-packed="${pack({ ...data, tracks })}"></svg>`;
+}
+
+export function legendList(heading: string, entries: readonly (readonly [classes: string, label: string])[]): Content {
+  const items = entries.map(([classes, label]) => html`<li class="${classes}">${label}</li>`);
+  return items.length > 0 && html`<ul class="legend static"><li class="heading">${heading}</li>${items}</ul>`;
 }
 
 /** Times are rounded to 10 µs, which keeps the page small. */

@@ -100,6 +100,43 @@ export function silentPeriods(trace: NodeTrace, offsetNs: number, endNs: number)
     .filter(({ fromNs, toNs }) => toNs > fromNs);
 }
 
+/** A period in which a node did not run, and why, such as `killed`. */
+export interface Absence extends TimeRange {
+  readonly cause: string;
+}
+
+/**
+ * How far a silence may be from its cause, as traces are flushed and statuses polled in intervals.
+ */
+const causeSlackNs = 0.5e9;
+
+/**
+ * Splits a silence by its recorded causes, which are in order of time. A node that had fallen
+ * silent before a fault, or stays silent after a pause, is `unresponsive` for that time. A stopped
+ * node counts as stopped until it shows a sign of life.
+ */
+export function explainSilence({ fromNs, toNs }: TimeRange, known: readonly Absence[]): Absence[] {
+  const starts = [{ fromNs, cause: 'unresponsive' }];
+  const before = known.findLast((each) => each.toNs <= fromNs && fromNs - each.toNs < causeSlackNs);
+  const during = known.filter((each) => each.fromNs <= toNs && each.toNs > fromNs);
+  const isExplained = during.some((each) => each.fromNs - fromNs < causeSlackNs);
+  for (const each of isExplained || before === undefined ? during : [before, ...during]) {
+    const last = starts.at(-1)!;
+    const replaces = last.cause === 'unresponsive' && each.fromNs - last.fromNs < causeSlackNs;
+    if (replaces) {
+      starts.pop();
+    }
+    const startNs = replaces ? Math.min(last.fromNs, each.fromNs) : each.fromNs;
+    starts.push({ fromNs: Math.max(fromNs, startNs), cause: each.cause });
+    if (each.cause === 'paused' && toNs - each.toNs > causeSlackNs) {
+      starts.push({ fromNs: Math.max(fromNs, each.toNs), cause: 'unresponsive' });
+    }
+  }
+  return starts
+    .map((start, at) => ({ ...start, toNs: starts[at + 1]?.fromNs ?? toNs }))
+    .filter((part) => part.toNs > part.fromNs);
+}
+
 /** Returns the commit index over time: the last value in each of `sliceCount` intervals. */
 export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): CommitStep[] {
   const steps: CommitStep[] = [];

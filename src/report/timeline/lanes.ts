@@ -8,6 +8,7 @@ import { formatCount, formatDuration, plural } from '../../base/format.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
+import { eventsOf } from '../../history/events.ts';
 import type { Milestone, NodeTrace } from '../../system/node-trace.ts';
 import { type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
@@ -15,7 +16,9 @@ import { type Bar, encodePoints, type LaneData, type Track } from '../page-data.
 import { bar, cursorLayer, faultBar, lanePlot } from './axis.ts';
 import { affectedNodes } from './fault-reach.ts';
 import {
+  type Absence,
   commitSteps,
+  explainSilence,
   laneMarks,
   overlapping,
   type RoleSegment,
@@ -27,7 +30,7 @@ import type { FaultSpan, Timeline } from './timeline.ts';
 import { visibleBars } from './zoom.ts';
 
 const roleHeight = 18;
-const commitHeight = 18;
+const commitHeight = 12;
 const laneHeight = roleHeight + commitHeight + 4;
 /**
  * How much of a trace's end may be missing, because it was not yet written when it was collected.
@@ -53,9 +56,9 @@ export function nodeLanes(input: ReportInput, timeline: Timeline): Lanes {
   const maxCommit = [...input.traces.values()]
     .flatMap(({ commits }) => commits)
     .reduce((max, { commitIndex }) => Math.max(max, commitIndex), 0);
-  const affected = timeline.bands.map(({ fault }) => affectedNodes(fault));
+  const affected = timeline.drawnBands.map(({ fault }) => affectedNodes(fault));
   const lanes = machinesOf(options).map((node) => {
-    const own = { ...timeline, bands: timeline.bands.filter((_, index) => affected[index]!.has(node)) };
+    const own = { ...timeline, bands: timeline.drawnBands.filter((_, index) => affected[index]!.has(node)) };
     return hasRoles(input) && options.nodes.includes(node) ? lane(node, input, own, maxCommit) : faultLane(node, own);
   });
   return {
@@ -92,16 +95,24 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   }
 
   const segments = roleSegments(trace, offsetNs, endNs);
-  // Ignore silence after the last client operation. By then a trace ends because the harness has
-  // collected it, not because its node is unresponsive.
+  // Ignore a silence from the last client operation to the end. By then a trace ends because the
+  // harness has collected it, not because its node is unresponsive.
   const lastClientNs = input.operations.findLast(({ process }) => process !== 'nemesis')?.time ?? endNs;
   const silentRanges = silentPeriods(trace, offsetNs, endNs).filter(
-    ({ fromNs }) => fromNs < lastClientNs - flushDelayNs,
+    ({ fromNs, toNs }) => toNs < endNs || fromNs < lastClientNs - flushDelayNs,
   );
   const roleBars = segments.map((segment) => roleBar(node, segment, silentRanges));
-  const silentBars = silentRanges.map((range) =>
-    bar(range, 'silent', `${node} unresponsive for ${formatDuration(range.toNs - range.fromNs)}`),
-  );
+  const absences = recordedAbsences(node, input, bands);
+  const silentBars = silentRanges
+    .flatMap((range) => explainSilence(range, absences))
+    .map(({ cause, ...range }) => ({
+      ...bar(
+        range,
+        `silent ${cause}`,
+        `${node} ${cause}, no sign of life for ${formatDuration(range.toNs - range.fromNs)}`,
+      ),
+      labels: [cause],
+    }));
   const marks = laneMarks(trace, offsetNs, endNs).map(({ kind, time, detail }) =>
     bar({ fromNs: time, toNs: time }, `mark ${kind}`, `${node}: ${markPrefixes[kind]} ${detail}`),
   );
@@ -111,7 +122,7 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
     tracks: [
       faultTrack(bands, roleHeight),
       roles,
-      { y: 0, height: roleHeight, noun: 'unresponsive periods', bars: silentBars },
+      { y: 0, height: roleHeight, noun: 'periods without a sign of life', mixedStyle: 'silent', bars: silentBars },
       { y: roleHeight - 2, height: 3, noun: 'snapshots or membership changes', bars: marks },
     ],
     commits: encodePoints(
@@ -128,6 +139,22 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
     markup: html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`,
     styles: [...new Set(styles), ...(steps.length > 0 ? ['commit'] : [])],
   };
+}
+
+const stopCauses = { kill: 'killed', power: 'killed', term: 'stopped' };
+
+function recordedAbsences(node: string, { operations }: ReportInput, bands: readonly FaultSpan[]): Absence[] {
+  const injected = bands.flatMap(({ fault: { effects = [] }, fromNs, toNs }) =>
+    effects.flatMap((effect) =>
+      ('by' in effect || effect.kind === 'paused') && effect.nodes.includes(node)
+        ? { fromNs, toNs, cause: 'by' in effect ? stopCauses[effect.by] : 'paused' }
+        : [],
+    ),
+  );
+  const crashes = eventsOf(operations, 'node-crash')
+    .filter(({ value }) => value.node === node)
+    .map(({ time = 0 }) => ({ fromNs: time, toNs: time, cause: 'crashed' }));
+  return [...injected, ...crashes].sort((a, b) => a.fromNs - b.fromNs);
 }
 
 /** A node that reaches less than this share of the highest commit index counts as lagging. */
@@ -166,7 +193,9 @@ function roleBar(node: string, segment: RoleSegment, silentRanges: readonly Time
   }
   // The label must end before the node falls silent, because text is illegible on the hatching.
   const [silence] = overlapping(silentRanges, segment);
-  const label = { labels: [`term ${term}`, String(term)], labelTo: silence && silence.fromNs / 1e9 };
+  // A polled `follower` may also be a candidate.
+  const named = role === 'follower' ? [] : [`${role}, term ${term}`];
+  const label = { labels: [...named, `term ${term}`, String(term)], labelTo: silence && silence.fromNs / 1e9 };
   return { ...bar(segment, `role ${role}`, `${node} ${role}, term ${term}`), ...label };
 }
 

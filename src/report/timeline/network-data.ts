@@ -10,11 +10,11 @@ import { findLeaderships } from './two-leaders.ts';
 
 /**
  * Collects what browser/report/network.ts needs to draw the cluster at any moment. Times are in
- * seconds. `bands` are the periods of the faults, and an incident is a hard case or a single fault.
+ * seconds. An incident is a hard case or a single fault.
  */
 export function networkData(
   input: ReportInput,
-  { bands, endNs }: Timeline,
+  { drawnBands, endNs }: Timeline,
   incidents: readonly Incident[],
 ): NetworkData {
   const period = (fromNs: number, toNs: number) => ({ from: fromNs / 1e9, to: Math.min(toNs, endNs) / 1e9 });
@@ -27,7 +27,7 @@ export function networkData(
       outcome,
       ...period(startNs, toNs),
     })),
-    faults: bands.map(({ fault, fromNs, toNs }) => {
+    faults: drawnBands.map(({ fault, fromNs, toNs }) => {
       const { cut, degraded } = faultReach(fault);
       const stopped = nodesWith(fault, 'down', 'paused');
       return { ...period(fromNs, toNs), cut: cut.map(({ from, to }) => `${from} ${to}`), degraded, stopped };

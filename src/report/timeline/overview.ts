@@ -3,12 +3,16 @@
 // imported history whose timestamps have an unknown unit.
 
 import { formatDuration, truncateText } from '../../base/format.ts';
+import { groupBy } from '../../base/multimap.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
 import { describeOutage } from '../../checker/health/outages.ts';
+import { preserveQuorum } from '../../checker/health/timeline.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { Bar, Track } from '../page-data.ts';
-import { bar, cursorLayer, faultBar, lanePlot } from './axis.ts';
+import { bar, cursorLayer, faultBar, lanePlot, legendList } from './axis.ts';
+import { affectedNodes } from './fault-reach.ts';
+import { type Phase, phaseKinds } from './phases.ts';
 import { anomalyLink, type FaultSpan, faultLink, type Timeline } from './timeline.ts';
 
 const rowHeight = 17;
@@ -19,11 +23,11 @@ const rowHeight = 17;
 const maxFullRows = 3;
 
 /**
- * Renders the timeline of anomalies, faults and outages, which sticks to the top of the window. The
- * nodes' lanes below it share its time axis, whose labels the page's script writes.
+ * Renders the timeline of phases, anomalies, faults and outages, which sticks to the top of the
+ * window. The nodes' lanes below it share its time axis, whose labels the page's script writes.
  */
 export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
-  const { endNs, bands, ticks, isUnitless } = timeline;
+  const { endNs, drawnBands: bands, phases, loadPauses, ticks, isUnitless } = timeline;
   const unit = isUnitless ? 'file units' : 'seconds';
   const rows = bands.reduce((count, { row }) => Math.max(count, row + 1), 0);
   const faultHeight = rowHeight * Math.min(1, maxFullRows / rows);
@@ -43,21 +47,60 @@ export function overview(timeline: Timeline, outages: readonly Outage[]): Html {
   }
   const track = (noun: string, bars: readonly Bar[]): Track[] => [{ y: 1, height: rowHeight - 2, noun, bars }];
 
+  const pauseBars = loadPauses.map((pause) => bar(pause, 'phase held', 'the test held the clients back'));
+  const pauseTrack = { y: rowHeight - 3, height: 3, noun: 'pauses of the load', bars: pauseBars };
+  const phaseLane =
+    phases.length > 0 && lane('phases', rowHeight, [...track('phases', phases.map(phaseBar)), pauseTrack]);
+  const outageBars = outages.map((outage) => outageBar(outage, timeline));
   const anomalyLane = ticks.length > 0 ? lane('anomalies', rowHeight, track('marks', tickBars)) : null;
   const faultLane = rows > 0 ? lane('faults', rows * faultHeight, faultTracks) : null;
-  const outageLane = outages.length > 0 ? lane('outages', rowHeight, track('outages', outages.map(outageBar))) : null;
+  const outageLane = outages.length > 0 ? lane('outages', rowHeight, track('outages', outageBars)) : null;
   const emptyLane = ticks.length + rows + outages.length === 0 ? lane('no faults', rowHeight, []) : null;
   const sliderValues = html`aria-valuemin="0" aria-valuemax="${endNs / 1e9}" aria-valuenow="0"`;
 
-  return html`<section id="timeline" aria-label="Timeline"${isUnitless === true && html` data-unitless`}>${toolbar(timeline)}
+  return html`${key(timeline, outages)}
+<section id="timeline" aria-label="Timeline"${isUnitless === true && html` data-unitless`}>${toolbar(timeline)}
 <div class="lanes" id="overview" role="slider" tabindex="0" aria-label="Time cursor, in ${unit}" ${sliderValues}>
 <div class="lane axis-row"><div class="lane-name">${unit}</div><svg id="axis" class="plot" height="18" aria-hidden="true"></svg></div>
+${phaseLane}
 ${anomalyLane}
 ${faultLane}
 ${outageLane}
 ${emptyLane}
 ${cursorLayer}
 </div></section>`;
+}
+
+/**
+ * Names what the timeline shows, since most bars are too short for a label, above all on a phone.
+ */
+function key(timeline: Timeline, outages: readonly Outage[]): Html {
+  const { phases, loadPauses, drawnBands } = timeline;
+  const byStyle = groupBy([...new Set(phases.map(({ kind }) => kind))], (kind) => phaseKinds[kind][0]);
+  const names: Record<string, string> = {
+    episode: 'episode of random faults',
+    'final restart': 'final restart of all nodes',
+  };
+  const phaseEntries = [...byStyle].map(
+    ([style, kinds]) => [`phase ${style}`, kinds.map((kind) => names[kind] ?? kind).join(', ')] as const,
+  );
+  const pauses = loadPauses.length > 0 ? [['phase held', 'load paused'] as const] : [];
+  // The first band of a kind names it, so that a run without kills shows only a `final kill`.
+  const faults = [...groupBy(drawnBands, ({ fault }) => fault.nemesis)].map(
+    ([kind, [first]]) => [`hit c${first!.colour}`, first!.id === 'final' ? `final ${kind}` : kind] as const,
+  );
+  const causes = [...groupBy(outages, (outage) => outageCause(outage, timeline))].map(
+    ([cause, { length }]) => `${length} ${cause}`,
+  );
+  return html`<div id="key">${legendList('Phases:', [...phaseEntries, ...pauses])}${legendList('Faults:', faults)}
+${causes.length > 0 && legendList('Outages for clients:', [['outage', causes.join(', ')]])}</div>`;
+}
+
+function phaseBar({ kind, number, ...period }: Phase): Bar {
+  const [style, meaning] = phaseKinds[kind];
+  const name = number === undefined ? kind : `${kind} ${number}`;
+  const title = `${name}: ${meaning}`;
+  return { ...bar(period, `phase ${style}`, title), labels: [title, name, name.split(' ').at(-1)!] };
 }
 
 function lane(name: string, height: number, tracks: readonly Track[]): Html {
@@ -74,8 +117,26 @@ function linkedFaultBar(band: FaultSpan, height: number, endNs: number): Bar {
   return { ...plain, title, labels, link: faultLink(band, endNs) };
 }
 
-function outageBar(outage: Outage): Bar {
-  const title = describeOutage(outage);
+/** Says what the test was doing in the middle of an outage. */
+function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeline): string {
+  const middleNs = (fromNs + toNs) / 2;
+  const isCurrent = (period: Phase | FaultSpan): boolean => period.fromNs <= middleNs && middleNs < period.toNs;
+  const active = faults
+    .flatMap((index) => bands[index] ?? [])
+    .filter(isCurrent)
+    .map(({ fault }) => fault);
+  if (active.length === 0) {
+    const kind = phases.find(isCurrent)?.kind ?? 'load';
+    const inLoad = faults.length > 0 ? 'around a fault' : 'without a fault';
+    return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
+  }
+  const hit = new Set(active.flatMap((fault) => [...affectedNodes(fault)]));
+  const isMajority = !preserveQuorum(active) && 2 * hit.size > (active[0]!.nodeCount ?? Number.POSITIVE_INFINITY);
+  return isMajority ? 'while faults hit a majority' : 'during a fault';
+}
+
+function outageBar(outage: Outage, timeline: Timeline): Bar {
+  const title = `${describeOutage(outage)}, ${outageCause(outage, timeline)}`;
   return { ...bar(outage, 'outage', title), labels: [title, formatDuration(outage.toNs - outage.fromNs)] };
 }
 
@@ -91,13 +152,14 @@ const zoomButtons = [
 ];
 
 /** The controls of the time cursor. browser/report/view.ts acts on their `data-` attributes. */
-function toolbar({ endNs, marks, bands, listedFaults, ticks }: Timeline): Html {
+function toolbar({ endNs, marks, bands, drawnBands, listedFaults, ticks }: Timeline): Html {
   const anomalies = marks.map((mark) => option(`${mark.id} ${mark.anomaly.kind}`, anomalyLink(mark, endNs)));
   const faults = listedFaults
     .map((index) => bands[index]!)
+    .concat(drawnBands.slice(bands.length))
     .map((band) => option(`${band.id} ${band.fault.nemesis} ${band.fault.description}`, faultLink(band, endNs)));
 
-  const heading = bands.length > faults.length ? `${faults.length} of the faults` : 'Faults';
+  const heading = bands.length > listedFaults.length ? `${listedFaults.length} of the faults` : 'Faults';
   const choices = html`<option value="" hidden>Go to…</option>${group('Anomalies', anomalies)}${group(heading, faults)}`;
   const steps = ticks.length > 1 ? stepButtons : null;
   return html`<div class="toolbar"><select id="view" aria-label="Go to an anomaly or a fault">${choices}</select>

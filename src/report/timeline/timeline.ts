@@ -7,7 +7,10 @@
 
 import { markKind } from '../../checker/findings.ts';
 import type { Anomaly, FaultRecord, Results } from '../../checker/verdict.ts';
+import { eventsOf } from '../../history/events.ts';
 import type { AnalyzedHistory } from '../input.ts';
+import type { TimeRange as Period } from './lane-segments.ts';
+import { findFinalFaults, findPhases, type Phase } from './phases.ts';
 import { bucketFor } from './zoom.ts';
 
 /**
@@ -18,7 +21,13 @@ export interface Timeline {
   /** Set if the unit of an imported history's times is unknown. The axis then shows no unit. */
   readonly isUnitless?: boolean | undefined;
   readonly endNs: number;
+  readonly phases: readonly Phase[];
+  /** The periods in which the harness held the clients back. */
+  readonly loadPauses: readonly Period[];
+  /** One for each of the results' faults, in their order. */
   readonly bands: readonly FaultSpan[];
+  /** What pictures show: `bands`, and then the final shutdown and restarts, whose id is `final`. */
+  readonly drawnBands: readonly FaultSpan[];
   /** The indices of the faults that tables and menus list. */
   readonly listedFaults: readonly number[];
   /** The listed anomalies. */
@@ -100,10 +109,19 @@ export function buildTimeline(run: AnalyzedHistory): Timeline {
   const stepNs = Math.min(nsPerSecond, Math.round(bucketFor(lastNs, 1e7)));
   const endNs = Math.max(1, Math.ceil(lastNs / stepNs)) * stepNs;
   const marks = placeAnomalies(run);
+  const { faults } = run.results;
+  const events = run.operations.filter(({ process }) => process === 'nemesis');
+  const placed = placeFaults([...faults, ...findFinalFaults(events)], endNs);
   return {
     isUnitless: run.isUnitless,
     endNs,
-    bands: placeFaults(run.results.faults, endNs),
+    phases: findPhases(events, lastNs),
+    loadPauses: eventsOf(events, 'load-pause').map(({ time = 0, value }) => ({
+      fromNs: time - value.durationNs,
+      toNs: time,
+    })),
+    bands: placed.slice(0, faults.length),
+    drawnBands: placed.map((band, index) => (index < faults.length ? band : { ...band, id: 'final' })),
     listedFaults: listedFaults(run.results),
     marks,
     ticks: placeTicks(run, marks, endNs),

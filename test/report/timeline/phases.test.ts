@@ -1,0 +1,51 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import type { Bar, ChartData, LaneData } from '../../../src/report/page-data.ts';
+import { explainSilence } from '../../../src/report/timeline/lane-segments.ts';
+import { runInProcess, withDirectory } from '../../cli/command-line.ts';
+
+/** Simulates a run, and returns a function from an attribute of a chart or lane to its bars. */
+function barsOfRun(flags: string): Promise<(attribute: string) => readonly Bar[]> {
+  return withDirectory(async (directory) => {
+    await runInProcess([...`run --backend sim --nodes 3 --seed 1 ${flags}`.split(' '), '--runs-dir', directory]);
+    const page = readFileSync(join(directory, 'latest/report.html'), 'utf8');
+    return (attribute: string) => {
+      const packed = new RegExp(`${attribute}[^>]* data-packed="([^"]*)"`).exec(page)![1]!;
+      const data: ChartData | LaneData = JSON.parse(gunzipSync(Buffer.from(packed, 'base64')).toString());
+      return 'bands' in data ? data.bands : data.tracks.flatMap(({ bars }) => bars);
+    };
+  });
+}
+
+const phaseNames = (bars: readonly Bar[]) => bars.flatMap(({ labels }) => labels?.[1] ?? []).join(', ');
+
+it('names the phases, and draws the final restart as a kill', { tags: 'integration' }, async () => {
+  const barsOf = await barsOfRun('--nemesis none --final-restart all --time-limit 2');
+  expect(phaseNames(barsOf('data-lane="phases"'))).toBe(
+    'load, recovery, final reads, closing load, final reads, final restart, final reads',
+  );
+  for (const picture of ['data-lane="faults"', 'id="charts"']) {
+    expect(barsOf(picture).map(({ labels }) => labels?.[0])).toContain('final kill');
+  }
+  const styles = barsOf('aria-label="n1:').map(({ style }) => style);
+  expect(styles.filter((style) => style.startsWith('silent'))).toEqual(['silent killed']);
+});
+
+it('names episodes, and any settling that takes time', { tags: 'integration' }, async () => {
+  const barsOf = await barsOfRun('--nemesis partition --episodes 2 --final-restart none');
+  expect(phaseNames(barsOf('data-lane="phases"'))).toMatch(/^load, episode 1, episode 2, settling, .*recovery/);
+  expect(barsOf('data-lane="faults"').map(({ labels }) => labels?.[0])).not.toContain('final kill');
+});
+
+it.each([
+  ['killed', 10.1, 19, ['killed 10']],
+  ['crashed', 9.9, 9.9, ['crashed 10']],
+  ['killed', 15, 19, ['unresponsive 10', 'killed 15']],
+  ['paused', 10, 12, ['paused 10', 'unresponsive 12']],
+  ['killed', 5, 8, ['unresponsive 10']],
+])('explains a silence from 10 to 20 s, if the node was %s from %d to %d s', (cause, from, to, expected) => {
+  const parts = explainSilence({ fromNs: 10e9, toNs: 20e9 }, [{ cause, fromNs: from * 1e9, toNs: to * 1e9 }]);
+  expect(parts.map((part) => `${part.cause} ${part.fromNs / 1e9}`)).toEqual(expected);
+});
