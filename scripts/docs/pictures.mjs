@@ -48,7 +48,7 @@ async function updatePage(path, pictures = []) {
   writeFileSync(join(root, path), updated);
 }
 
-/** Returns the first entry that begins with each word, but all checks that have a given mark. */
+/** Returns one entry for each word, unindented if possible, and all checks for a mark such as ✓. */
 function excerpt({ stdout, stderr }, words) {
   const entries = `${stderr}${stdout}`.trim().split(/\n(?= {0,2}\S| +[\d.]+ s {2})/);
   const shown = words.flatMap((word) => {
@@ -56,7 +56,7 @@ function excerpt({ stdout, stderr }, words) {
     if (found.length === 0) {
       throw new Error(`expected ${word} in:\n${stderr}${stdout}`);
     }
-    return /\w/.test(word) ? found[0] : found;
+    return /\w/.test(word) ? (found.find((entry) => entry.startsWith(word)) ?? found[0]) : found;
   });
   return shown.map((entry) => entry.trimEnd()).join('\n');
 }
