@@ -31,7 +31,7 @@ function checkLines({ checks }: RunDigest): Content {
   ];
 }
 
-/** Renders the hard cases, the first warning and unexplained error, and what the run did not test. */
+/** Renders the hard cases, the first unexplained error and warning, and what was not tested. */
 function limits(digest: RunDigest): Content {
   const [warning, ...others] = digest.warnings;
   const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
