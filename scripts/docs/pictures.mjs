@@ -134,7 +134,7 @@ async function saveEpisode() {
     await page.addStyleTag({
       content: '.toolbar, #network, details { display: none } #nodes { display: block } .episode-steps { columns: 2 }',
     });
-    await save(page, 'episode.png', '#timeline', '#nodes + .episode-steps');
+    await save(page, 'episode.png', '#key', '#nodes + .episode-steps');
   });
 }
 
