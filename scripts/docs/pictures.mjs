@@ -132,7 +132,8 @@ async function saveEpisode() {
     }
     await steps.evaluate((list) => list.ownerDocument.querySelector('#nodes').after(list));
     await page.addStyleTag({
-      content: '.toolbar, #network, details { display: none } #nodes { display: block } .episode-steps { columns: 2 }',
+      content:
+        '.toolbar, #network, details { display: none } #nodes { display: block !important } .episode-steps { columns: 2 }',
     });
     await save(page, 'episode.png', '#key', '#nodes + .episode-steps');
   });
