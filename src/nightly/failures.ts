@@ -131,9 +131,12 @@ function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }
         ownValue(past[workloads], system)?.some((workload) => runs.some((run) => run.workload === workload)) &&
         !past.failures.some(({ key, state }) => key === keyOf(sighting) && state !== 'fixed'),
     );
-  const lastGood = lastNightWith('passedWorkloads') ?? lastNightWith('failedWorkloads');
+  const lastPass = lastNightWith('passedWorkloads');
+  const lastGood = lastPass ?? lastNightWith('failedWorkloads');
   const state = stateWhenSeen(known?.state);
   const onset = known && state === 'ongoing' ? known : { lastGood: lastGood ? refOf(lastGood) : null, commits: [] };
+  const mayBeOlder = onset.lastGood !== null && lastGood !== lastPass;
+  const doubt = mayBeOlder ? '; other failures may have hidden it before, so its cause may be older' : '';
   return {
     ...onset,
     system,
@@ -145,7 +148,7 @@ function whenSeen(sighting: Sighting, known: LedgerEntry | undefined, { nights }
     ...chooseRetests(runs, known, night),
     proof: proofFor(runs, known, night),
     reason: null,
-    status: `${plural(runs.length, 'run')} failed in this way`,
+    status: `${plural(runs.length, 'run')} failed in this way${doubt}`,
     failedRuns: runs.length,
     tests: [...new Set(runs.map(({ test }) => test))],
     oftenOccursWith: oftenOccursWith(signature.id, runs),

@@ -118,6 +118,7 @@ describe('a failure', () => {
     withDirectory(async (folder) => {
       const nights = [...earlier, fails(crash)].map((outcome, index) => record(folder, index + 1, [outcome]));
       expect(nights[2]?.failures[0]).toMatchObject({ state: 'new', commits });
+      expect(nights[2]?.failures[0]?.status.includes('may be older')).toBe(commits[0] === 'c2...c3');
     }),
   );
 
