@@ -11,14 +11,13 @@ import { binarySearch } from '../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { quantile } from '../../base/quantile.ts';
-import { eventsOf } from '../../history/events.ts';
+import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { nameIncidents } from '../incidents.ts';
 import type { TimeList } from '../time-list.ts';
 import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
-import { finalRestartIndex } from './final-restart.ts';
 import { affectedNodes, indexFaults, preserveQuorum } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
@@ -42,7 +41,7 @@ const maxReliefNs = 0.5e9;
  * How long after its end a fault is still associated with what happens, such as an election that
  * its healing causes.
  */
-const aftermathNs = 2e9;
+export const aftermathNs = 2e9;
 
 /**
  * Returns the indices of the faults that were active at any of `timesNs`, except those known to
@@ -64,7 +63,7 @@ export function faultsAt(
 
 /**
  * Returns a test of whether a request overlapped a fault, its aftermath, an outage that began in
- * those, or the time from the final restart until the recovery from it.
+ * those, or the time from a final restart until the recovery from it.
  */
 export function disruptionTest(
   { faults, outages }: Results,
@@ -75,8 +74,7 @@ export function disruptionTest(
     .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + aftermathNs }));
   const byTime = indexFaults(faults);
   periods.push(...outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0));
-  const restart = history[finalRestartIndex(history)];
-  if (restart !== undefined) {
+  for (const restart of history.filter((operation) => isEventStart(operation, 'final-restart'))) {
     const recovery = eventsOf(history, 'recovery').find(({ index }) => index > restart.index);
     periods.push({ fromNs: restart.time ?? 0, toNs: recovery?.time ?? Infinity });
   }

@@ -109,11 +109,13 @@ export interface Absence extends TimeRange {
  * How far a silence may be from its cause, as traces are flushed and statuses polled in intervals.
  */
 const causeSlackNs = 0.5e9;
+/** How long a restarted node may take to show a sign of life. */
+const startSlackNs = 5e9;
 
 /**
  * Splits a silence by its recorded causes, which are in order of time. A node that had fallen
- * silent before a fault, or stays silent after a pause, is `unresponsive` for that time. A stopped
- * node counts as stopped until it shows a sign of life.
+ * silent before a fault, or stays silent after it, is `unresponsive` for that time. A crashed
+ * node counts as crashed until it shows a sign of life.
  */
 export function explainSilence({ fromNs, toNs }: TimeRange, known: readonly Absence[]): Absence[] {
   const starts = [{ fromNs, cause: 'unresponsive' }];
@@ -128,7 +130,9 @@ export function explainSilence({ fromNs, toNs }: TimeRange, known: readonly Abse
     }
     const startNs = replaces ? Math.min(last.fromNs, each.fromNs) : each.fromNs;
     starts.push({ fromNs: Math.max(fromNs, startNs), cause: each.cause });
-    if (each.cause === 'paused' && toNs - each.toNs > causeSlackNs) {
+    const slackNs = each.cause === 'paused' ? causeSlackNs : startSlackNs;
+    const silentUntilNs = during.find((next) => next.toNs > each.toNs)?.fromNs ?? toNs;
+    if (each.cause !== 'crashed' && silentUntilNs - each.toNs > slackNs) {
       starts.push({ fromNs: Math.max(fromNs, each.toNs), cause: 'unresponsive' });
     }
   }

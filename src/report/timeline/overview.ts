@@ -5,7 +5,7 @@
 import { formatDuration, truncateText } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { describeEffect } from '../../checker/health/faults.ts';
-import { describeOutage } from '../../checker/health/outages.ts';
+import { aftermathNs, describeOutage } from '../../checker/health/outages.ts';
 import { preserveQuorum } from '../../checker/health/timeline.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -117,16 +117,22 @@ function linkedFaultBar(band: FaultSpan, height: number, endNs: number): Bar {
   return { ...plain, title, labels, link: faultLink(band, endNs) };
 }
 
-/** Says what the test was doing in the middle of an outage. */
+/** Says what the test was doing in the middle of an outage, unless that explains only a part. */
 function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeline): string {
+  const related = faults.flatMap((index) => bands[index] ?? []);
+  if (related.length > 0 && related.every((band) => band.fromNs - fromNs > aftermathNs)) {
+    return 'beginning before the faults';
+  }
+  if (related.length > 0 && related.every((band) => toNs - band.toNs > aftermathNs)) {
+    return 'outlasting the faults';
+  }
+
   const middleNs = (fromNs + toNs) / 2;
   const isCurrent = (period: Phase | FaultSpan): boolean => period.fromNs <= middleNs && middleNs < period.toNs;
-  const active = faults
-    .flatMap((index) => bands[index] ?? [])
-    .filter(isCurrent)
-    .map(({ fault }) => fault);
+  const active = related.filter(isCurrent).map(({ fault }) => fault);
   if (active.length === 0) {
-    const kind = phases.find(isCurrent)?.kind ?? 'load';
+    const phase = phases.find(isCurrent);
+    const kind = phase !== undefined && phase.fromNs - fromNs <= aftermathNs ? phase.kind : 'load';
     const inLoad = faults.length > 0 ? 'around a fault' : 'without a fault';
     return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
   }

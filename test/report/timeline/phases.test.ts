@@ -4,7 +4,10 @@ import { gunzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import type { Bar, ChartData, LaneData } from '../../../src/report/page-data.ts';
 import { explainSilence } from '../../../src/report/timeline/lane-segments.ts';
+import { overview } from '../../../src/report/timeline/overview.ts';
+import { buildTimeline } from '../../../src/report/timeline/timeline.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
+import { validRun } from '../fixture-run.ts';
 
 /** Simulates a run, and returns a function from an attribute of a chart or lane to its bars. */
 function barsOfRun(flags: string): Promise<(attribute: string) => readonly Bar[]> {
@@ -44,8 +47,25 @@ it.each([
   ['crashed', 9.9, 9.9, ['crashed 10']],
   ['killed', 15, 19, ['unresponsive 10', 'killed 15']],
   ['paused', 10, 12, ['paused 10', 'unresponsive 12']],
+  ['killed', 10, 12, ['killed 10', 'unresponsive 12']],
   ['killed', 5, 8, ['unresponsive 10']],
 ])('explains a silence from 10 to 20 s, if the node was %s from %d to %d s', (cause, from, to, expected) => {
   const parts = explainSilence({ fromNs: 10e9, toNs: 20e9 }, [{ cause, fromNs: from * 1e9, toNs: to * 1e9 }]);
   expect(parts.map((part) => `${part.cause} ${part.fromNs / 1e9}`)).toEqual(expected);
+});
+
+it.each([
+  [10, 21, [0], 'while faults hit a majority'],
+  [3, 20, [0], 'beginning before the faults'],
+  [10, 28, [0], 'outlasting the faults'],
+  [30, 35, [], 'during the recovery'],
+  [24, 60, [], 'without a fault'],
+])('says of an outage from %i to %i s only what explains all of it', (from, to, faults, expected) => {
+  const run = validRun();
+  const reach = { hit: ['n1', 'n2'], nodeCount: 3, leavesQuorum: false };
+  const fault = { ...run.results.faults[0]!, ...reach, startTime: 10e9, endTime: 20e9 };
+  const timeline = buildTimeline({ ...run, results: { ...run.results, faults: [fault] } });
+  const phases = [{ kind: 'recovery', fromNs: 30e9, toNs: 60e9 }] as const;
+  const outage = { fromNs: from * 1e9, toNs: to * 1e9, served: 0, hasEnded: true, faults };
+  expect(overview({ ...timeline, phases }, [outage]).text).toContain(`>1 ${expected}<`);
 });
