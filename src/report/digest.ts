@@ -14,7 +14,6 @@ import { notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { describeOutage } from '../checker/health/outages.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
-import { checkedTraces } from '../checker/protocol.ts';
 import {
   abbreviate,
   type CheckerResult,
@@ -193,16 +192,13 @@ const isBroadcastCheck = ({ stats }: CheckerResult): boolean => stats?.['endRead
 /** The one list of checks that all outputs show. `run` adds to their texts, but changes no name. */
 export function listChecks({ checkers }: Results, run?: RunData): CheckLine[] {
   const operations = run?.operations ?? [];
-  // Without an observer or traces, `protocol` sees only the nodes' status, so a bare tick would
-  // claim too much.
-  const seesOnlyStatus = run !== undefined && !run.test.options.watched && checkedTraces(operations) === undefined;
   return Object.entries(checkers).flatMap(([name, check]): CheckLine | CheckLine[] => {
     if (name === 'total-order' && isBroadcastCheck(check)) {
       return totalOrderLines(check, operations, run?.test.options.nodes.length ?? Infinity);
     }
     const outcome = checkOutcome(check);
     const line = { outcome, name, text: check.reason, kinds: [...new Set(check.anomalies.map(({ kind }) => kind))] };
-    if (outcome === true && (check.hasCaveat || (name === 'protocol' && seesOnlyStatus))) {
+    if (outcome === true && check.hasCaveat) {
       return { ...line, role: 'caveat' };
     }
     if (outcome === true && name === 'recovery' && finalRestartIndex(operations) >= 0) {

@@ -1,5 +1,5 @@
 import { escapeXml } from '../base/escape.ts';
-import type { Validity } from '../checker/verdict.ts';
+import type { CheckOutcome } from '../checker/verdict.ts';
 
 export interface JunitSuite {
   readonly name: string;
@@ -15,9 +15,9 @@ export interface JunitCase {
   /** The name of the test's group. Most tools show it above the test name. */
   readonly group: string;
   readonly name: string;
-  readonly valid: Validity;
+  readonly valid: CheckOutcome;
   /**
-   * Why the test failed or was inconclusive. `message` is a one-sentence summary, and `text` is the
+   * Why the test did not pass. `message` is a one-sentence summary, and `text` is the
    * full explanation.
    */
   readonly message: string;
@@ -31,7 +31,8 @@ export interface JunitCase {
 export function junitDocument({ name, startedAt, seconds, properties, cases }: JunitSuite): string {
   const failures = cases.filter(({ valid }) => valid === false).length;
   const errors = cases.filter(({ valid }) => valid === 'unknown').length;
-  const counts = `tests="${cases.length}" failures="${failures}" errors="${errors}" skipped="0"`;
+  const skipped = cases.filter(({ valid }) => valid === 'untested').length;
+  const counts = `tests="${cases.length}" failures="${failures}" errors="${errors}" skipped="${skipped}"`;
   const time = `time="${seconds.toFixed(3)}"`;
   const propertyLines = Object.entries(properties).flatMap(([key, value]) =>
     value === null ? [] : `      <property name=${attribute(key)} value=${attribute(value)}/>`,
@@ -56,6 +57,9 @@ function testCase({ group, name, valid, message, text }: JunitCase): string {
   const head = `    <testcase classname=${attribute(group)} name=${attribute(name)}`;
   if (valid === true) {
     return `${head}/>`;
+  }
+  if (valid === 'untested') {
+    return `${head}><skipped message=${attribute(message)}/></testcase>`;
   }
   const element = valid === false ? 'failure' : 'error';
   const type = valid === false ? 'invalid' : 'unknown';

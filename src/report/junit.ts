@@ -38,7 +38,7 @@ export function renderJunit(run: RunData, explanations: readonly Explanation[] =
     return {
       group: test.name,
       name: `check ${name}`,
-      valid: outcome === 'untested' || outcome,
+      valid: outcome,
       message: checkerFindings.map(({ title }) => title).join('; ') || reason,
       text: checkerFindings.map(({ text }) => text).join('\n\n') || reason,
     };

@@ -265,15 +265,15 @@ export function describeError({ message, source }: Pick<ErrorGroup, 'message' | 
 
 const maxListedErrors = 12;
 
-/**
- * Returns a line for each group. 5xx responses come first, because other errors, such as timeouts,
- * are usually direct effects of faults.
- */
-export function describeErrors(
-  groups: readonly (ErrorGroup & { readonly seed?: number | undefined })[] = [],
-): string[] {
-  const rank = ({ status }: ErrorGroup): number => (status === undefined ? 1 : 0);
-  const sorted = groups.toSorted((a, b) => rank(a) - rank(b));
+/** In a swarm, `seed` is that of the first run with the error. */
+type SeededGroup = ErrorGroup & { readonly seed?: number | undefined };
+
+/** A 5xx response says more about its cause than a timeout or a lost connection does. */
+const responsesFirst = (a: ErrorGroup, b: ErrorGroup): number => Number(!a.status) - Number(!b.status);
+
+/** Returns a line for each group. */
+export function describeErrors(groups: readonly SeededGroup[] = []): string[] {
+  const sorted = groups.toSorted(responsesFirst);
   const lines = sorted.slice(0, maxListedErrors).map((group) => {
     const { message, example, source, count, afterFinalRestart: late, seed } = group;
     const suffix = example !== undefined && count > 1 ? ', or similar' : '';
@@ -290,16 +290,16 @@ export function describeErrors(
 
 /** Returns a line for each kind of error that neither a fault nor the final restart explains. */
 export function describeUnexplained(
-  groups: readonly ErrorGroup[] = [],
+  groups: readonly SeededGroup[] = [],
   { mayFailRequests } = { mayFailRequests: false },
 ): string[] {
-  // A swarm's first seed with an error need not be one in which it was unexplained.
-  const unexplained = groups.flatMap((group) =>
-    group.unexplained === undefined
+  // A swarm's first seed with an error is sure to show it unexplained only if it always was.
+  const unexplained = groups.flatMap(({ unexplained: count, seed, ...group }) =>
+    count === undefined
       ? []
-      : { ...group, count: group.unexplained, afterFinalRestart: undefined, seed: undefined },
+      : { ...group, count, afterFinalRestart: undefined, seed: count === group.count ? seed : undefined },
   );
-  return (mayFailRequests ? mergeVariants : mergeErrors)(unexplained).map(
-    (group) => `outside faults: ${describeErrors([group])}`,
-  );
+  return (mayFailRequests ? mergeVariants : mergeErrors)(unexplained)
+    .sort(responsesFirst)
+    .map((group) => `outside faults: ${describeErrors([group])}`);
 }

@@ -110,7 +110,7 @@ function checkStartedRun(
     ...applicable({
       run: checkInterruption(history),
       events: checkEvents(history),
-      protocol: sawNodeStates(spec, history) && checkProtocol,
+      protocol: protocolCheck(spec, history),
       replicas: checkReplicas(history, spec.system.comparesBytes),
       results: checkCorruptResults(history),
     }),
@@ -167,15 +167,13 @@ function applicable(checks: Readonly<Record<string, Check>>): Record<string, Che
 
 /**
  * Raft's invariants are checked only if the run saw the nodes' states, through an observer
- * (`watched`), traces or status requests.
+ * (`watched`), traces or status requests. The last show so little that a pass has a caveat.
  */
-function sawNodeStates(spec: RunSpec, history: readonly Operation[]): boolean {
-  return (
-    spec.watched ||
-    lastEvent(history, 'broken-rule') !== undefined ||
-    checkedTraces(history) !== undefined ||
-    describeStatusRules(history) !== null
-  );
+function protocolCheck(spec: RunSpec, history: readonly Operation[]): Check {
+  if (spec.watched || lastEvent(history, 'broken-rule') !== undefined || checkedTraces(history) !== undefined) {
+    return checkProtocol;
+  }
+  return describeStatusRules(history) !== null && { ...checkProtocol(history), hasCaveat: true };
 }
 
 /** The workload's checkers. A time limit in `limits` overrides the run's `checkTimeoutMs`. */

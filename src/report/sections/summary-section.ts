@@ -31,16 +31,19 @@ function checkLines({ checks }: RunDigest): Content {
   ];
 }
 
+function firstNote(label: string, [first, ...others]: readonly string[]): Content {
+  const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
+  return first !== undefined && html`<dt class="note">${label}</dt><dd>${first}${more}</dd>`;
+}
+
 /** Renders the hard cases, the first unexplained error and warning, and what was not tested. */
 function limits(digest: RunDigest): Content {
-  const [warning, ...others] = digest.warnings;
-  const more = others.length > 0 && html` <a href="#checks">and ${others.length} more</a>`;
   const gaps = describeNotTested(digest);
   return [
     digest.hardCases !== null &&
       html`<dt class="note">hard cases</dt><dd>${[digest.hardCases, digest.activity].filter(Boolean).join('; ')}</dd>`,
-    digest.errors.length > 0 && html`<dt class="note"><a href="#checks">errors</a></dt><dd>${digest.errors[0]!}</dd>`,
-    warning !== undefined && html`<dt class="note">warning</dt><dd>${warning}${more}</dd>`,
+    firstNote('errors', digest.errors),
+    firstNote('warning', digest.warnings),
     gaps !== null &&
       html`<dt class="note"><a href="#checks">not tested</a></dt><dd class="note">${gaps}; try <code>${digest.nextCommand}</code></dd>`,
   ];

@@ -46,6 +46,17 @@ it('lists errors that differ only in their details as one kind, unless they are 
   expect(describeUnexplained(groups, { mayFailRequests: false })).toHaveLength(2);
 });
 
+it('lists unexplained responses first, and names only a seed that is sure to show them', () => {
+  const groups = [
+    { message: 'timed out', count: 9, unexplained: 5, seed: 1 },
+    { message: 'status 500', status: 500, count: 2, unexplained: 2, seed: 7 },
+  ];
+  expect(describeUnexplained(groups)).toEqual([
+    'outside faults: 2 × status 500; first with seed 7',
+    'outside faults: 5 × timed out',
+  ]);
+});
+
 it('shortens a long error between words', () => {
   const error = { code: 'refused', message: 'unreachable '.repeat(30) };
   const history: Operation[] = [
