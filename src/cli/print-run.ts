@@ -24,7 +24,7 @@ export function hasVerdict(run: RunResult): run is CheckedRun {
 }
 
 export function runRows(run: CheckedRun, notes: readonly Note[], take: Take): Row[] {
-  const signatures = run.signatures.map(({ id }, index) => (index === 0 ? describeSignature(id) : id));
+  const signatures = run.signatures.map(({ id }) => (run.signatures.length === 1 ? describeSignature(id) : id));
   return [
     ...digestRows(run, take),
     ...scenarioRows(run.valid === true ? undefined : run.scenario, take),

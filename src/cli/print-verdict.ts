@@ -159,7 +159,10 @@ function fittedCheckRows(run: CheckedRun, take: Take): Row[] {
         ];
   const own = checks.filter((check) => explained.includes(check));
   const shared = groupChecks(checks.filter((check) => !explained.includes(check)));
-  return [...checkRows(run, own), ...shared.map(({ outcome, names }) => checkRow(outcome, '', names))];
+  return [
+    ...checkRows(run, own),
+    ...shared.map(({ outcome, label, names }) => checkRow(outcome, '', `${label}: ${names}`)),
+  ];
 }
 
 function checkRows({ valid, quotedCheckers = [] }: Results, checks: readonly CheckLine[]): Row[] {

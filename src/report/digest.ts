@@ -17,6 +17,7 @@ import { findIncidents, formatWait, type Incident } from '../checker/incidents.t
 import {
   abbreviate,
   type CheckerResult,
+  checkMarks,
   checkOutcome,
   formatList,
   type HardCaseRecord,
@@ -221,14 +222,27 @@ export function listChecks({ checkers }: Results, run?: RunData): CheckLine[] {
   });
 }
 
+interface CheckGroup {
+  readonly outcome: CheckLine['outcome'];
+  readonly label: string;
+  readonly names: string;
+}
+
+/** Such as `✗ failed: crashes · ✓ passed: progress, logs`. */
+export function summarizeChecks(checks: readonly CheckLine[]): string {
+  return groupChecks(checks)
+    .map(({ outcome, label, names }) => `${checkMarks[`${outcome}`]} ${label}: ${names}`)
+    .join(' · ');
+}
+
 /** Joins the names of the checks with the same outcome. */
-export function groupChecks(checks: readonly CheckLine[]): { outcome: CheckLine['outcome']; names: string }[] {
-  const prefixes = { false: 'failed: ', unknown: 'no verdict: ', true: 'passed: ', untested: 'not checked: ' };
+export function groupChecks(checks: readonly CheckLine[]): CheckGroup[] {
+  const labels = { false: 'failed', unknown: 'no verdict', true: 'passed', untested: 'not checked' };
   return ([false, 'unknown', true, 'untested'] as const).flatMap((outcome) => {
     const names = checks
       .filter((check) => check.outcome === outcome)
       .map(({ name, role }) => (role === 'caveat' ? `${name} (with a caveat)` : name));
-    return names.length === 0 ? [] : { outcome, names: prefixes[`${outcome}`] + names.join(', ') };
+    return names.length === 0 ? [] : { outcome, label: labels[`${outcome}`], names: names.join(', ') };
   });
 }
 

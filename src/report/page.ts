@@ -5,7 +5,7 @@
 import { findIncidents } from '../checker/incidents.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
-import { digestOf } from './digest.ts';
+import { digestOf, summarizeChecks } from './digest.ts';
 import { renderDocument } from './document.ts';
 import { diagramSection } from './explanation/diagram-section.ts';
 import { verdictLabel } from './format.ts';
@@ -57,6 +57,7 @@ export function renderReport(input: ReportInput): string {
     body: html`${headerSection(input)}
 ${shrunkRunNotice(input)}
 ${findings ?? summarySection(input, digest)}
+${results.valid !== true && html`<p id="outcomes"><a href="#checks">Checks</a>: ${summarizeChecks(digest.checks)}</p>`}
 ${overview(timeline, results.outages)}
 ${nodesSection(input, timeline, incidents)}
 ${results.valid === true ? [faults, charts, details] : [details, faults, charts]}

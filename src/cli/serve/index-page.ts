@@ -7,13 +7,13 @@ import { formatCount } from '../../base/format.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import { describeOperationCounts } from '../../checker/figures.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
-import { checkMarks, type Validity } from '../../checker/verdict.ts';
+import type { Validity } from '../../checker/verdict.ts';
 import { readResults, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
 import { nightlyFiles } from '../../nightly/folder.ts';
 import { readLedger } from '../../nightly/ledger.ts';
 import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
-import { describeHeld, groupChecks, listChecks } from '../../report/digest.ts';
+import { describeHeld, listChecks, summarizeChecks } from '../../report/digest.ts';
 import { renderDocument } from '../../report/document.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { runningBadge, verdictBadge } from '../../report/sections/header-section.ts';
@@ -71,7 +71,7 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
       return found === '' ? { valid: null, headline: 'not checked' } : { valid: false, headline: found };
     }
     const { valid, faults, hardCases, stats } = results;
-    const checks = groupChecks(listChecks(results)).map(({ outcome, names }) => `${checkMarks[`${outcome}`]} ${names}`);
+    const checks = summarizeChecks(listChecks(results));
     const size = [countFaultsAndActions(faults, hardCases), describeOperationCounts(stats), ...checks].join(' · ');
     return { valid, headline: valid === true ? describeHeld(results) : headlineOf(results), size };
   } catch (error) {

@@ -20,7 +20,7 @@ export function checksSection(checks: readonly CheckLine[], limits: Content): Ht
 <dl class="lines">${lines}</dl>${limits}</section>`;
 }
 
-export function checkLine(outcome: CheckOutcome, name: string, text: string): Html {
+export function checkLine(outcome: CheckOutcome, name: string, text: Content): Html {
   const verdict = outcome === 'untested' ? outcome : verdictClass(outcome);
   const mark = checkMarks[`${outcome}`];
   return html`<dt><span class="${verdict}" role="img" aria-label="${verdict}">${mark}</span> ${name}</dt><dd>${text}</dd>`;

@@ -27,7 +27,7 @@ function checkLines({ checks }: RunDigest): Content {
   const routine = groupChecks(checks.filter(({ role }) => role === 'routine'));
   return [
     checks.map(({ outcome, name, role, text, brief = text }) => role !== 'routine' && checkLine(outcome, name, brief)),
-    routine.map(({ outcome, names }) => checkLine(outcome, '', names)),
+    routine.map(({ outcome, label, names }) => checkLine(outcome, label, html`<a href="#checks">${names}</a>`)),
   ];
 }
 

@@ -84,13 +84,13 @@ function key(timeline: Timeline, outages: readonly Outage[]): Html {
   const phaseEntries = [...byStyle].map(
     ([style, kinds]) => [`phase ${style}`, kinds.map((kind) => names[kind] ?? kind).join(', ')] as const,
   );
-  const pauses = loadPauses.length > 0 ? [['phase held', 'load paused'] as const] : [];
+  const pauses = loadPauses.length > 0 ? [['phase held', 'load paused by the test'] as const] : [];
   // The first band of a kind names it, so that a run without kills shows only a `final kill`.
   const faults = [...groupBy(drawnBands, ({ fault }) => fault.nemesis)].map(
     ([kind, [first]]) => [`hit c${first!.colour}`, first!.id === 'final' ? `final ${kind}` : kind] as const,
   );
   const causes = [...groupBy(outages, (outage) => outageCause(outage, timeline))].map(
-    ([cause, { length }]) => `${length} ${cause}`,
+    ([cause, { length }]) => `${length} × ${cause}`,
   );
   return html`<div id="key">${legendList('Phases:', [...phaseEntries, ...pauses])}${legendList('Faults:', faults)}
 ${causes.length > 0 && legendList('Outages for clients:', [['outage', causes.join(', ')]])}</div>`;
