@@ -426,7 +426,7 @@ export function asSentence(text: string): string {
   return `${capitalize(text)}.`;
 }
 
-export function capitalize(text: string): string {
+function capitalize(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }
 

@@ -72,7 +72,7 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
     }
     const { valid, faults, hardCases, stats } = results;
     const checks = summarizeChecks(listChecks(results));
-    const size = [countFaultsAndActions(faults, hardCases), describeOperationCounts(stats), ...checks].join(' · ');
+    const size = [countFaultsAndActions(faults, hardCases), describeOperationCounts(stats), checks].join(' · ');
     return { valid, headline: valid === true ? describeHeld(results) : headlineOf(results), size };
   } catch (error) {
     return { valid: null, headline: asChaosError(error, folder).message };
