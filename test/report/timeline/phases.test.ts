@@ -67,5 +67,5 @@ it.each([
   const timeline = buildTimeline({ ...run, results: { ...run.results, faults: [fault] } });
   const phases = [{ kind: 'recovery', fromNs: 30e9, toNs: 60e9 }] as const;
   const outage = { fromNs: from * 1e9, toNs: to * 1e9, served: 0, hasEnded: true, faults };
-  expect(overview({ ...timeline, phases }, [outage]).text).toContain(`>1 ${expected}<`);
+  expect(overview({ ...timeline, phases }, [outage]).text).toContain(`>1 × ${expected}<`);
 });
