@@ -91,6 +91,7 @@ export class TraceCollector {
           time,
           kind: 'members',
           detail: formatTracedMembers(event.members),
+          isMember: event.members.some(({ id }) => id === this.#node),
         });
         return;
       case 'send':

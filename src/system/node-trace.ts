@@ -53,6 +53,8 @@ export interface Milestone {
   readonly kind: 'snapshot' | 'installed' | 'members';
   /** For a snapshot, the index of its last entry. For a membership change, the members. */
   readonly detail: string;
+  /** For a membership change, whether the node itself is among the members. */
+  readonly isMember?: boolean;
 }
 
 /**

@@ -58,6 +58,7 @@ const symbolLabels = {
   'silent stopped': 'stopped by the test',
   'silent paused': 'paused by the test',
   'silent crashed': 'crashed',
+  'silent removed': 'removed from the cluster',
   'silent unresponsive': 'unresponsive',
   'mark snapshot': 'snapshot taken',
   'mark installed': 'snapshot installed',

@@ -141,6 +141,11 @@ export function explainSilence({ fromNs, toNs }: TimeRange, known: readonly Abse
     .filter((part) => part.toNs > part.fromNs);
 }
 
+/** Whether the latest configuration in a node's trace, at `atNs`, lacks the node itself. */
+export function isNonMember({ milestones }: NodeTrace, offsetNs: number, atNs: number): boolean {
+  return milestones.findLast(({ kind, time }) => kind === 'members' && time + offsetNs <= atNs)?.isMember === false;
+}
+
 /** Returns the commit index over time: the last value in each of `sliceCount` intervals. */
 export function commitSteps(trace: NodeTrace, offsetNs: number, endNs: number): CommitStep[] {
   const steps: CommitStep[] = [];

@@ -19,6 +19,7 @@ import {
   type Absence,
   commitSteps,
   explainSilence,
+  isNonMember,
   laneMarks,
   overlapping,
   type RoleSegment,
@@ -105,14 +106,7 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const absences = recordedAbsences(node, input, bands);
   const silentBars = silentRanges
     .flatMap((range) => explainSilence(range, absences))
-    .map(({ cause, ...range }) => ({
-      ...bar(
-        range,
-        `silent ${cause}`,
-        `${node} ${cause}, no sign of life for ${formatDuration(range.toNs - range.fromNs)}`,
-      ),
-      labels: [cause],
-    }));
+    .map((absence) => silentBar(node, absence, isNonMember(trace, offsetNs, absence.fromNs)));
   const marks = laneMarks(trace, offsetNs, endNs).map(({ kind, time, detail }) =>
     bar({ fromNs: time, toNs: time }, `mark ${kind}`, `${node}: ${markPrefixes[kind]} ${detail}`),
   );
@@ -139,6 +133,13 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
     markup: html`<div class="lane"><div class="lane-name">${name}</div>${plot}</div>`,
     styles: [...new Set(styles), ...(steps.length > 0 ? ['commit'] : [])],
   };
+}
+
+/** A removed node sends nothing and is sent nothing, so its silence needs no other cause. */
+function silentBar(node: string, { cause, ...range }: Absence, isRemoved: boolean): Bar {
+  const label = cause === 'unresponsive' && isRemoved ? 'removed' : cause;
+  const title = `${node} ${label}, no sign of life for ${formatDuration(range.toNs - range.fromNs)}`;
+  return { ...bar(range, `silent ${label}`, title), labels: [label] };
 }
 
 const stopCauses = { kill: 'killed', power: 'killed', term: 'stopped' };

@@ -128,17 +128,30 @@ function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeli
   }
 
   const middleNs = (fromNs + toNs) / 2;
-  const isCurrent = (period: Phase | FaultSpan): boolean => period.fromNs <= middleNs && middleNs < period.toNs;
-  const active = related.filter(isCurrent).map(({ fault }) => fault);
-  if (active.length === 0) {
-    const phase = phases.find(isCurrent);
-    const kind = phase !== undefined && phase.fromNs - fromNs <= aftermathNs ? phase.kind : 'load';
-    const inLoad = faults.length > 0 ? 'around a fault' : 'without a fault';
-    return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
+  const active = related.filter((band) => band.fromNs <= middleNs && middleNs < band.toNs);
+  if (active.length > 0) {
+    return hitMajority(active) ? 'while faults hit a majority' : 'during a fault';
   }
-  const hit = new Set(active.flatMap((fault) => [...affectedNodes(fault)]));
-  const isMajority = !preserveQuorum(active) && 2 * hit.size > (active[0]!.nodeCount ?? Number.POSITIVE_INFINITY);
-  return isMajority ? 'while faults hit a majority' : 'during a fault';
+
+  // A short fault, such as a kill with an immediate restart, ends long before the outage it causes.
+  const ended = related.filter((band) => band.toNs <= middleNs);
+  if (ended.some((band) => toNs - band.toNs <= aftermathNs)) {
+    const lastStartNs = Math.max(...ended.map((band) => band.fromNs));
+    const together = ended.filter((band) => band.toNs >= lastStartNs);
+    return hitMajority(together) ? 'just after faults hit a majority' : 'just after a fault';
+  }
+
+  const phase = phases.find((period) => period.fromNs <= middleNs && middleNs < period.toNs);
+  const kind = phase !== undefined && phase.fromNs - fromNs <= aftermathNs ? phase.kind : 'load';
+  const inLoad = faults.length > 0 ? 'around a fault' : 'without a fault';
+  return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
+}
+
+/** Whether faults that were active at the same time hit most nodes, and left no quorum. */
+function hitMajority(bands: readonly FaultSpan[]): boolean {
+  const faults = bands.map(({ fault }) => fault);
+  const hit = new Set(faults.flatMap((fault) => [...affectedNodes(fault)]));
+  return !preserveQuorum(faults) && 2 * hit.size > (faults[0]!.nodeCount ?? Number.POSITIVE_INFINITY);
 }
 
 function outageBar(outage: Outage, timeline: Timeline): Bar {

@@ -42,6 +42,12 @@ it('names episodes, and any settling that takes time', { tags: 'integration' }, 
   expect(barsOf('data-lane="faults"').map(({ labels }) => labels?.[0])).not.toContain('final kill');
 });
 
+it('does not call a removed node unresponsive', { tags: 'integration' }, async () => {
+  const barsOf = await barsOfRun('--nemesis membership:shape=remove:for=3 --final-restart none --time-limit 8');
+  const styles = ['n1', 'n2', 'n3'].flatMap((node) => barsOf(`aria-label="${node}:`).map(({ style }) => style));
+  expect(new Set(styles.filter((style) => style.startsWith('silent')))).toEqual(new Set(['silent removed']));
+});
+
 it.each([
   ['killed', 10.1, 19, ['killed 10']],
   ['crashed', 9.9, 9.9, ['crashed 10']],
@@ -56,6 +62,7 @@ it.each([
 
 it.each([
   [10, 21, [0], 'while faults hit a majority'],
+  [19.9, 21.5, [0], 'just after faults hit a majority'],
   [3, 20, [0], 'beginning before the faults'],
   [10, 28, [0], 'outlasting the faults'],
   [30, 35, [], 'during the recovery'],
