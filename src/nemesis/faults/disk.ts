@@ -236,9 +236,11 @@ function slowdownEffect(baseline: DiskCounters, now: DiskCounters): DiskEffect {
 
 function errorEffect(fault: 'full' | 'eio', baseline: DiskCounters, now: DiskCounters, output: string): DiskEffect {
   const refused = affectedCalls(fault, now) - affectedCalls(fault, baseline);
+  // A call that began before the fault may still be refused.
+  const calls = Math.max(refused, now.operations - baseline.operations);
   return {
     isVisible: refused > 0 && errorPatterns[fault].test(output),
-    sentence: `refused ${refused} of ${now.operations - baseline.operations} calls`,
+    sentence: `refused ${refused} of ${calls} calls`,
   };
 }
 
