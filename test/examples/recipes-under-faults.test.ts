@@ -138,9 +138,11 @@ it('a full disk makes SQLite replicas diverge only if `apply` catches every erro
   // This file is an earlier version of the recipe.
   const careless = { ...careful, program: readFileSync(join(import.meta.dirname, 'careless-sqlite.txt'), 'utf8') };
 
-  // The disk must fill up between a message's write to the log and its delivery.
+  // The disk must fill up between a message's write to the log and its delivery. Slow links
+  // widen that window, and a low rate keeps the next write to the log from stopping the node first.
+  const options = '--latency link=30ms..40ms --rate 3 --time-limit 12 --final-restart none';
   for (let seed = 1; seed <= 10; seed++) {
-    const args = `--nemesis disk:fault=full:target=one:every=2:for=1 --time-limit 12 --rate 10 --seed ${seed}`;
+    const args = `--nemesis disk:fault=full:target=one:every=2:for=1 ${options} --seed ${seed}`;
     const { json } = await run(careless, args);
     if (json.anomalies.some(({ kind }) => kind === 'stale')) {
       await expectVerdict(run(careful, args), true);

@@ -160,7 +160,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       const { status, stdout, stderr } = await run(args);
       const results = JSON.parse(stdout) as Results;
       expect(status, stderr).toBe(1);
-      expect(results.summary).toMatch(/\. n\d (votes|had stored its vote) for n\d in term \d+, /);
+      expect(results.summary).toMatch(/\. n\d [^.]*votes? for n\d in term \d+, /);
       expect(results.checkers['protocol']?.valid).toBe(false);
       expect(readFileSync(join(runs, 'latest', 'report.html'), 'utf8')).toContain('What led to A');
     });
