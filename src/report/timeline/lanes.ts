@@ -9,6 +9,7 @@ import { ownValue } from '../../base/value-checks.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
 import { eventsOf } from '../../history/events.ts';
+import { nodesWith } from '../../history/fault-events.ts';
 import type { Milestone, NodeTrace } from '../../system/node-trace.ts';
 import { type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
@@ -105,8 +106,11 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   const roleBars = segments.map((segment) => roleBar(node, segment, silentRanges));
   const absences = recordedAbsences(node, input, bands);
   const silentBars = silentRanges
-    .flatMap((range) => explainSilence(range, absences))
-    .map((absence) => silentBar(node, absence, isNonMember(trace, offsetNs, absence.fromNs)));
+    .flatMap((range) => {
+      const removal = isNonMember(trace, offsetNs, range.fromNs) ? removalAt(range.fromNs, node, bands) : [];
+      return explainSilence(range, [...absences, ...removal].sort(byStart));
+    })
+    .map((absence) => silentBar(node, absence));
   const marks = laneMarks(trace, offsetNs, endNs).map(({ kind, time, detail }) =>
     bar({ fromNs: time, toNs: time }, `mark ${kind}`, `${node}: ${markPrefixes[kind]} ${detail}`),
   );
@@ -135,11 +139,23 @@ function lane(node: string, input: ReportInput, { bands, endNs }: Timeline, maxC
   };
 }
 
-/** A removed node sends nothing and is sent nothing, so its silence needs no other cause. */
-function silentBar(node: string, { cause, ...range }: Absence, isRemoved: boolean): Bar {
-  const label = cause === 'unresponsive' && isRemoved ? 'removed' : cause;
-  const title = `${node} ${label}, no sign of life for ${formatDuration(range.toNs - range.fromNs)}`;
-  return { ...bar(range, `silent ${label}`, title), labels: [label] };
+function silentBar(node: string, { cause, ...range }: Absence): Bar {
+  const title = `${node} ${cause}, no sign of life for ${formatDuration(range.toNs - range.fromNs)}`;
+  return { ...bar(range, `silent ${cause}`, title), labels: [cause] };
+}
+
+const byStart = (a: Absence, b: Absence): number => a.fromNs - b.fromNs;
+
+/**
+ * A removed node sends nothing and is sent nothing. That explains its silence only until the test
+ * has added it again, which the node's own trace lacks if it never returns.
+ */
+function removalAt(atNs: number, node: string, bands: readonly FaultSpan[]): Absence[] {
+  const band = bands.find(
+    ({ fault: { effects = [] }, fromNs, toNs }) =>
+      fromNs <= atNs && atNs < toNs && nodesWith({ effects }, 'reconfigured').includes(node),
+  );
+  return band === undefined ? [] : [{ fromNs: band.fromNs, toNs: band.toNs, cause: 'removed' }];
 }
 
 const stopCauses = { kill: 'killed', power: 'killed', term: 'stopped' };
@@ -155,7 +171,7 @@ function recordedAbsences(node: string, { operations }: ReportInput, bands: read
   const crashes = eventsOf(operations, 'node-crash')
     .filter(({ value }) => value.node === node)
     .map(({ time = 0 }) => ({ fromNs: time, toNs: time, cause: 'crashed' }));
-  return [...injected, ...crashes].sort((a, b) => a.fromNs - b.fromNs);
+  return [...injected, ...crashes];
 }
 
 /** A node that reaches less than this share of the highest commit index counts as lagging. */

@@ -4,8 +4,8 @@
 
 import { formatDuration, truncateText } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
-import { describeEffect } from '../../checker/health/faults.ts';
-import { aftermathNs, describeOutage } from '../../checker/health/outages.ts';
+import { describeEffect, mayHaveEffect } from '../../checker/health/faults.ts';
+import { aftermathNs, describeOutage, longWaitNs } from '../../checker/health/outages.ts';
 import { preserveQuorum } from '../../checker/health/timeline.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -119,7 +119,7 @@ function linkedFaultBar(band: FaultSpan, height: number, endNs: number): Bar {
 
 /** Says what the test was doing in the middle of an outage, unless that explains only a part. */
 function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeline): string {
-  const related = faults.flatMap((index) => bands[index] ?? []);
+  const related = faults.flatMap((index) => bands[index] ?? []).filter(({ fault }) => mayHaveEffect(fault));
   if (related.length > 0 && related.every((band) => band.fromNs - fromNs > aftermathNs)) {
     return 'beginning before the faults';
   }
@@ -135,9 +135,9 @@ function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeli
 
   // A short fault, such as a kill with an immediate restart, ends long before the outage it causes.
   const ended = related.filter((band) => band.toNs <= middleNs);
-  if (ended.some((band) => toNs - band.toNs <= aftermathNs)) {
+  if (ended.some((band) => band.fromNs - fromNs <= longWaitNs && toNs - band.toNs <= aftermathNs)) {
     const lastStartNs = Math.max(...ended.map((band) => band.fromNs));
-    const together = ended.filter((band) => band.toNs >= lastStartNs);
+    const together = ended.filter((band) => band.toNs > lastStartNs || band.fromNs === lastStartNs);
     return hitMajority(together) ? 'just after faults hit a majority' : 'just after a fault';
   }
 

@@ -54,6 +54,7 @@ it.each([
   ['killed', 15, 19, ['unresponsive 10', 'killed 15']],
   ['paused', 10, 12, ['paused 10', 'unresponsive 12']],
   ['killed', 10, 12, ['killed 10', 'unresponsive 12']],
+  ['removed', 9, 12, ['removed 10', 'unresponsive 12']],
   ['killed', 5, 8, ['unresponsive 10']],
 ])('explains a silence from 10 to 20 s, if the node was %s from %d to %d s', (cause, from, to, expected) => {
   const parts = explainSilence({ fromNs: 10e9, toNs: 20e9 }, [{ cause, fromNs: from * 1e9, toNs: to * 1e9 }]);
@@ -62,7 +63,6 @@ it.each([
 
 it.each([
   [10, 21, [0], 'while faults hit a majority'],
-  [19.9, 21.5, [0], 'just after faults hit a majority'],
   [3, 20, [0], 'beginning before the faults'],
   [10, 28, [0], 'outlasting the faults'],
   [30, 35, [], 'during the recovery'],
@@ -75,4 +75,27 @@ it.each([
   const phases = [{ kind: 'recovery', fromNs: 30e9, toNs: 60e9 }] as const;
   const outage = { fromNs: from * 1e9, toNs: to * 1e9, served: 0, hasEnded: true, faults };
   expect(overview({ ...timeline, phases }, [outage]).text).toContain(`>1 × ${expected}<`);
+});
+
+const shortFault = (node: string, from: number, to: number, effective = true) => ({
+  hit: [node],
+  nodeCount: 3,
+  leavesQuorum: true,
+  startTime: from * 1e9,
+  endTime: to * 1e9,
+  effective,
+});
+
+it.each([
+  ['just after a fault', [shortFault('n1', 10.1, 10.2)]],
+  ['just after faults hit a majority', [shortFault('n1', 10.1, 10.3), shortFault('n2', 10.2, 10.3)]],
+  ['just after a fault', [shortFault('n1', 10.1, 10.2), shortFault('n2', 10.2, 10.3)]],
+  ['around a fault', [shortFault('n1', 10.8, 10.9)]],
+  ['around a fault', [shortFault('n1', 10.1, 10.2, false)]],
+])('says that an outage from 10 to 12 s was "%s" (%#)', (expected, records) => {
+  const run = validRun();
+  const faults = records.map((record) => ({ ...run.results.faults[0]!, ...record }));
+  const timeline = buildTimeline({ ...run, results: { ...run.results, faults } });
+  const outage = { fromNs: 10e9, toNs: 12e9, served: 0, hasEnded: true, faults: [...faults.keys()] };
+  expect(overview({ ...timeline, phases: [] }, [outage]).text).toContain(`>1 × ${expected}<`);
 });
