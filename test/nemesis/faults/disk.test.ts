@@ -44,3 +44,12 @@ it.each(['slow', 'full', 'eio'])('a healthy disk is not reported as %s', async (
   const noop = (real: DiskFaults): DiskFaults => ({ ...real, impair: async () => {}, heal: async () => {} });
   expect(await healEvidence(fault, noop)).toMatchObject({ effective: false });
 });
+
+it('counts a refused call that began before the fault', async () => {
+  const noNewCalls = (real: DiskFaults): DiskFaults => ({
+    ...real,
+    counters: async (node) => ({ ...(await real.counters(node)), operations: 0 }),
+  });
+  const { evidence } = await healEvidence('full', noNewCalls);
+  expect(evidence.join()).toMatch(/refused ([1-9]\d*) of \1 calls/);
+});
