@@ -84,7 +84,7 @@ export class Settler {
 
   async #restoreMembers(): Promise<void> {
     // Only a newer entry ensures that an old leader's change cannot be committed later.
-    if (this.#faults.hasIndeterminateChange) {
+    if (this.#faults.hasIndeterminateChange || this.#seemsDiscarded()) {
       const wasSilent = this.#pace.isSilent;
       await this.#pace.awaitWrite();
       this.#pace.setSilent(wasSilent);
@@ -97,6 +97,17 @@ export class Settler {
     if (this.#faults.hasFailedToHeal) {
       this.#giveUp('the members could not be restored');
     }
+  }
+
+  /**
+   * Whether a change was sent to a former leader, and the present one shows no sign of it. A system
+   * may acknowledge a change before committing it, so the former leader may still go by it.
+   */
+  #seemsDiscarded(): boolean {
+    const { leader, voters, nodes } = this.#roles;
+    return (
+      voters.length === nodes.length && this.#faults.with('members').some(({ target }) => target['via'] !== leader)
+    );
   }
 
   async #awaitChange(healing: Promise<void>): Promise<void> {

@@ -41,6 +41,18 @@ describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
     expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
   });
 
+  // The deposed leader has the longest log, and by its own members it needs the new leader's vote.
+  it.each([
+    ['while it is away', [{ ...step(0, 'isolate', 'leader'), wait: { for: 'progress' } }, step(0, 'return')]],
+    ['after settling', [step(0, 'settle'), step(0, 'isolate', 'leader')]],
+  ] as const)("owes no election to a majority with a deposed leader's uncommitted members, %s", async (_, ending) => {
+    const selfRemoval = step(100, 'toggle-member');
+    const awaitSuccessor: Step = { ...step(0, 'silence'), wait: { for: 'progress' } };
+    const write: Step = { ...step(0, 'write', 'all'), wait: { for: 'progress' } };
+    const steps = [step(500, 'isolate'), selfRemoval, step(3000, 'silence'), awaitSuccessor, ...ending, write];
+    expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+  });
+
   it('is told why its episodes ended, if its members cannot be restored', async () => {
     const path = plantLazyRaft(join(folder, 'refusing'));
     edit(join(path, '../raft.js'), { from: 'if (!this.#isConfigCommitted ||', to: 'if (wanted.length === 3 ||' });
