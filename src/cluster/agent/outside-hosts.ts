@@ -4,13 +4,12 @@
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { appendFile } from 'node:fs/promises';
 import type { AddressInfo, Server } from 'node:net';
 import { HttpErrors } from '../../base/http-errors.ts';
 import { exec } from './command.ts';
-import type { AgentHandlers } from './protocol.ts';
+import { type AgentHandlers, nameServerAddress } from './protocol.ts';
 
-const nameServerAddress = '127.0.0.54';
 const dnsHeaderBytes = 12;
 /**
  * The header of an NXDOMAIN response after the id: the flags, and counts for one question and no
@@ -60,9 +59,10 @@ export function outsideHostHandlers() {
         server.send([query.subarray(0, 2), noSuchHost, query.subarray(dnsHeaderBytes, endOffset)], port, address);
       });
       await once(server.bind(53, nameServerAddress), 'listening');
-      // The node's container shares this file. Docker's `Dns` setting would not do, because some
-      // engines forward no queries from an internal network (the fix for CVE-2024-29018).
-      await writeFile('/etc/resolv.conf', `nameserver ${nameServerAddress}\n`);
+      // The engine's name server comes first, because it knows the nodes. It should forward other
+      // queries to this one, but some engines forward none from an internal network (the fix for
+      // CVE-2024-29018). The node's container shares this file.
+      await appendFile('/etc/resolv.conf', `\nnameserver ${nameServerAddress}\n`);
     },
     unknownHosts: async () => [...unknownHosts],
   } satisfies Partial<AgentHandlers>;

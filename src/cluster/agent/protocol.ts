@@ -160,8 +160,8 @@ export interface AgentCalls {
   healHttpError: { params: { readonly fault: string }; result: HttpErrorCounts };
   healHttpErrors: { params: object; result: null };
   /**
-   * Starts a name server that knows no host, and makes it the pod's only one. `unknownHosts`
-   * returns the names that it was asked for.
+   * Starts a name server at `nameServerAddress` that knows no host. `unknownHosts` returns the
+   * names that it was asked for.
    */
   serveNames: { params: object; result: null };
   unknownHosts: { params: object; result: readonly string[] };
@@ -176,6 +176,8 @@ export interface AgentCalls {
    */
   load: { params: object; result: AgentLoad & { readonly usage?: NodeUsage | undefined } };
 }
+
+export const nameServerAddress = '127.0.0.54';
 
 /** The longest stalls that machine load caused in a pod, in milliseconds. */
 export interface AgentLoad {

@@ -18,6 +18,7 @@ import { type ImageSource, imageOf, upgradeImageOf } from '../../system/image.ts
 import { prepareProgram } from '../../system/program.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { settleAll } from '../agent/promises.ts';
+import { nameServerAddress } from '../agent/protocol.ts';
 import type { AgentLink } from '../containers/agent-link.ts';
 import { dataDirectory } from '../containers/node-files.ts';
 import { type PlannedContainer, plannedContainer } from '../containers/planned-container.ts';
@@ -198,6 +199,9 @@ async function startPodAgent(
 ): Promise<StartedAgent> {
   const { runId, system, labels, images } = request;
   const stubs = stubsOf(system);
+  // The agent runs a DNS server only for a Node.js `program` or a system with stubs. Any other
+  // system may need port 53 itself.
+  const servesNames = system.program !== undefined || stubs.length > 0;
   const { id, link } = await startAgent(engine, {
     node,
     address,
@@ -206,12 +210,11 @@ async function startPodAgent(
     containerName: resourceName(runId, `${node}-agent`),
     image: images.agent.reference,
     networkId: network.id,
+    servesNames,
   });
   request.onAgentStarted(node, link);
 
-  // The agent runs a DNS server only for a Node.js `program` or a system with stubs. Any other
-  // system may need port 53 itself.
-  if (system.program !== undefined || stubs.length > 0) {
+  if (servesNames) {
     await link.request('serveNames', {});
   }
   if (stubs.includes(node)) {
@@ -266,6 +269,8 @@ interface CommonOptions {
 
 interface AgentOptions extends CommonOptions {
   readonly networkId: string;
+  /** Whether the agent gets the DNS queries for unknown hosts. */
+  readonly servesNames?: boolean;
   readonly address: string;
   /** All nodes in the cluster, used to let them reach each other by name. */
   readonly nodes: readonly NodeDescriptor[];
@@ -283,6 +288,7 @@ export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): P
       // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
       // used, because a fault could cut off the DNS server.
       ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
+      ...(options.servesNames && { Dns: [nameServerAddress], DnsSearch: ['.'] }),
     },
     NetworkingConfig: { EndpointsConfig: { [options.networkId]: { IPAMConfig: { IPv4Address: options.address } } } },
   });
