@@ -19,6 +19,8 @@ export class ActiveFaults {
   hasIndeterminateChange = false;
   /** Whether such a request has timed out, so that an absent node may yet forward it. */
   hasUnansweredChange = false;
+  /** When the latest request for a change of members ended. */
+  lastChangeNs = 0;
   readonly #ports: FaultDeps;
   /** The injection of each fault whose healing has not begun, oldest first. */
   readonly #active = new Map<ActiveFault, Promise<void>>();
@@ -66,6 +68,9 @@ export class ActiveFaults {
     }
     const injection = injectFault(this.#ports, fault).then(({ observed: { error, elapsedMs } }) => {
       this.#injecting.delete(fault);
+      if (fault.effect === 'members') {
+        this.lastChangeNs = this.#ports.cluster.clock.nowNs();
+      }
       if (fault.effect === 'members' && error !== null) {
         this.hasIndeterminateChange = true;
         this.hasUnansweredChange ||= Number(elapsedMs) >= Math.floor(callTimeoutMs * this.#ports.cluster.timeScale);

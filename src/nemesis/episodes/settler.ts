@@ -84,7 +84,7 @@ export class Settler {
 
   async #restoreMembers(): Promise<void> {
     // Only a newer entry ensures that an old leader's change cannot be committed later.
-    if (this.#faults.hasIndeterminateChange || this.#seemsDiscarded()) {
+    if (this.#faults.hasIndeterminateChange || (await this.#mayHaveHiddenChange())) {
       const wasSilent = this.#pace.isSilent;
       await this.#pace.awaitWrite();
       this.#pace.setSilent(wasSilent);
@@ -100,14 +100,19 @@ export class Settler {
   }
 
   /**
-   * Whether a change was sent to a former leader, and the present one shows no sign of it. A system
-   * may acknowledge a change before committing it, so the former leader may still go by it.
+   * Whether the leader shows no change, although another node may still hold one. A system may
+   * acknowledge a change before it commits. Any later write either commits or overrules it.
    */
-  #seemsDiscarded(): boolean {
-    const { leader, voters, nodes } = this.#roles;
-    return (
-      voters.length === nodes.length && this.#faults.with('members').some(({ target }) => target['via'] !== leader)
-    );
+  async #mayHaveHiddenChange(): Promise<boolean> {
+    const faults = this.#faults;
+    const roles = this.#roles;
+    const hasWritten = this.#deps.writes.acknowledged().some(({ beginNs }) => beginNs >= faults.lastChangeNs);
+    if (faults.with('members').length === 0 || hasWritten) {
+      return false;
+    }
+    // The known leader may not have noticed its successor yet.
+    await roles.refresh();
+    return roles.voters.length === roles.nodes.length;
   }
 
   async #awaitChange(healing: Promise<void>): Promise<void> {

@@ -53,6 +53,15 @@ describe('a Raft without a no-op entry', { tags: 'integration' }, () => {
     expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
   });
 
+  it('is not blamed for those members if their leader has not stepped down yet', async () => {
+    const write: Step = { ...step(0, 'write', 'all'), wait: { for: 'progress' } };
+    const change = [step(500, 'isolate'), step(100, 'toggle-member')];
+    for (const delayMs of [800, 900, 1000]) {
+      const steps = [...change, step(delayMs, 'settle'), step(0, 'isolate', 'leader'), write];
+      expect(await play(steps)).toMatchObject({ valid: true, played: 2 });
+    }
+  });
+
   it('is told why its episodes ended, if its members cannot be restored', async () => {
     const path = plantLazyRaft(join(folder, 'refusing'));
     edit(join(path, '../raft.js'), { from: 'if (!this.#isConfigCommitted ||', to: 'if (wanted.length === 3 ||' });
