@@ -23,7 +23,7 @@ const shop = {
 /**
  * The systems of the accuracy suite. Each becomes a case for every backend on which it runs.
  *
- * - `is`, `accepts`, `packages`, `prepare`: as in ../case.mjs.
+ * - `is`, `kinds`, `accepts`, `packages`, `prepare`: as in ../case.mjs.
  * - `system`, `option`, `workload`, `bug`, `episodes`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
  * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
@@ -151,13 +151,13 @@ const systems = [
   styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'dense' }),
 
   styled('feed', 'ok-plain', 'log', { docker: true }),
-  styled('feed', 'bad-write-behind', 'log', { foundBy: 'hard-cases' }),
-  styled('feed', 'bad-no-reconnect', 'log', { foundBy: 'hard-cases' }),
-  styled('feed', 'bad-dense-offsets', 'log', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-write-behind', 'log', { kinds: ['lost', 'inconsistent-offsets'], foundBy: 'hard-cases' }),
+  styled('feed', 'bad-no-reconnect', 'log', { kinds: ['not-converged'], foundBy: 'hard-cases' }),
+  styled('feed', 'bad-dense-offsets', 'log', { kinds: ['nonmonotonic-poll'], foundBy: 'hard-cases' }),
   styled('feed', 'ok-plain', 'watch', { docker: true }),
-  styled('feed', 'bad-tombstone', 'watch', { foundBy: 'hard-cases' }),
-  styled('feed', 'bad-early-progress', 'watch', { foundBy: 'hard-cases' }),
-  styled('feed', 'bad-split-revision', 'watch', { foundBy: 'hard-cases' }),
+  styled('feed', 'bad-tombstone', 'watch', { kinds: ['gap', 'fractured-revision'], foundBy: 'hard-cases' }),
+  styled('feed', 'bad-early-progress', 'watch', { kinds: ['gap', 'went-back'], foundBy: 'hard-cases' }),
+  styled('feed', 'bad-split-revision', 'watch', { kinds: ['fractured-revision'], foundBy: 'hard-cases' }),
 
   styled('topics', 'ok-plain', 'log'),
   styled('topics', 'bad-read-uncommitted', 'log', { foundBy: 'mixed' }),
@@ -274,7 +274,7 @@ const systems = [
 export default { cases: systems.flatMap(casesOf) };
 
 function casesOf(entry) {
-  const { is, accepts, packages, prepare, foundBy, docker, kubernetes, swarmSize = 10 } = entry;
+  const { is, kinds, accepts, packages, prepare, foundBy, docker, kubernetes, swarmSize = 10 } = entry;
   const options = ['system', 'option', 'workload', 'bug', 'episodes'].filter((key) => entry[key] !== undefined);
   const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
 
@@ -289,10 +289,11 @@ function casesOf(entry) {
     backendArgs.kubernetes = `--nemesis ${kubernetes}`;
   }
 
+  const shared = { is, kinds, accepts, packages, prepare, seeds: [1] };
   return Object.entries(backendArgs).map(([backend, args]) => {
     const name = `${nameOf(entry)}/${backend}`;
     const swarm = backend === 'sim' ? { swarmSize, foundBy } : {};
-    return { name, is, command: `${command} ${args}`, backend, seeds: [1], accepts, packages, prepare, ...swarm };
+    return { name, ...shared, command: `${command} ${args}`, backend, ...swarm };
   });
 }
 

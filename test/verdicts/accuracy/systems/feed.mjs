@@ -40,6 +40,7 @@ export default defineSystem({
   program: '../services/feed.js',
   environment: (_, { nodes, options }) => ({ STYLE: options.style, PRIMARY: nodes[0].host }),
   nodes: 3,
-  survives: ['partition', 'pause', 'kill'],
+  // The primary is fixed, so the others cannot accept writes while it is paused or down.
+  survives: ['partition', 'pause:nodes=n2', 'kill:target=all'],
   clients: { log, watch },
 });
