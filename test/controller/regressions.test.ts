@@ -120,6 +120,51 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
       latencyUs: { link: [1000, 5000], sync: [500, 30_000], read: [1000, 20_000] },
     },
   ],
+  [
+    'a message to a node that was still starting, on a slow disk, was blamed for not arriving',
+    100_073,
+    {
+      backend: 'sim',
+      nodeCount: 7,
+      workload: 'set',
+      nemeses: ['power:every=2:for=0.6'],
+      timeLimitMs: 4000,
+      rate: 10,
+      concurrency: { count: 14 },
+      systemOptions: {
+        'election-timeout': '60ms..120ms',
+        heartbeat: '20ms',
+        'snapshot-every': 'never',
+        limits:
+          'segmentBytes=50000,catchUpBytes=1000000,chunkBytes=5000,maxUncommittedBytes=10000,maxSessions=1,maxEntriesPerMessage=200,maxInflightMessages=4',
+        application: 'deliveries',
+      },
+      latencyUs: { sync: [500, 30_000], read: [1000, 20_000] },
+    },
+  ],
+  [
+    'a node was blamed for refusing a burst, although its state machine had been slow a moment before',
+    100_939,
+    {
+      backend: 'sim',
+      nodeCount: 4,
+      workload: 'unique-ids',
+      nemeses: ['kill:target=leader:signal=term:at=5s:for=500ms'],
+      timeLimitMs: 6000,
+      rate: 75,
+      concurrency: { count: 80 },
+      opTimeoutMs: [3840, 3840],
+      systemOptions: {
+        'election-timeout': '240ms..480ms',
+        heartbeat: '100ms',
+        'request-timeout': '1s',
+        'snapshot-every': '1000',
+        application: 'store',
+        'apply-delay': '40ms',
+      },
+      latencyUs: { link: [240, 2400], sync: [1920, 19_200] },
+    },
+  ],
 ];
 
 it.each(regressions)('%s (seed %i)', async (_description, seed, request) => {

@@ -27,7 +27,7 @@ import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
 import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
 import type { ApplicationObserver, CallObserver, ProtocolObserver } from '../program/node-observer.ts';
-import { isBlockedByApply, type NodeSettings, nodeTimeouts } from '../program/settings.ts';
+import { applyDelayMsAt, isBlockedByApply, type NodeSettings, nodeTimeouts } from '../program/settings.ts';
 import { BacklogMonitor } from './backlog-monitor.ts';
 
 /**
@@ -60,6 +60,7 @@ interface LastEvents {
   membershipChangeMs: number;
   snapshotInstallMs: number;
   failedCallMs: number;
+  slowApplyMs: number;
 }
 
 interface FinishedCall {
@@ -100,6 +101,8 @@ export class AvailabilityMonitor {
   #lastChangeMs = 0;
   /** How long after the end of a fault a node or link counts as healthy. */
   readonly #recoveryMs: number;
+  /** How long peers may take to connect to a node that has begun to listen. */
+  readonly #reconnectMs: number;
   readonly #startupMs: number;
   readonly #requestTimeoutMs: number;
   readonly #maxElectionTimeoutMs: number;
@@ -178,8 +181,9 @@ export class AvailabilityMonitor {
     this.#nowMs = nowMs;
     this.#delays = { application, applyDelayMs, streamDelayMs };
 
+    this.#reconnectMs = maxReconnectDelayMs + 8 * sendAndSyncMs;
     // The time to notice a dead connection, wait, and shake hands on a new one.
-    this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + maxReconnectDelayMs + 8 * sendAndSyncMs;
+    this.#recoveryMs = Math.max(silenceMs + pingIntervalMs, connectMs) + this.#reconnectMs;
 
     // A generous bound, because a false alarm is worse than a missed delay.
     this.#maxCallLatencyMs = Math.max(100, 200 * timeScale) + 2 * timing.heartbeatIntervalMs + 20 * sendAndSyncMs;
@@ -227,8 +231,11 @@ export class AvailabilityMonitor {
         // meantime, so give them time to reconnect.
         const delayMs = this.#nowMs() - startMs;
         const isLate = delayMs > this.#maxElectionTimeoutMs;
-        this.#preparing.delete(node);
         this.#busyUntilMs.set(node, isLate ? this.#nowMs() + delayMs + this.#recoveryMs : 0);
+      },
+      onStarted: () => {
+        this.#preparing.delete(node);
+        this.#busyUntilMs.set(node, Math.max(this.#busyUntilMs.get(node)!, this.#nowMs() + this.#reconnectMs));
       },
       application: this.#applicationObserver(node, protocol.application, backlog),
       onNotice: (code) => {
@@ -264,6 +271,7 @@ export class AvailabilityMonitor {
   /** Excuses a node while it waits for a call of its application that is slow on purpose. */
   #applicationObserver(node: NodeId, inner: ApplicationObserver, backlog: BacklogMonitor): ApplicationObserver {
     const { application, applyDelayMs, streamDelayMs } = this.#delays;
+    const isBlocked = isBlockedByApply(node, this.#delays);
     let slowCalls = 0;
     const count = (change: number): void => {
       slowCalls += change;
@@ -275,8 +283,11 @@ export class AvailabilityMonitor {
       onApplied: (message, result) => {
         inner.onApplied(message, result);
         backlog.onApplied(message.position);
-        if (isBlockedByApply(node, this.#delays)) {
+        if (isBlocked) {
           this.#excuse(node, applyDelayMs);
+        }
+        if ((isBlocked || application === 'store') && applyDelayMsAt(message.position, this.#delays) > 0) {
+          this.#lastEventsOf(node).slowApplyMs = this.#nowMs();
         }
       },
       onAccess: (access) => {
@@ -596,11 +607,23 @@ export class AvailabilityMonitor {
     // answer, and the error is `definite` (the request had no effect), so the library should have
     // retried. Other errors may come from a request lost before the cluster was stable.
     const hasTimedOutInQueue = hasQueued && elapsedMs >= this.#requestTimeoutMs - 1;
-    const isExpected = hasTimedOutInQueue || (followsLargeMessage && error.code === 'leadership-lost');
+    const isExpected =
+      hasTimedOutInQueue ||
+      (error.code === 'leadership-lost' && followsLargeMessage) ||
+      (error.code === 'overloaded' && this.#followsSlowApply(node, startMs));
     if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
       const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
       this.#reportWhileStable('spurious-error', node, problem);
     }
+  }
+
+  /**
+   * Whether the application of this node or its leader was slow shortly before a call. The library
+   * predicts a message's wait from that pace for one request timeout, and may refuse a burst.
+   */
+  #followsSlowApply(node: NodeId, startMs: number): boolean {
+    const sinceMs = startMs - this.#requestTimeoutMs - this.#maxCallLatencyMs;
+    return [node, this.#leader?.node ?? node].some((each) => this.#lastEventsOf(each).slowApplyMs >= sinceMs);
   }
 
   /**
@@ -779,6 +802,7 @@ export class AvailabilityMonitor {
       membershipChangeMs: never,
       snapshotInstallMs: never,
       failedCallMs: never,
+      slowApplyMs: never,
     }));
   }
 }

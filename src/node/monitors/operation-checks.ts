@@ -55,6 +55,7 @@ export function withOperationChecks(
       resources.onConfigured(own.compaction);
     },
     onStarted: (raft) => {
+      inner.onStarted(raft);
       status.onStarted(raft);
       handover.onStarted(raft);
     },

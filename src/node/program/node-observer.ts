@@ -19,7 +19,6 @@ import type { NodeSettings } from './settings.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */
 export interface NodeObserver extends CallObserver {
-  onStarted(raft: Pick<Raft, 'status' | 'metrics'>): void;
   /** Called before a graceful stop. Returns a callback for when that has succeeded. */
   onStop(): () => void;
   /** The state machine has applied the message at this position. */
@@ -34,6 +33,8 @@ export interface NodeObserver extends CallObserver {
 export interface CallObserver extends ProtocolObserver {
   /** Called before the node starts, with the settings of this start. */
   onConfigured(settings: NodeSettings): void;
+  /** Called once the node has read its files, and accepts connections from its peers. */
+  onStarted(raft: Pick<Raft, 'status' | 'metrics'>): void;
   /**
    * Called when a client API request starts, such as `POST /write`. Returns a callback for its
    * outcome.

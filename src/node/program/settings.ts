@@ -23,7 +23,10 @@ export function isBlockedByApply(node: string, settings: Pick<NodeSettings, 'app
 }
 
 /** Only the first messages are slow, so that a cluster can recover from the overload. */
-export function applyDelayMsAt(position: number, { application, applyDelayMs }: NodeSettings): number {
+export function applyDelayMsAt(
+  position: number,
+  { application, applyDelayMs }: Pick<NodeSettings, 'application' | 'applyDelayMs'>,
+): number {
   const totalDelayMs = application === 'store' ? 6000 : 15_000;
   return position * applyDelayMs <= totalDelayMs ? applyDelayMs : 0;
 }
