@@ -610,7 +610,7 @@ export class AvailabilityMonitor {
     const isExpected =
       hasTimedOutInQueue ||
       (error.code === 'leadership-lost' && followsLargeMessage) ||
-      (error.code === 'overloaded' && this.#followsSlowApply(node, startMs));
+      (error.code === 'overloaded' && !route.startsWith('GET') && this.#followsSlowApply(node, startMs));
     if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
       const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
       this.#reportWhileStable('spurious-error', node, problem);
@@ -619,7 +619,7 @@ export class AvailabilityMonitor {
 
   /**
    * Whether the application of this node or its leader was slow shortly before a call. The library
-   * predicts a message's wait from that pace for one request timeout, and may refuse a burst.
+   * predicts a message's wait from that pace for about a request timeout, and may refuse a burst.
    */
   #followsSlowApply(node: NodeId, startMs: number): boolean {
     const sinceMs = startMs - this.#requestTimeoutMs - this.#maxCallLatencyMs;

@@ -29,6 +29,8 @@ export class ApplyPace {
   #sample = { count: 0, durationMs: 0 };
   #wasSaturated = false;
   #lastSaturatedMs = 0;
+  /** Samples expire from here, because a snapshot makes even a fast call saturated now and then. */
+  #lastSampleMs = 0;
   #perMessageMs = 0;
 
   constructor(clock: Clock, requestTimeoutMs: number) {
@@ -38,7 +40,7 @@ export class ApplyPace {
 
   /** The time that `count` messages will take, or 0 if the application has kept up lately. */
   estimateMs(count: number): number {
-    if (this.#samples.length > 0 && nowMs(this.#clock) - this.#lastSaturatedMs > this.#requestTimeoutMs) {
+    if (this.#samples.length > 0 && nowMs(this.#clock) - this.#lastSampleMs > this.#requestTimeoutMs) {
       this.#samples = [];
     }
     return this.#samples.length < minSamples ? 0 : count * this.#perMessageMs;
@@ -70,6 +72,7 @@ export class ApplyPace {
     }
     this.#samples = [...this.#samples, this.#sample].slice(-maxSamples);
     this.#sample = { count: 0, durationMs: 0 };
+    this.#lastSampleMs = nowMs(this.#clock);
 
     // Leave out the longest sample, because a single pause says nothing about the next messages.
     const usual = this.#samples.toSorted((a, b) => b.durationMs - a.durationMs).slice(1);

@@ -99,3 +99,25 @@ it('delivers nothing after the node has stopped', async () => {
   await clock.run();
   expect(count).toBe(1000);
 });
+
+it('forgets a slow pace, even if snapshots keep cutting fast batches short', () => {
+  let nowMs = 0;
+  const requestTimeoutMs = 1000;
+  const pace = new ApplyPace({ ...virtualClock(), nowNs: () => nowMs * 1e6 }, requestTimeoutMs);
+  const applyOne = (durationMs: number, { isSaturated }: { isSaturated: boolean }) => {
+    const startMs = nowMs;
+    nowMs += durationMs;
+    pace.record(1, startMs, startMs, nowMs, isSaturated);
+  };
+
+  for (let call = 0; call < 20; call++) {
+    applyOne(40, { isSaturated: true });
+  }
+  const estimatesMs = [0, 1, 2].map(() => {
+    applyOne(0.1, { isSaturated: true });
+    applyOne(0.1, { isSaturated: false });
+    nowMs += 0.4 * requestTimeoutMs;
+    return pace.estimateMs(10);
+  });
+  expect(estimatesMs).toEqual([400, 400, 0]);
+});
