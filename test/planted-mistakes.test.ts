@@ -35,13 +35,14 @@ it.each([
 
 describe('mutants that share runs', () => {
   /** Searches ten seeds for eight mutants, of which number 0 changes every history. */
-  async function search(outcomeOf: (on: readonly number[], seed: number) => string) {
+  async function search(outcomeOf: (on: readonly number[], seed: number) => string, maxEvents?: number) {
     const ids = [0, 1, 2, 3, 4, 5, 6, 7];
     const simulate = ({ seed }: { seed: number }, on: readonly number[]) => {
       return { outcome: outcomeOf(on, seed), reached: ids, events: 100, cpuS: 1, historySha256: `${on.includes(0)}` };
     };
     const mutants = ids.map((id) => ({ id, sites: [] }));
-    const state = new Search(mutants, { simulate, moduleLevel: [] }, { cpuS: 10, groups: 3, print: () => {} });
+    const options = { cpuS: 10, maxEvents, groups: 3, print: () => {} };
+    const state = new Search(mutants, { simulate, moduleLevel: [] }, options);
     for (let seed = 1; !state.isOver(); seed++) {
       await state.examine({ seed });
     }
@@ -53,6 +54,11 @@ describe('mutants that share runs', () => {
   it('are each found in the same run, and are not charged for replays', async () => {
     const { finds } = await search((on, seed) => failsIf(seed === 5 && (on.includes(2) || on.includes(6))));
     expect(finds).toEqual({ 2: 500, 6: 500 });
+  });
+
+  it('are searched until their budget of events is spent', async () => {
+    const { finds } = await search((on, seed) => failsIf(on.includes(seed)), 500);
+    expect(finds).toEqual({ 1: 100, 2: 200, 3: 300, 4: 400, 5: 500 });
   });
 
   it('are not masked by one that changes every history', async () => {

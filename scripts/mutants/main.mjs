@@ -19,6 +19,12 @@ import { mutantOf } from './switches.mjs';
 /** Swarms rarely or never reach the situation that these need. The page says so too. */
 const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all', 'stop-picks-longest-log'];
 
+/**
+ * A miss fails the command, so this budget counts simulated events, which are the same on a slower
+ * machine. The CPU time only ends the swarm of a mutant whose runs stall.
+ */
+const handWrittenBudget = { maxEvents: 14_000_000, cpuS: 1800 };
+
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
 const product = { root, swarm, loadCode };
 const { firstSeeds = [1, 100_001, 200_001] } = options;
@@ -44,7 +50,8 @@ async function measureLibrary() {
 }
 
 async function measureHandWritten(mutants) {
-  const { results, alarms } = await measure(product, mutants, { cpuS: 300, ...options, firstSeeds });
+  const budget = options.cpuS === undefined ? handWrittenBudget : {};
+  const { results, alarms } = await measure(product, mutants, { ...budget, ...options, firstSeeds });
   if (!options.keepGoing) {
     writeMistakes(page, results);
   }

@@ -10,18 +10,19 @@ import { Workers } from './workers.mjs';
 
 /**
  * `product` is `{ root, swarm, loadCode }` of a built checkout. The options are `{ firstSeeds,
- * cpuS, groups, keepGoing }`. Returns the seeds that fail without a mutant, and for each mutant one
- * tally per first seed.
+ * cpuS, maxEvents?, groups, keepGoing }`. Returns the seeds that fail without a mutant, and for
+ * each mutant one tally per first seed.
  */
 export async function measure(product, mutants, options) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-mutants-'));
+  const budget = options.maxEvents === undefined ? `${options.cpuS} CPU s` : `${options.maxEvents} events`;
   const searches = [];
   let workers;
   try {
     const switchable = buildWithSwitches(product.root, mutants, folder);
     workers = new Workers(join(folder, 'dist'), switchable);
     for (const firstSeed of options.firstSeeds) {
-      print(`# first seed ${firstSeed}: ${mutants.length} mutants, ${options.cpuS} CPU s each`);
+      print(`# first seed ${firstSeed}: ${mutants.length} mutants, ${budget} each`);
       const search = new Search(switchable, workers, { ...options, print });
       await runSwarm(product, firstSeed, search, workers);
       printSummary(search, workers, options);

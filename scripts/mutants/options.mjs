@@ -23,7 +23,7 @@ export function parseCommandLine() {
     )
     .option(
       '--cpu-s <n>',
-      'CPU seconds per mutant and swarm (default: 60, or 300 for the hand-written set)',
+      'CPU seconds per mutant and swarm (default: 60; the hand-written set gets 14 million events instead)',
       positiveInteger,
     )
     .option('--sample <seed>', 'selects the mechanical mutants', positiveInteger, 1)

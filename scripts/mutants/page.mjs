@@ -26,7 +26,7 @@ const handWrittenText = `Most of these mistakes are known from public reports ab
 
 **Reached** counts the runs that executed the changed code, and **found** the swarms that found the mistake. **Events** and **CPU s** are the simulated events and the CPU seconds until then, for each swarm.
 
-\`npm run mutants\` fails if a swarm misses a mistake, with three exceptions. Some swarms have missed \`slow-leader-takes-all\` and \`stop-picks-longest-log\` within the budget.
+\`npm run mutants\` fails if a swarm misses a mistake in 14 million events, with three exceptions. Some swarms have missed \`slow-leader-takes-all\` and \`stop-picks-longest-log\` within the budget.
 None has found \`configurations-compared-by-index\`, which only a test in \`test/raft/members.test.ts\` covers.
 `;
 

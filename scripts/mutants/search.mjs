@@ -22,7 +22,7 @@ export class Search {
   /** The runs of the current seed. */
   #runs;
 
-  /** The options are `{ cpuS, groups, keepGoing, print }`. */
+  /** The options are `{ cpuS, maxEvents?, groups, keepGoing, print }`. */
   constructor(mutants, workers, options) {
     const counts = { runs: 0, reached: 0, unknown: 0, events: 0, cpuS: 0, alone: 0, diverged: 0, suspected: 0 };
     this.tallies = mutants.map((mutant) => ({ mutant, finds: [], ...counts }));
@@ -49,8 +49,9 @@ export class Search {
   }
 
   #open() {
-    const { cpuS, keepGoing } = this.#options;
-    return this.tallies.filter((tally) => tally.cpuS < cpuS && (keepGoing || !tally.finds.length));
+    const { cpuS, maxEvents = Number.POSITIVE_INFINITY, keepGoing } = this.#options;
+    const hasBudget = (tally) => tally.cpuS < cpuS && tally.events < maxEvents;
+    return this.tallies.filter((tally) => hasBudget(tally) && (keepGoing || !tally.finds.length));
   }
 
   /** Mutants that usually change the history may mask others, so they stay out of group 0. */
