@@ -39,7 +39,7 @@ export interface RunDigest {
   readonly headline: string;
   /** Such as `7 of 9 reached, 2 only tried`. Null if the run had none. */
   readonly hardCases: string | null;
-  /** Such as `11 elections, slowest failover 0.7 s`. */
+  /** Such as `11 elections, slowest failover with a majority 0.7 s`. */
   readonly activity: string;
   /** All checks, by the names that every output uses. */
   readonly checks: readonly {
@@ -148,7 +148,7 @@ function describeActivity({ test, results, operations }: RunData, incidents: rea
     test.options.episodes !== undefined && countEpisodes(test.options.episodes, operations),
     actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
-    failoverNs > 0 && `slowest failover ${formatWait(failoverNs)}`,
+    failoverNs > 0 && `slowest failover with a majority ${formatWait(failoverNs)}`,
   ];
   return parts.filter((part) => part !== false).join(', ');
 }
@@ -437,7 +437,8 @@ export function describeNotTested({
   const unnamed = notTested.length - maxNamedGaps;
   const parts = [
     ...notTested.slice(0, maxNamedGaps),
-    untestedFaults.length > 0 && `${formatList(untestedFaults)} faults`,
+    // The final restart kills nodes too, but only after the load.
+    untestedFaults.length > 0 && `${formatList(untestedFaults)} faults under load`,
     unnamed > 0 && `the report lists ${unnamed} more`,
   ];
   return parts.filter((part) => part !== false).join('; ') || null;

@@ -71,7 +71,7 @@ it('gives the reason for an unknown verdict once', () => {
 
 it('names the untested kinds of faults together', () => {
   const gaps = { notTested: ['snapshots'], untestedFaults: ['pause', 'kill'] };
-  expect(describeNotTested(gaps)).toBe('snapshots; pause and kill faults');
+  expect(describeNotTested(gaps)).toBe('snapshots; pause and kill faults under load');
 });
 
 it('suggests as many seeds as run all scenarios', () => {

@@ -630,9 +630,9 @@ class Recorder {
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
     const reportsIncidents = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
-    const { system, workload, seed } = options;
+    const { system, workload, seed, bug } = options;
     const facts = [
-      system.name,
+      bug === null ? system.name : `${system.name} with the planted bug ${bug}`,
       describeNodes(options),
       `${workload.name} workload`,
       describeDuration(options),

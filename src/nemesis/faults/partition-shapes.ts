@@ -74,12 +74,20 @@ export function partitionTitle(shape: PartitionShape, groups: Groups): string {
     case 'one-way':
       return `drop packets one way, from ${labels[0]} to ${labels[1]}`;
     case 'bridge':
-      return `cut off ${labels.toSpliced(1, 1).join(' from ')}; all still reach ${labels[1]}`;
+      return `${describeCut(groups.toSpliced(1, 1))}; all still reach ${labels[1]}`;
     case 'ring':
       return `let each node reach only its neighbors in the ring ${groups.flat().join(', ')}`;
     default:
-      return `cut off ${labels.join(' from ')}`;
+      return describeCut(groups);
   }
+}
+
+function describeCut(groups: Groups): string {
+  if (groups.length <= 2) {
+    return `cut off ${groups.map((group) => formatList(group)).join(' from ')}`;
+  }
+  const labels = groups.map((group) => (group.length === 1 ? group[0]! : `(${group.join(' ')})`));
+  return `cut off ${formatList(labels)} from each other`;
 }
 
 /**

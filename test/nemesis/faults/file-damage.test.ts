@@ -58,7 +58,7 @@ it('reports that a swarm was too short to damage files', { tags: 'slow' }, () =>
     const seed = Array.from({ length: 60 }, (_, index) => index + 1).find((at) => onlyKills(at) && onlyKills(at + 1));
     const flags = `--option style=bad-no-checksum --backend sim --time-limit 20 --seed ${seed} --seeds 2`.split(' ');
     const { stdout } = await run(['run', '--system', moduleOf('damaged'), ...flags, '--runs-dir', directory]);
-    expect(stdout).toContain('not tested: disk faults;');
+    expect(stdout).toContain('not tested: disk faults under load;');
   }),
 );
 

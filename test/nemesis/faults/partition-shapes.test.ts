@@ -7,6 +7,7 @@ import {
   cutLinks,
   describePartition,
   type PartitionShape,
+  partitionTitle,
 } from '../../../src/nemesis/faults/partition-shapes.ts';
 import { createNemesis, parseNemesis } from '../../../src/nemesis/spec.ts';
 
@@ -64,6 +65,15 @@ it.each<[PartitionShape, readonly (readonly string[])[], readonly string[], Conn
   expect(reachability(cut)).toEqual(reachable);
   expect(connectivity(nodes, cut)).toEqual(expected);
   expect(describePartition(shape, groups)).toBe(description);
+});
+
+it.each<[PartitionShape, string, string]>([
+  ['halves', 'n1 n2 | n3', 'cut off n1 and n2 from n3'],
+  ['halves', 'n1 n2 | n3 | n4', 'cut off (n1 n2), n3 and n4 from each other'],
+  ['bridge', 'n1 | n5 | n2 | n3', 'cut off n1, n2 and n3 from each other; all still reach n5'],
+])('says a %s partition of %s in a sentence', (shape, text, title) => {
+  const groups = text.split(' | ').map((group) => group.split(' '));
+  expect(partitionTitle(shape, groups)).toBe(title);
 });
 
 it('first partitions machines if there are several, and refuses to if there is one', async () => {
