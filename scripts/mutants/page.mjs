@@ -44,7 +44,7 @@ function introductionOf(sections) {
 We plant mistakes in Raft implementations, one at a time, and count how many raft-chaos finds with its default commands.
 
 ${tableOf(['where', 'found', 'measured'], rows)}
-The figures for hand-written mistakes are **after tuning**: except for [twenty in the textbook Raft](method.md#unseen-mistakes), we knew them while we developed the scenarios and checks.
+The figures for hand-written mistakes are **after tuning**: except for [ten in the textbook Raft](method.md#unseen-mistakes), we knew them while we developed the scenarios and checks.
 [Traces](reference/raft-traces.md) are optional log lines in which a node reports its votes and commits. A *swarm* is a series of simulated runs with varied faults.
 
 \`npm run mutants\` writes this page. [How we measured](method.md#planted-mistakes) says what counts as found.

@@ -206,7 +206,7 @@ function describeGaps(swarm: SwarmResult): string[] {
   const { status, untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
   const gaps = [...swarm.unseen];
   if (status === exitStatus.valid && untestedFaults.length > 0) {
-    gaps.push(`${formatList(untestedFaults)} faults; try more --seeds, or choose them with --nemesis`);
+    gaps.push(`${formatList(untestedFaults)} faults under load; try more --seeds, or choose them with --nemesis`);
   }
   if (livenessChecked === 0) {
     gaps.push('whether clients are served during a fault; none was long and mild enough');

@@ -39,7 +39,7 @@ export interface RunDigest {
   readonly headline: string;
   /** Such as `7 of 9 reached, 2 only tried`. Null if the run had none. */
   readonly hardCases: string | null;
-  /** Such as `11 elections, slowest failover with a majority 0.7 s`. */
+  /** Such as `11 elections, 4 timed failovers of at most 0.7 s`. */
   readonly activity: string;
   /** All checks, by the names that every output uses. */
   readonly checks: readonly {
@@ -142,13 +142,14 @@ function countHardCases({ hardCases = [] }: Results): string | null {
 
 function describeActivity({ test, results, operations }: RunData, incidents: readonly Incident[]): string {
   const elections = eventsOf(operations, 'reaction').filter(({ value }) => value.kind === 'elected').length;
-  const failoverNs = incidents.reduce((max, incident) => Math.max(max, incident.failoverNs ?? 0), 0);
+  const failoversNs = incidents.flatMap(({ failoverNs }) => failoverNs ?? []);
+  const slowestNs = failoversNs.reduce((max, each) => Math.max(max, each), 0);
   const actions = results.faults.filter(isPlainAction);
   const parts = [
     test.options.episodes !== undefined && countEpisodes(test.options.episodes, operations),
     actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
-    failoverNs > 0 && `slowest failover with a majority ${formatWait(failoverNs)}`,
+    slowestNs > 0 && `${plural(failoversNs.length, 'timed failover')} of at most ${formatWait(slowestNs)}`,
   ];
   return parts.filter((part) => part !== false).join(', ');
 }
