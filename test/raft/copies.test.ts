@@ -1,6 +1,8 @@
 import { describe, expect } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, DeliveredMessage, Raft, StoredPosition } from '../../src/raft/index.ts';
+import type { Step } from '../../src/raft/protocol/events.ts';
+import { step } from '../../src/raft/protocol/step.ts';
 import { at, names, scenario } from './nodes.ts';
 import { bytes, received } from './rafts.ts';
 import { port } from './transport/peers.ts';
@@ -16,6 +18,32 @@ async function broadcast(raft: Raft | undefined, count: number, description: str
 const noLeader = { code: 'no-leader', definite: true };
 
 describe('one log', () => {
+  scenario('is joined by the first leader, whose first entry has reached nobody', async (nodes) => {
+    const { network } = nodes.world;
+    let first: string | undefined;
+    const isolateFirstLeader =
+      (self: string): Step =>
+      (state, event) => {
+        const transition = step(state, event);
+        if (first === undefined && transition.state.role.name === 'leader') {
+          first = self;
+          for (const other of names) {
+            network.cut(first, other);
+          }
+        }
+        return transition;
+      };
+    const rafts = await Promise.all(names.map((name) => nodes.start(name, peers, {}, isolateFirstLeader(name))));
+    await sleep(nodes.clock, 3000);
+    await nodes.stop(first!);
+    await broadcast(rafts[(names.indexOf(first!) + 1) % 3], 3, 'later');
+
+    for (const other of names) {
+      network.heal(first!, other);
+    }
+    expect(await (await nodes.start(first!, peers)).read()).toBe(3);
+  });
+
   scenario('is kept if a member comes back with an old backup', async (nodes) => {
     const rafts = await nodes.startAll(peers);
     await broadcast(rafts[0], 1, 'before');

@@ -464,6 +464,12 @@ export class RaftDriver {
       this.#state = state;
       this.#backoff?.onStep(state, events);
 
+      // Entry 1 is committed, so a leader that replaces it has another cluster's log. Check that
+      // now, because one step may replace an uncommitted entry 1, and commit its successor.
+      if (this.#hasLog && effects.some((effect) => effect.type === 'persist' && effect.write.truncateFrom === 1)) {
+        throw logMismatchError();
+      }
+
       // Determine the log ID first, because the observers of the step that delivers the first
       // message need it.
       if (!this.#hasLog && state.commitIndex > 0) {
@@ -526,10 +532,6 @@ export class RaftDriver {
     }
     switch (effect.type) {
       case 'persist':
-        // Entry 1 is committed, so a leader that replaces it has another cluster's log.
-        if (this.#hasLog && effect.write.truncateFrom === 1) {
-          throw logMismatchError();
-        }
         this.#ports.storage.append(effect.write);
         return;
       case 'send':
