@@ -7,14 +7,15 @@ import { anomalyNames, sessionAnomalies, snapshotAnomalies } from '../src/checke
 import { consistencyModelNames } from '../src/checker/elle/models.ts';
 import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
+import { builtInScenarios } from '../src/controller/scenarios/table.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
 import { machineLoad } from '../src/history/event-values.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
 import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
-import { scheduleOptions } from '../src/nemesis/schedule.ts';
 import { nemesisKinds } from '../src/nemesis/spec.ts';
 import { targets } from '../src/nemesis/targets.ts';
+import { timingOptions } from '../src/nemesis/timing.ts';
 import { nightlyFiles } from '../src/nightly/folder.ts';
 import { routes } from '../src/node/program/client-api.ts';
 import * as combinators from '../src/workload/generators.ts';
@@ -93,7 +94,8 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     evidence: [table('| nemesis | evidence |'), namesOf(nemesisKinds)],
     targets: [between('`target=` is', '.'), targets],
     shapes: [between('`shape=` is', '. '), shapes],
-    times: [(page) => captured(page, /^\| `(\w+)=\d+` /gm), Object.keys(scheduleOptions)],
+    times: [(page) => captured(page, /^\| `(\w+)=\d+` /gm), Object.keys(timingOptions)],
+    scenarios: [table('| scenario | needs |'), namesOf(builtInScenarios('replicated'))],
   },
   'docs/reference/history-format.md': {
     fields: [among(historyFields), historyFields],

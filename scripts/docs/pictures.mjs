@@ -122,10 +122,10 @@ async function saveExplorer() {
 
 /** The page tells this episode, so choose another seed if its steps change. */
 async function saveEpisode() {
-  const args = 'run --backend sim --nodes 3 --nemesis partition,kill --episodes 1 --final-restart none --seed 2';
+  const args = 'run --backend sim --nodes 3 --workload broadcast --nemesis partition,kill --scenario random --seed 6';
   excerpt(run(args.split(' ')), ['VALID']);
   await open(latestReport, async (page) => {
-    const steps = page.locator('#incidents .episode-steps');
+    const steps = page.locator('#incidents .episode-steps').first();
     const story = await steps.textContent();
     if (!/isolate the leader n1.*n1 returns.*isolate n1.*snapshot/s.test(story)) {
       throw new Error(`docs/reference/faults.md tells another episode than this one: ${story}`);

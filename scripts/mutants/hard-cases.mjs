@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { simulateRun } from '../../dist/controller/simulation.js';
 import { resolveSpec } from '../../dist/controller/spec/resolve.js';
+import { defaultLatencyUs } from '../../dist/controller/spec/run-options.js';
 import { definitionsOf, loadCode } from '../../dist/controller/spec/user-module.js';
 import { parseNemesis } from '../../dist/nemesis/spec.js';
 import { print } from './measure.mjs';
@@ -14,7 +15,14 @@ import { plantProbed, probedCases, probeRun } from './subjects/textbook-probe.mj
 
 const seeds = [1, 2, 3, 4, 5];
 const setups = [3, 5].flatMap((nodeCount) => ['yes', 'no'].map((traces) => ({ nodeCount, traces })));
-const load = { backend: 'sim', timeLimitMs: 10_000, rate: 40, concurrency: { perNode: 6 } };
+// The seed would draw whatever is not fixed here.
+const load = {
+  backend: 'sim',
+  timeLimitMs: 10_000,
+  rate: 40,
+  concurrency: { perNode: 6 },
+  latencyUs: defaultLatencyUs,
+};
 
 const cases = new Map(
   Object.entries(probedCases).flatMap(([nemesis, byName]) =>
@@ -30,7 +38,10 @@ if (!names.every((name) => known.includes(name))) {
 const folder = mkdtempSync(join(tmpdir(), 'hard-cases-'));
 try {
   const variants = [...new Set(names.map((name) => cases.get(name).mistake))];
-  const code = await loadCode({ system: plantProbed(folder, variants) });
+  const code = await loadCode({
+    system: plantProbed(folder, variants),
+    workload: { workload: 'broadcast', options: {} },
+  });
   for (const name of names) {
     let reachedRuns = 0;
     for (const setup of setups) {

@@ -17,7 +17,7 @@ import {
 import { codeOptions, runOptions } from '../controller/spec/run-options.ts';
 import { historyOptions } from './check/options.ts';
 
-export const runsDirOption = {
+const runsDirOption = {
   runsDir: { name: 'runsDir', type: stringType('directory'), description: 'where runs are stored', default: 'runs' },
 } as const satisfies OptionTable;
 
@@ -33,8 +33,7 @@ export const seriesOptions = {
   seeds: {
     name: 'seeds',
     type: integerType(1, 1_000_000),
-    description:
-      'the number of runs; each run takes the next seed and the next scenario, and in the simulator its seed also randomizes the options that you omit',
+    description: 'the number of runs; each takes the next seed and, unless one is named or implied, the next scenario',
     default: 1,
   },
   parallel: { ...parallelOption, backend: 'docker' },

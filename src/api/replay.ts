@@ -1,6 +1,6 @@
 // `raft-chaos replay`. A simulated run is deterministic, so its replay must have the same history
-// unless the code has changed. A run in Docker is not: its replays get the same episodes, or the
-// same faults at the same times, and the result says how often the verdict recurred.
+// unless the code has changed. A run in Docker is not: its replays get the same episodes, and
+// the result says how often the verdict recurred.
 //
 // Changed code may shift a simulation's timing, so that a bug is missed by chance. If the replay of
 // a failed simulation has a different history, `searchNearby` therefore also looks for the failure
@@ -72,7 +72,7 @@ interface ExactReplays {
 /** The parts of replaying that differ between the backends. */
 interface ReplayMethod {
   /** Additions to the request of each replay. */
-  readonly request: Pick<ReportedRunRequest, 'command' | 'scriptedFaults' | 'compare'>;
+  readonly request: Pick<ReportedRunRequest, 'command' | 'compare'>;
   readonly warnings: readonly string[];
   /** Compares all replays with the original, once they have ended. */
   readonly summarize: (replays: readonly ReportedRun[], conclusion?: string) => Comparison;
@@ -85,12 +85,14 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const source = resolveSymlinks(path);
   const recorded = withKubernetes(readTestToReplay(source), values.kubernetes);
   const code = await loadStoredCode(recorded, values, context);
-  const test = withNamedModules(recorded, code, source);
   const definitions = definitionsOf(code);
-  const original = { ...readRunToReplay(source, definitions), test };
+  // Unlike `recorded`, this has the episodes of a Docker run.
+  const run = readRunToReplay(source, definitions);
+  const test = withNamedModules(withKubernetes(run.test, values.kubernetes), code, source);
+  const original = { ...run, test };
   const commandOf = commandWith('replay', source, replayOptions, values);
-  const repetition = { commandOf, values, code, faults: 'history' in original ? [] : original.faults };
-  const spec = restoreSpec(specToRepeat(withKubernetes(original.test, values.kubernetes)), repetition, context);
+  const repetition = { commandOf, values, code };
+  const spec = restoreSpec(specToRepeat(test), repetition, context);
 
   // Only a simulated original has the field `history`. It is an error if the file is damaged.
   const method = 'history' in original ? exactReplay(source, original) : replayInDocker(source, original, test.options);
@@ -179,7 +181,6 @@ function caveatsOf(test: TestRecord): readonly string[] {
 function replayInDocker(source: string, original: DockerOriginal, spec: RunSpec): ReplayMethod {
   return {
     request: {
-      ...(spec.episodes === undefined && { scriptedFaults: original.faults }),
       command: replayCommandOf(source, spec),
     },
     warnings: [],

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { asChaosError, type ChaosError } from '../base/errors.ts';
 import type { Fields } from '../base/value-checks.ts';
 import { signaturesOf } from '../controller/signature.ts';
+import { commandHere } from '../controller/spec/command.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
-import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { startupSignaturesOf } from '../controller/startup-crash.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import {
@@ -58,7 +58,7 @@ export interface ReportedRun {
  */
 export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
   const { options, runsDirectory, configured } = request;
-  const command = request.command ?? shortCommandOf(options, request, configured);
+  const command = request.command ?? commandHere(options, request, configured);
   const { backend, timeLimitMs, seed } = options;
 
   let reported: ReportedRun;
@@ -134,7 +134,7 @@ function resultOf(run: StoredRun, diagnosis: Diagnosis | undefined): CheckedRun 
     folder,
     report: join(folder, runFiles.report),
     seed,
-    ...(scenario !== undefined && { scenario }),
+    scenario,
     command: test.command,
     historySha256,
     interrupted: test.ending?.interrupted ?? false,

@@ -8,19 +8,20 @@ import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
 import { formatList } from '../checker/verdict.ts';
 import { type MissingFeature, missingFeatureOf } from '../cluster/features.ts';
 import { detectBackend } from '../controller/backend.ts';
+import { unusedNemesisWarnings } from '../controller/check/coverage.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
 import {
-  type RunRequest,
   randomSeed,
   requireBackend,
+  resolveInRotation,
   resolveSpec,
   scenarioPeriodOf,
 } from '../controller/spec/resolve.ts';
 import type { runOptions } from '../controller/spec/run-options.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { definitionsOf, loadCode } from '../controller/spec/user-module.ts';
 import { withPool } from '../search/pool.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
 import { existingNodesOf } from '../system/image.ts';
 import { isCloneable } from './call.ts';
 import { poolSizeOf } from './cluster-pool.ts';
@@ -69,10 +70,10 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
 
   const loaded = await loadRequest(values);
   const backend = await chooseBackend(loaded, values, count, context);
-  const request = { ...loaded, backend, isSeries: values.seeds !== undefined };
-  // The seed selects the scenario. `period` consecutive seeds cover all scenarios.
-  const period = scenarioPeriodOf(request, isSwarm(request.backend, count) ? 'swarm' : 'single');
-  const seeds = { firstSeed: values.seed ?? randomSeed(period), count };
+  const request = { ...loaded, backend };
+  // A nightly run's batches are parts of a long series, even if they have one seed.
+  const isSeries = count > 1 || (caller.runsAllSeeds === true && values.seeds !== undefined);
+  const seeds = { firstSeed: values.seed ?? randomSeed(isSeries ? scenarioPeriodOf(request) : 1), count };
   if (request.nodeCount !== undefined && request.nodeCount % 2 === 0) {
     loggerOf(context, 'warning')('an even number of nodes tolerates no more failures than one node fewer');
   }
@@ -89,13 +90,7 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
     if ((values.parallel ?? 1) > 1) {
       throw new UsageError('bad-option', '--parallel requires --seeds above 1', { remedy: 'Omit --parallel.' });
     }
-    const { scenario } = resolveSpec(request, seeds.firstSeed);
-    if (period > 1 && scenario !== undefined) {
-      // In the simulator, several seeds give a swarm, which has other scenarios.
-      const advice = backend === 'docker' ? `. --seeds ${period} runs all scenarios` : '';
-      loggerOf(context)(`scenario ${describeScenario(scenario)}${advice}`);
-    }
-    return runSeed({ request, seed: seeds.firstSeed, missing: [] }, settings, context);
+    return runSeed({ request, seed: seeds.firstSeed, isSeries, missing: [] }, settings, context);
   }
 
   const missing: MissingFeature[] = [];
@@ -107,7 +102,9 @@ export async function executeRuns(options: ChaosOptions, context: Context, calle
     obstacle: keepCluster ? '--keep' : whatNeedsThisProcess(call),
   });
   const run = (seed: number, own: Context): Promise<RunResult> =>
-    poolSize === 1 ? runSeed({ request, seed, missing }, settings, own) : runInSubprocess({ ...call, seed }, own);
+    poolSize === 1
+      ? runSeed({ request, seed, isSeries, missing }, settings, own)
+      : runInSubprocess({ ...call, seed }, own);
   const runs = await runSeries({ ...seeds, poolSize, keepGoing, run }, context);
   return { kind: 'series', status: mergeStatuses(runs.map(({ status }) => status)), runs };
 }
@@ -126,13 +123,15 @@ export async function executeSeed(
 ): Promise<RunResult> {
   const values = parseOptions(runCommandOptions, options);
   const { runsDir: runsDirectory } = withDefaults(seriesOptions, values);
-  const request = { ...(await loadRequest(values)), backend: 'docker', isSeries: true } as const;
-  return runSeed({ request, seed, missing }, { runsDirectory, configured }, context);
+  const request = { ...(await loadRequest(values)), backend: 'docker' } as const;
+  return runSeed({ request, seed, isSeries: true, missing }, { runsDirectory, configured }, context);
 }
 
 interface SeedPlan {
   readonly request: RunRequest;
   readonly seed: number;
+  /** Whether the seed selects the scenario. */
+  readonly isSeries: boolean;
   /**
    * The features for fault injection that this machine turns out to lack. The runs of a series
    * share the list, so that later ones need no failed start.
@@ -145,11 +144,24 @@ async function runSeed(
   settings: Caller & Pick<ReportedRunRequest, 'runsDirectory' | 'keepCluster'>,
   context: Context,
 ): Promise<RunResult> {
-  const options = resolveSpec(plan.request, plan.seed, plan.missing);
+  const options = specOf(plan, plan.missing);
+  announceScenario(options, context);
   const replan = (error: ChaosError) => planWithout(error, plan, context);
-  const scenarioPeriod = scenarioPeriodOf(plan.request, 'single');
+  const scenarioPeriod = scenarioPeriodOf(plan.request);
   const request = { options, replan, scenarioPeriod, ...definitionsOf(plan.request), ...settings };
   return (await runAndReport(request, context)).result;
+}
+
+function specOf({ request, seed, isSeries }: SeedPlan, missing: readonly MissingFeature[]): RunSpec {
+  return (isSeries ? resolveInRotation : resolveSpec)(request, seed, missing);
+}
+
+function announceScenario(spec: RunSpec, context: Context): void {
+  const used = [...new Set(spec.nemeses.map(({ name }) => name))];
+  loggerOf(context)(`scenario ${describeScenario(spec.scenario)} · nemeses: ${used.join(', ') || 'none'}`);
+  for (const warning of unusedNemesisWarnings(spec)) {
+    loggerOf(context, 'warning')(warning);
+  }
 }
 
 /**
@@ -157,23 +169,29 @@ async function runSeed(
  * If the user did not ask for those faults, adds the feature to `missing` and returns a spec
  * without them. Otherwise returns null, and the caller reports the error.
  */
-function planWithout(error: ChaosError, { request, seed, missing }: SeedPlan, context: Context): RunSpec | null {
+function planWithout(error: ChaosError, plan: SeedPlan, context: Context): RunSpec | null {
+  const { missing } = plan;
   const found = missingFeatureOf(error);
   if (found === null || missing.some(({ feature }) => feature === found.feature) || context.interrupt.requested) {
     return null;
   }
-  const spec = resolveSpec(request, seed, [...missing, found]);
+  const spec = specOf(plan, [...missing, found]);
   const leftOut = spec.unavailableFaults?.find(({ feature }) => feature === found.feature);
-  if (leftOut === undefined) {
+  const isReplaced = spec.scenario !== specOf(plan, missing).scenario;
+  if (leftOut === undefined && !isReplaced) {
     return null;
   }
 
   missing.push(found);
   const log = loggerOf(context);
-  log(`starting again without ${formatList(leftOut.faults)}: ${found.reason}`);
+  const change = leftOut === undefined ? 'with another scenario' : `without ${formatList(leftOut.faults)}`;
+  log(`starting again ${change}: ${found.reason}`);
   if (error.remedy !== undefined) {
     // Omit a multi-line remedy: it contains commands, which line wrapping would break.
     log(`  ${error.remedy.includes('\n') ? 'For instructions, name such a fault with --nemesis.' : error.remedy}`);
+  }
+  if (isReplaced) {
+    announceScenario(spec, context);
   }
   return spec;
 }
@@ -191,7 +209,7 @@ async function chooseBackend(
   // A backend is possible if the spec of the first run can be created for it.
   const backends = possibleBackends(values.backend, (backend) => {
     requireBackend(backend, loaded.system.definition, seriesOptions, values);
-    const createSpec = isSwarm(backend, count) ? drawSpec : resolveSpec;
+    const createSpec = count > 1 ? resolveInRotation : resolveSpec;
     createSpec({ ...loaded, backend }, values.seed ?? 1);
   });
   if (backends.length === 1) {

@@ -17,14 +17,13 @@ import { redacted } from '../base/secrets/shapes.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
 import { requireSystem, workloadOf } from '../controller/spec/definitions.ts';
 import { maxNodes, type RunOptions, runOptions } from '../controller/spec/run-options.ts';
-import { machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
+import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { redactSpec, revealOptions, storedOptionsOf, variableOfOption } from '../controller/spec/secret-options.ts';
 import { chooseServers } from '../controller/spec/servers.ts';
 import { definitionsOf, type LoadedCode, loadCode } from '../controller/spec/user-module.ts';
 import { validateSpec } from '../controller/spec/validate-spec.ts';
 import { type TestRecord, withSafeCommand } from '../controller/store/run-folder.ts';
 import { optionsOfTarget } from '../nemesis/define-nemesis.ts';
-import type { PlannedFault } from '../nemesis/plan.ts';
 import { isModule } from '../nemesis/spec.ts';
 import type { PoolCode } from '../search/pool.ts';
 import type { SystemDefinition } from '../system/definition.ts';
@@ -157,8 +156,6 @@ interface Repetition {
   readonly commandOf: ReturnType<typeof commandWith>;
   readonly values: StoredCodeValues;
   readonly code: PoolCode;
-  /** The faults of a Docker run, which its spec does not have. */
-  readonly faults?: readonly PlannedFault[];
 }
 
 /**
@@ -181,8 +178,9 @@ export function restoreSpec(recorded: RunSpec, repetition: Repetition, context: 
   return spec;
 }
 
-function requireConfirmation(spec: RunSpec, { commandOf, values, code, faults = [] }: Repetition): void {
-  const planned = [...faults, ...(spec.script?.faults ?? [])].map(({ nemesis, target }) => ({
+function requireConfirmation(spec: RunSpec, { commandOf, values, code }: Repetition): void {
+  const faults = spec.plannedEpisodes?.flatMap(({ steps }) => steps.filter((step) => step.kind === 'fault')) ?? [];
+  const planned = faults.map(({ nemesis, target }) => ({
     name: nemesis,
     options: optionsOfTarget(target),
   }));
@@ -217,8 +215,7 @@ function requireKnownNames(spec: RunSpec, code: LoadedCode): void {
   const existing = spec.backend === 'sim' ? null : existingNodesOf(definition);
   const lists = [
     ['node', spec.nodes, existing?.names ?? nodeNames(spec.nodes.length)],
-    ['node', spec.script?.operations.map(({ node }) => node) ?? [], nodeNames(maxNodes)],
-    ['node', spec.script?.calls?.flatMap((call) => ('node' in call ? call.node : [])) ?? [], machinesOf(spec)],
+    ['node', spec.plannedOperations?.map(({ node }) => node) ?? [], nodeNames(maxNodes)],
     ['dependency', spec.system.dependencies, [...dependenciesOf(definition).keys()]],
     ['guarantee', [spec.system.guarantee ?? []].flat(), guarantees],
     ['guarantee', spec.system.optionalGuarantees ?? [], optionalGuarantees],

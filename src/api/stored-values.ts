@@ -7,13 +7,13 @@ import { UsageError } from '../base/errors.ts';
 import { shellQuote } from '../base/escape.ts';
 import { argsOf, isFreeText, parseOptions } from '../base/options.ts';
 import { redacted } from '../base/secrets/shapes.ts';
-import { resolveSystemOptions } from '../controller/spec/resolve.ts';
+import { resolveInRotation, resolveSystemOptions } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions } from '../controller/spec/run-options.ts';
 import { variableOfOption } from '../controller/spec/secret-options.ts';
 import { type LoadedCode, loadCode } from '../controller/spec/user-module.ts';
 import { validateUserOption } from '../nemesis/define-nemesis.ts';
-import { formatNemesis, getNemesisKind, type NemesisSpec } from '../nemesis/spec.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
+import type { NemesisSpec } from '../nemesis/nemesis.ts';
+import { formatNemesis, getNemesisKind } from '../nemesis/spec.ts';
 import type { SystemOption } from '../system/definition.ts';
 import { listedScenarios } from '../system/scenarios.ts';
 import type { SystemOptions } from '../system/tuning.ts';
@@ -107,7 +107,7 @@ function ownChoices({ system, workload }: LoadedCode, confirmed: SystemOptions, 
   const options = resolveSystemOptions(system, confirmed);
   const draw = (seed: number): SystemOptions => {
     try {
-      return drawSpec({ system, workload, backend: 'sim', systemOptions: confirmed }, seed).system.options;
+      return resolveInRotation({ system, workload, backend: 'sim', systemOptions: confirmed }, seed).system.options;
     } catch (error) {
       if (error instanceof UsageError) {
         return {};

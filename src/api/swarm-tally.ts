@@ -1,7 +1,7 @@
 import { mergeErrors } from '../checker/health/failed-requests.ts';
 import type { ErrorGroup, OutcomeCounts } from '../checker/verdict.ts';
 import { describeServers } from '../controller/spec/servers.ts';
-import type { NemesisSpec } from '../nemesis/spec.ts';
+import type { NemesisSpec } from '../nemesis/nemesis.ts';
 import type { Milestone } from '../search/swarm/milestones.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount, situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
@@ -44,7 +44,7 @@ export interface SwarmCounts {
   readonly seconds: number;
   /** The number of events that the simulator has processed in all runs. */
   readonly events: number;
-  /** The number of runs of each scenario. Empty if the user has scheduled the faults. */
+  /** The number of runs of each scenario. */
   readonly scenarios: Readonly<Record<string, number>>;
   /**
    * The number of runs that reached each coverage target: a block of the program's code, or an
@@ -117,9 +117,7 @@ export class SwarmTally {
     this.#addWarnings(run);
     this.#addOperations(run);
 
-    if (options.scenario !== undefined) {
-      this.#scenarios.set(options.scenario, (this.#scenarios.get(options.scenario) ?? 0) + 1);
-    }
+    this.#scenarios.set(options.scenario, (this.#scenarios.get(options.scenario) ?? 0) + 1);
     for (const situation of run.situations ?? []) {
       const key = situationKey(situation);
       this.situations.set(key, { ...situation, runs: situation.runs + (this.situations.get(key)?.runs ?? 0) });
@@ -154,7 +152,7 @@ export class SwarmTally {
     }
     // Also warn of faults that the user asked for, but that this run's scenario left out. A short
     // swarm may never inject them.
-    for (const kind of options.scenario === undefined ? [] : this.#namedFaults) {
+    for (const kind of this.#namedFaults) {
       if (!(kind in faultKinds)) {
         this.#countWarning({ sentence: `no ${kind} fault took effect`, ineffectiveFault: kind }, options.seed);
       }
@@ -266,7 +264,7 @@ export class SwarmTally {
 /** Names a kind of fault with the nodes that a scenario has limited it to: `network (cache)`. */
 function withTarget(kind: string, { scenario, nemeses }: SwarmRun['options']): string {
   const targets = new Set(nemeses.filter(({ name }) => name === kind).map(({ options }) => options['nodes']));
-  return scenario === undefined || targets.size !== 1 || targets.has(undefined) ? kind : `${kind} (${[...targets]})`;
+  return scenario === 'timed' || targets.size !== 1 || targets.has(undefined) ? kind : `${kind} (${[...targets]})`;
 }
 
 function statusOf({ valid, abortCode, isUsageError }: SwarmRun): number {

@@ -6,15 +6,17 @@ import { asChaosError } from '../base/errors.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { updateLatest } from '../base/real/latest-run.ts';
 import type { OutcomeCounts } from '../checker/verdict.ts';
+import { rotationOf } from '../controller/scenarios/choice.ts';
 import { groupBySignature } from '../controller/signature.ts';
-import { type RunRequest, scenarioContext, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
+import { commandHere } from '../controller/spec/command.ts';
+import { scenarioContext, scenariosNeedingOwnLoad } from '../controller/spec/resolve.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
 import { redactSpec } from '../controller/spec/secret-options.ts';
-import { shortCommandOf } from '../controller/spec/short-command.ts';
 import { definitionsOf } from '../controller/spec/user-module.ts';
 import { readOriginal } from '../controller/store/replay.ts';
 import { readRunHistory } from '../controller/store/run-folder.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
-import { allowedFaults } from '../planning/allowed-faults.ts';
+import { allowedDamage, allowedFaults } from '../planning/allowed-faults.ts';
 import type { SimulationPool } from '../search/pool.ts';
 import { describeUnseen } from '../search/swarm/milestones.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount } from '../search/swarm/situations.ts';
@@ -116,7 +118,7 @@ export async function runSwarm(options: SwarmOptions, context: Context): Promise
 
   emit({
     type: 'log',
-    message: `swarm of ${count} runs, seeds from ${firstSeed} · ${describeKind(request.system.definition)}`,
+    message: `swarm of ${count} runs, seeds from ${firstSeed} · ${describeRotation(request)} · ${describeKind(request.system.definition)}`,
   });
   await swarm({
     runRequest: request,
@@ -258,7 +260,7 @@ function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, config
   const workload = options.workload.name;
   const folder =
     stored.find((result): result is CheckedRun => result.seed === seed && result.kind === 'checked')?.folder ?? null;
-  const command = shortCommandOf(run.options, definitionsOf(request), configured);
+  const command = commandHere(run.options, definitionsOf(request), configured);
   return {
     seed,
     workload,
@@ -276,12 +278,18 @@ function resultOf(run: SwarmRun, stored: readonly RunResult[], { request, config
 }
 
 function untestedFaultsOf(request: RunRequest, situations: readonly SituationCount[]): readonly string[] {
-  if (request.nemeses !== undefined) {
+  if (request.nemeses !== undefined || request.bug !== undefined) {
     return [];
   }
   const injected = situations.filter(({ kind }) => kind === 'fault').map(({ name }) => name);
-  const allowed = allowedFaults(scenarioContext(request, 'swarm')).map(({ name }) => name);
+  const context = { ...scenarioContext(request), isRandomized: true };
+  const allowed = [...allowedFaults(context), ...allowedDamage(context)].map(({ name }) => name);
   // A swarm draws only the kinds that have `randomOptions`.
   const drawable = nemesisKinds.filter(({ name, randomOptions }) => randomOptions && allowed.includes(name));
   return drawable.map(({ name }) => name).filter((name) => !injected.includes(name));
+}
+
+function describeRotation(request: RunRequest): string {
+  const names = [...new Set(rotationOf(scenarioContext(request)))];
+  return names.length === 1 ? `scenario ${names[0]}` : `${names.length} scenarios in turn`;
 }

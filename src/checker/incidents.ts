@@ -1,6 +1,6 @@
 // Tells what a cluster did about each fault, for the terminal and the report.
 //
-// An *incident* is one fault, or all faults of an episode or a hard case (a scripted sequence),
+// An *incident* is one fault, or all faults of a random episode or a hard case,
 // together with its *aftermath*: the time after healing in which the nodes catch up. An incident
 // depends only on the operations from its start on, so it can be computed during a run from the
 // tail of the history. An operator's action, such as a snapshot, is an incident only if a fault

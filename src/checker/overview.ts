@@ -7,7 +7,7 @@ import type { Operation, OperationError } from '../history/operation.ts';
 import { importedTraits, isServed, isUnsent, TraitTable } from '../history/operation-traits.ts';
 import { extractFaults } from './health/faults.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
-import { PendingCalls } from './pending-calls.ts';
+import { PendingInvocations } from './pending-invocations.ts';
 import { TimeList } from './time-list.ts';
 import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
 
@@ -98,7 +98,7 @@ export class Overview {
   readonly nemesis = new Map<number, Operation>();
   /** The operations that had no effect according to their clients, keyed by completion index. */
   readonly refusals = new Map<number, Refusal>();
-  readonly #pending = new PendingCalls<Operation>();
+  readonly #pending = new PendingInvocations<Operation>();
   readonly byFunction = new Map<string, OutcomeCounts>();
 
   readonly #duringFaults = new Map<string, SuccessTally>();

@@ -31,7 +31,7 @@ const summaries: Readonly<Record<string, string>> = {
   nightly: 'run tests until the time budget ends, and group failures',
   check: 'check a stored run or a history file',
   export: 'convert a history to EDN, for Elle and Knossos, or to JSON lines',
-  replay: 'replay a stored run: exactly if it was simulated, otherwise with the same episodes or timed faults',
+  replay: 'replay a stored run: exactly if it was simulated, otherwise with the same episodes',
   shrink: 'find a smaller run, or a part of a history, with the same failure',
   report: 'regenerate the report.html, junit.xml and summary.md of a stored run',
   serve: 'browse stored runs, and watch a run in progress',

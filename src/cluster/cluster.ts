@@ -374,10 +374,10 @@ export interface Cluster {
   readonly timeScale: number;
 
   /**
-   * Waits for a promise returned by code that uses the cluster. (The parameter is unrelated to a
-   * run's named scenario.) Simulated time advances only during this call. Calls must not overlap.
+   * Waits for a promise returned by code that uses the cluster.
+   * Simulated time advances only during this call. Calls must not overlap.
    */
-  drive<T>(scenario: Promise<T>): Promise<T>;
+  drive<T>(work: Promise<T>): Promise<T>;
 
   /** Creates the nodes and waits until each one responds to clients. */
   start(): Promise<ClusterMetadata>;

@@ -13,8 +13,6 @@ import type { Trigger } from '../system/observer.ts';
  * state and checks it against the protocol's rules.
  */
 export interface Inspector {
-  /** Lets a replay act between two simultaneous events. See `VirtualClock.events`. */
-  readonly events: { countInInstant(): number; afterEach(listener: () => void): void };
   /**
    * Returns the current leader. The property is null unless a monitor sees the nodes' state;
    * without one, callers must query the nodes.

@@ -4,17 +4,16 @@
 // reports each trigger at once. Otherwise, triggers are inferred from changes in the nodes'
 // statuses.
 
+import { type TriggerKind, triggerKinds } from '../history/episode.ts';
 import type { NodeStatus } from '../system/node-status.ts';
-import { type DenseTriggerKind, denseTriggerKinds, type Trigger } from '../system/observer.ts';
+import type { Trigger } from '../system/observer.ts';
 import { type Inspector, isMonitored } from './inspector.ts';
 
 /**
  * For each kind of trigger, a predicate that reports whether a node reported that trigger between
  * two status readings. It returns false if the system does not report enough information.
  */
-export const triggerDetectors: Readonly<
-  Record<DenseTriggerKind, (before: NodeStatus, current: NodeStatus) => boolean>
-> = {
+export const triggerDetectors: Readonly<Record<TriggerKind, (before: NodeStatus, current: NodeStatus) => boolean>> = {
   candidacy: (before, current) => current.leader === null && before.leader !== null,
   snapshot: (before, current) => (current.snapshotIndex ?? 0) > (before.snapshotIndex ?? 0),
   // A snapshot beyond the node's previous commit index suggests that the leader has sent it.
@@ -74,10 +73,8 @@ export class TriggerFeed {
     const before = this.#statuses.get(node);
     this.#statuses.set(node, status);
     // A simulator reports `start` even if the cluster is not monitored.
-    const isInferred = (kind: DenseTriggerKind): boolean => kind !== 'start' || this.#inspector === null;
-    const kinds = denseTriggerKinds.filter(
-      (kind) => before && isInferred(kind) && triggerDetectors[kind](before, status),
-    );
+    const isInferred = (kind: TriggerKind): boolean => kind !== 'start' || this.#inspector === null;
+    const kinds = triggerKinds.filter((kind) => before && isInferred(kind) && triggerDetectors[kind](before, status));
     // A deposed leader may go on claiming to lead, so the newer claim wins.
     if (status.isLeader && (this.#reportedLeader === null || kinds.includes('elected'))) {
       this.#reportedLeader = node;

@@ -13,10 +13,9 @@ import { rolePollMs, roleTimeoutMs } from '../checker/health/fault-coverage.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import type { NodeStatus } from '../system/node-status.ts';
-import type { Trigger } from '../system/observer.ts';
 import { type NodeAccess, TestedNode } from '../system/tested-node.ts';
 import { awaitResponse } from './await-response.ts';
-import type { Inspector } from './inspector.ts';
+import { type Inspector, isMonitored } from './inspector.ts';
 import { TriggerFeed } from './triggers.ts';
 
 export interface ReportedStatus extends NodeStatus {
@@ -29,8 +28,6 @@ export interface ReportedStatus extends NodeStatus {
 export const statusTimeoutsMs = {
   /** For the timing of a fault, which must not be late by more than about one election. */
   brief: 300,
-  /** For a fault that lasts until an election. Like elections, it shrinks with the time scale. */
-  election: 300,
   /**
    * While faults are active, and nodes may well be silent. It shrinks with the time scale, or a
    * quick cluster would get fewer faults. Only `watch` waits it out, as the checkers assume.
@@ -45,7 +42,6 @@ type StatusTimeout = keyof typeof statusTimeoutsMs;
 const maxStatusAgeMs = 4000;
 const leaderPollMs = 20;
 const firstLeaderPollMs = 50;
-const triggerPollMs = 10;
 /** `watch` polls real nodes this often if they respond quickly, to see brief leaderships. */
 export const minPollMs = 100;
 /** The pause after a poll is this many times its duration, so a slow `status` adds little load. */
@@ -86,8 +82,7 @@ export class ClusterView {
   readonly triggers: TriggerFeed;
   /** The shortest pause of `watch` between two polls of a node. */
   readonly minPauseMs: number;
-  /** They are told of each status request that has a timeout, as it begins. */
-  readonly statusListeners: ((node: string, timeoutMs: number, response: Promise<unknown>) => void)[] = [];
+
   readonly #cluster: ViewedCluster;
   readonly #nodes: readonly string[];
   /** Each real node's latest response. There is no entry if the latest request failed. */
@@ -122,8 +117,7 @@ export class ClusterView {
   }
 
   /**
-   * Like `status`, but reads a simulated node directly if possible. A request affects the
-   * simulation, so a replay that lacks it might take a different course.
+   * Like `status`, but reads a simulated node directly if possible. That saves CPU time.
    */
   async peek(node: string): Promise<ReportedStatus | null> {
     const inspectStatus = this.#cluster.inspector?.status;
@@ -142,6 +136,11 @@ export class ClusterView {
   /** Returns the current leader, or null. Sends no request if the simulation is monitored. */
   leader(timeout: StatusTimeout = 'long'): Promise<string | null> {
     return this.#leader(this.#timeoutMs(timeout));
+  }
+
+  /** Like `leader`, for the record of a fault. Undefined if the system cannot tell who leads. */
+  async leaderIfKnown(): Promise<string | null | undefined> {
+    return isMonitored(this.#cluster) || this.hasStatus ? this.leader('brief') : undefined;
   }
 
   /**
@@ -186,20 +185,6 @@ export class ClusterView {
     };
   }
 
-  /**
-   * Polls `nodes` until `sleeper` is cancelled, so rapidly that their triggers are noticed only a
-   * few milliseconds late.
-   */
-  async pollTriggers(nodes: readonly string[], sleeper: CancellableSleep, listener: (trigger: Trigger) => void) {
-    const feed = new TriggerFeed(null);
-    feed.subscribe(listener);
-    const serving = this.#nodes.filter((node) => nodes.includes(node));
-    while (!sleeper.isCancelled) {
-      await Promise.all(serving.map(async (node) => feed.observe(node, await this.status(node, 'brief'))));
-      await sleeper.sleep(triggerPollMs);
-    }
-  }
-
   async #watchNode(node: string, sleeper: CancellableSleep, listener: (poll: Poll) => void, roundMs?: number) {
     const cluster = this.#cluster;
     let silences = 0;
@@ -228,8 +213,7 @@ export class ClusterView {
   }
 
   #timeoutMs(timeout: StatusTimeout): number {
-    const isScaled = timeout === 'normal' || timeout === 'election';
-    return statusTimeoutsMs[timeout] * (isScaled ? this.#cluster.timeScale : 1);
+    return statusTimeoutsMs[timeout] * (timeout === 'normal' ? this.#cluster.timeScale : 1);
   }
 
   async #leader(timeoutMs: number): Promise<string | null> {
@@ -253,15 +237,7 @@ export class ClusterView {
     return claims.sort((a, b) => b.term - a.term || claimedNs(b) - claimedNs(a))[0] ?? null;
   }
 
-  #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
-    const response = this.#requestIfRunning(node, timeoutMs);
-    for (const listener of this.statusListeners) {
-      listener(node, timeoutMs, response);
-    }
-    return response;
-  }
-
-  async #requestIfRunning(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+  async #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
     // The simulator knows that no response will come, so there is no need to wait for the timeout.
     if (this.#cluster.backend === 'sim' && (await this.#cluster.observe(node)).state !== 'running') {
       return null;

@@ -76,7 +76,7 @@ export async function createCluster(
   }
 
   const breakpointsEnabled =
-    spec.episodes === undefined
+    spec.source !== 'random'
       ? spec.nemeses.some(({ options }, index) => kinds[index]!.usesBreakpoints?.(options, system))
       : crashesAtBreakpoints(spec, system) && !spec.unavailableFaults?.some(({ feature }) => feature === 'launcher');
   const { DockerCluster } = await import('../cluster/docker/docker-cluster.ts');

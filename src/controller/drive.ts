@@ -1,4 +1,5 @@
 import { hasWatchdog, withWatchdog } from '../base/subprocess/watchdog.ts';
+import { capabilitiesOf } from '../cluster/capabilities.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { hasSimulatedClients } from '../system/simulated-clients.ts';
 
@@ -11,6 +12,6 @@ import { hasSimulatedClients } from '../system/simulated-clients.ts';
  * the harness's own subprocesses.
  */
 export function driveRun(cluster: Cluster, run: Promise<void>): Promise<void> {
-  const isWatched = hasWatchdog() || cluster.backend === 'docker' || hasSimulatedClients(cluster.system);
+  const isWatched = hasWatchdog() || !capabilitiesOf(cluster).hasVirtualTime || hasSimulatedClients(cluster.system);
   return isWatched ? withWatchdog(() => cluster.drive(run)) : cluster.drive(run);
 }

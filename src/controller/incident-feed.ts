@@ -1,5 +1,5 @@
 import { findIncidents, type Incident } from '../checker/incidents.ts';
-import { isEvent } from '../history/events.ts';
+import { episodesOf, eventsOf } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 
@@ -33,10 +33,10 @@ export class IncidentFeed {
   take(history: readonly Operation[], { isComplete }: { readonly isComplete: boolean }): EndedIncident[] {
     const tail = history.slice(this.#fromIndex);
     const nowNs = tail.at(-1)?.time ?? 0;
-    // A hard case or an episode is recorded as an invocation and a completion, and only the
-    // completion lists its faults. So while one is in progress, nothing from its start
-    // (`openIndex`) on can be returned.
-    const spans = tail.filter((operation) => isEvent(operation, 'hard-case') || isEvent(operation, 'episode'));
+    // Only the end of a hard case or a random episode lists its faults. So while one is in
+    // progress, nothing from its start (`openIndex`) on can be returned.
+    const told = episodesOf(tail).filter(({ episode }) => episode.focus || episode.steps[0]?.kind === 'hard-case');
+    const spans = [...told, ...eventsOf(tail, 'episode')].sort((a, b) => a.index - b.index);
     const span = spans.at(-1);
     const openIndex = span?.type === 'invoke' ? span.index : history.length;
 

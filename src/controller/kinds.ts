@@ -3,14 +3,13 @@
 
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../checker/health/recorded-run.ts';
-import { drawEpisode } from '../nemesis/episodes/grammar.ts';
-import type { Scenario } from '../planning/scenario.ts';
+import { drawEpisode } from '../nemesis/sources/grammar.ts';
 import { services } from '../services/services.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf } from '../system/dependencies.ts';
 import type { SystemKind } from '../system/kind.ts';
 import type { Run } from './run-state.ts';
-import { episodesPerRun, maxEpisodeMs } from './scenarios/episodes.ts';
+import { episodesPerRun, randomScenario } from './scenarios/random.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 interface KindRules {
@@ -22,13 +21,9 @@ interface KindRules {
   readonly closingBatchSize: number;
   /** Whether the load alone could make a correct system fail in this way. */
   mayComeFromLoad(failure: FailedRequest): boolean;
-  /** Times the faults of the standard scenario. If it returns null, they overlap. */
-  readonly planStandard?: typeof services.rules.planStandard;
-  /** Replaces the scenario for `--episodes`. Unlike that one, it needs no spare replica. */
-  readonly episodeScenario?: Scenario;
+  /** The scenario `random`, and the grammar of its episodes. */
+  readonly randomScenario: typeof services.rules.randomScenario;
   readonly drawEpisode: typeof services.rules.drawEpisode;
-  /** The default time limit of a run, for each episode. */
-  readonly maxEpisodeMs: number;
   /** Starts to watch the nodes' exits, and to record the events that `check` needs. */
   watch?(run: Run): void;
   /**
@@ -53,7 +48,7 @@ const rulesByKind: Readonly<Record<SystemKind, KindRules>> = {
       nth % episodesPerRun === 0 && dependenciesOf(cluster.system).size > 0
         ? services.commonRules.drawLongOutage(random, vocabulary, cluster)
         : drawEpisode(random, vocabulary),
-    maxEpisodeMs,
+    randomScenario,
     finalPhase: services.commonRules.awaitPendingWork,
   },
   service: services.rules,

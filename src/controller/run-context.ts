@@ -3,9 +3,7 @@
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Cluster, ClusterMetadata } from '../cluster/cluster.ts';
 import type { Operation, RecordOperation } from '../history/operation.ts';
-import type { PlannedFault } from '../nemesis/plan.ts';
 import type { OperationListener } from './clients/clients.ts';
-import type { ScriptRecorder } from './script.ts';
 import type { Definitions } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -13,9 +11,6 @@ export interface RunContext {
   readonly options: RunSpec;
   /** The code of the system, workload and nemeses, which `options` refers to only by name. */
   readonly definitions: Definitions;
-  /** The faults to inject, if they are fixed in advance. Otherwise the nemeses choose them. */
-  readonly scriptedFaults?: readonly PlannedFault[] | undefined;
-  readonly recorder?: ScriptRecorder | undefined;
   readonly cluster: Cluster;
   /** Appends to the history. It is first called after `onStart`. */
   readonly record: RecordOperation;
@@ -33,8 +28,7 @@ export interface RunContext {
   readonly onWait?: ((subject: string) => void) | undefined;
   /** Called once the cluster is up and history recording begins. */
   readonly onStart: (start: RunStart) => void;
-  /** Called whenever a client asks the workload for its next operation. */
-  readonly onNextOperation?: OperationListener | undefined;
+  readonly onOperation?: OperationListener | undefined;
 }
 
 export type Phase =

@@ -8,10 +8,9 @@ import type { Interrupt } from '../base/interrupt.ts';
 import type { Deadline } from '../base/ports/clock.ts';
 import { type SeekableRandom, seekableRandom } from '../base/random.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
-import { isEvent, recordEvent } from '../history/events.ts';
+import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { TraitTable } from '../history/operation-traits.ts';
-import type { ActAt } from '../nemesis/plan.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
 import { WorkingOperations } from '../workload/client-bugs.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
@@ -30,9 +29,7 @@ import { ReplicaMonitor } from './monitors/replica-monitor.ts';
 import { SuccessMonitor } from './monitors/success-monitor.ts';
 import { RecentWrites } from './monitors/write-monitor.ts';
 import type { ClockOffsets, RunContext, RunStart } from './run-context.ts';
-import type { HarnessCall, Moment } from './script.ts';
-import { type Ending, fullEnding } from './script.ts';
-import { Sequencer } from './sequencer.ts';
+import { type Ending, fullEnding } from './shrunk-run.ts';
 import { workloadOf } from './spec/definitions.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
@@ -54,7 +51,6 @@ export class Run {
   /** Rejects if the workload's own code throws. It never resolves. */
   readonly workloadFailure: Promise<never>;
   readonly clients: Clients;
-  readonly sequencer: Sequencer;
 
   /** Measures how busy the host machine is. */
   readonly machine: LoadMonitor;
@@ -103,7 +99,6 @@ export class Run {
     this.workloadDefinition = workloadOf(options, context.definitions);
     this.traits = new TraitTable(this.workloadDefinition.traits);
 
-    this.sequencer = new Sequencer(cluster);
     this.machine = new LoadMonitor(cluster, delayToleranceOf(options));
     this.crashes = new CrashMonitor(cluster);
     this.calls = new CallMonitor(cluster.clock, this.traits, this.faults);
@@ -184,22 +179,8 @@ export class Run {
     this.faults.observe(operation);
     this.calls.observe(operation);
     this.context.record(operation);
-    // These only say what the harness intended or concluded, so a scripted run lacks them.
-    if (!isEvent(operation, 'hard-case') && !isEvent(operation, 'not-tried') && !isEvent(operation, 'anomaly')) {
-      this.sequencer.advance();
-    }
     this.onRecord?.();
   };
-
-  get moment(): Moment {
-    return { atNs: this.cluster.clock.nowNs() - this.offsets.originNs, rank: this.sequencer.rank };
-  }
-
-  readonly at: ActAt = (atNs, rank, action) => this.sequencer.at(this.offsets.originNs + atNs, rank ?? 0, action);
-
-  noteCall(call: HarnessCall): void {
-    this.context.recorder?.onCall({ ...call, ...this.moment });
-  }
 
   /** Performs one operation outside the load, such as a test of recovery or a final read. */
   readonly perform: Perform = (node, invocation, client) => this.clients.perform(node, invocation, client);
@@ -265,8 +246,7 @@ export class Run {
       bursts,
       openClient: (node, hasLongTimeout) => this.#openClient(node, hasLongTimeout ? longTimeoutMs : shortTimeoutMs),
       describeNodes: () => cluster.plan.nodes,
-      onNextOperation: (operation, isEmpty) =>
-        this.context.onNextOperation?.({ ...operation, ...this.moment }, isEmpty),
+      onOperation: this.context.onOperation,
     };
     return new Clients(ports, { ...options, nodes: servingNodes(cluster) });
   }

@@ -17,10 +17,10 @@ import {
   recovery,
 } from './phases/finish.ts';
 import { applyLoadAndFaults } from './phases/load.ts';
-import { needsClientCheck, requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
+import { requireInjectable, startCluster, startMonitors, verifyClients } from './phases/start.ts';
 import type { RunContext } from './run-context.ts';
 import { Run } from './run-state.ts';
-import type { Ending } from './script.ts';
+import type { Ending } from './shrunk-run.ts';
 
 /**
  * The phases that follow the faults. An ordinary run has the `whole` list, unless it is `decided`
@@ -51,7 +51,7 @@ export async function executeRun(context: RunContext): Promise<void> {
       return;
     }
     startMonitors(run);
-    if (needsClientCheck(run)) {
+    if (context.cluster.system.tuning?.skipSetupChecks !== true) {
       await verifyClients(run);
     }
 

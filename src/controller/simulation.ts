@@ -11,7 +11,6 @@ import type { SimOptions } from '../cluster/sim/options.ts';
 import { SimCluster } from '../cluster/sim/sim-cluster.ts';
 import type { Operation } from '../history/operation.ts';
 import { HistoryWriter } from '../history/writer.ts';
-import type { PlannedFault } from '../nemesis/plan.ts';
 import { checkRun } from './check/check-run.ts';
 import type { OperationListener } from './clients/clients.ts';
 import { driveRun } from './drive.ts';
@@ -19,7 +18,6 @@ import { commonRules, rulesOf } from './kinds.ts';
 import { operationRedactor, redactResults, withRunSecrets } from './redaction.ts';
 import { executeRun } from './run.ts';
 import type { RunContext, RunStart } from './run-context.ts';
-import type { ScriptRecorder } from './script.ts';
 import { backgroundTimeoutMsOf, maxTimeoutsWithProgress } from './settle/timeouts.ts';
 import { type Definitions, systemOf, workloadOf } from './spec/definitions.ts';
 import { maxLoadMs, type RunSpec } from './spec/run-spec.ts';
@@ -60,15 +58,6 @@ function uniform([minUs, maxUs]: Range): DelayDistribution {
   return { kind: 'uniform', minNs: minUs * 1000, maxNs: maxUs * 1000 };
 }
 
-/**
- * Estimates a run's CPU cost. One unit is the cost of simulating three idle nodes for one second.
- */
-export function simulationCost({ nodes, timeLimitMs, rate, script }: RunSpec): number {
-  const operations = script?.operations.length ?? (rate * timeLimitMs) / 1000;
-  // Starting the cluster counts as one idle second, and so do 30 operations.
-  return (1 + timeLimitMs / 1000 + operations / 30) * (nodes.length / 3);
-}
-
 /** The history and statistics of a simulated run that writes no files. */
 export interface SimulationOutput {
   readonly operations: readonly Operation[];
@@ -88,15 +77,11 @@ export interface SimulatedRun extends SimulationOutput {
 }
 
 export interface SimulationOptions extends Definitions {
-  /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly scriptedFaults?: readonly PlannedFault[];
   /** Called with the new cluster before the run starts. */
   readonly prepare?: (cluster: SimCluster) => void;
   /** Called after the run, before the cluster stops. `originNs` is when the history began. */
   readonly inspect?: (cluster: SimCluster, originNs: number) => void;
-  /** Called whenever a client asks the workload for its next operation. */
-  readonly onNextOperation?: OperationListener;
-  readonly recorder?: ScriptRecorder;
+  readonly onOperation?: OperationListener;
 }
 
 /**
@@ -120,10 +105,7 @@ export async function simulateUnchecked(
   return output;
 }
 
-async function simulate(
-  options: RunSpec,
-  { scriptedFaults, prepare, inspect, onNextOperation, recorder, ...definitions }: SimulationOptions,
-) {
+async function simulate(options: RunSpec, { prepare, inspect, onOperation, ...definitions }: SimulationOptions) {
   const cluster = createSimulation(options, { ...definitions, traced: false });
   const { clock } = cluster;
   prepare?.(cluster);
@@ -141,9 +123,7 @@ async function simulate(
   const context: RunContext = {
     options,
     definitions,
-    scriptedFaults,
-    onNextOperation,
-    recorder,
+    onOperation,
     cluster,
     interrupt: new Interrupt(),
     record: (operation) => writer?.append(operation),

@@ -1,14 +1,14 @@
-// An *episode* is a short story about one node, its *focus*: the node leaves, the world changes, it
-// returns, and more faults strike while it catches up. Then everything heals, and the cluster must
-// settle. nemesis/episodes/ draws and plays episodes. This file only defines them as data.
+// An *episode* is a list of steps, after which all faults are healed and the cluster must settle.
+// Every fault of a run belongs to one. nemesis/sources/ makes episodes, and nemesis/player/ plays
+// them. This file only defines them as data, which the history records.
 //
-// An episode names roles and events instead of nodes and times. So it keeps its meaning if it is
-// played in another run, or without some of its steps.
+// An episode holds all that its steps depend on. So it keeps its meaning if it is played in another
+// run, or without some of its steps.
 
 import * as v from 'valibot';
-import type { ValueOf } from './event-values.ts';
+import { hardCase, type ValueOf } from './event-values.ts';
 
-/** The steps that inject a fault or send an operator's request. See nemesis/episodes/steps.ts. */
+/** The steps that inject a fault or send an operator's request. See player/fault-steps.ts. */
 export const faultSteps = [
   'isolate',
   'cut-inbound',
@@ -49,13 +49,53 @@ export type FaultStepKind = (typeof faultSteps)[number];
 const plainSteps = ['write', 'flood', 'match-log', 'fill-log', 'silence', 'read', 'return', 'settle'] as const;
 
 const fraction = v.pipe(v.number(), v.minValue(0), v.ltValue(1));
-const durationMs = v.pipe(v.number(), v.minValue(0), v.maxValue(3_600_000));
+const durationMs = v.pipe(v.number(), v.minValue(0), v.finite());
+const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
 const nth = v.pipe(v.number(), v.safeInteger(), v.minValue(1));
 
 const eventTopics = ['election', 'catch-up'] as const;
 export type EventTopic = (typeof eventTopics)[number];
 
+/**
+ * The events in a node at which a fault can strike:
+ *
+ * - `start`: its process starts.
+ * - `candidacy`, `elected`: it starts an election, or wins one.
+ * - `append`, `truncation`: it adds entries to its log, or drops some at the end.
+ * - `snapshot`: it takes a snapshot.
+ * - `catch-up`, `install`: it sends or receives a part of a snapshot, or replaces its log with one.
+ * - `config-change`: it begins a change of members.
+ * - `sync`: it begins to sync a file or a directory.
+ */
+export const triggerKinds = [
+  'candidacy',
+  'snapshot',
+  'catch-up',
+  'start',
+  'config-change',
+  'elected',
+  'append',
+  'truncation',
+  'install',
+  'sync',
+] as const;
+export type TriggerKind = (typeof triggerKinds)[number];
+
 const stepWait = v.variant('for', [
+  /** The run reaches its time limit. */
+  v.object({ for: v.literal('end') }),
+  /** Some writes are acknowledged, over at least `minMs`; or one at each node. */
+  v.object({
+    for: v.literal('writes'),
+    minMs: v.exactOptional(durationMs),
+    atEachNode: v.exactOptional(v.literal(true)),
+  }),
+  /**
+   * The cluster reacts to the latest fault, as by an election, and takes writes again. With
+   * `minMs`, this lasts at least so long, and until clients are served or the system's `failoverMs`
+   * is over.
+   */
+  v.object({ for: v.literal('reaction'), minMs: v.exactOptional(durationMs) }),
   v.object({ for: v.literal('time'), delayMs: durationMs }),
   /** A leader commits, or cannot be expected to. */
   v.object({ for: v.literal('progress') }),
@@ -82,9 +122,12 @@ const stepWait = v.variant('for', [
 ]);
 export type StepWait = ValueOf<typeof stepWait>;
 
-const step = v.object({
-  /** What precedes the step. If that does not come in time, the step is taken anyway. */
-  wait: v.exactOptional(stepWait),
+/** What precedes a step. If that does not come in time, the step is taken anyway. */
+const wait = v.exactOptional(stepWait);
+
+/** A step about the nodes that have a role, such as the leader or the episode's focus. */
+const roleStep = v.object({
+  wait,
   kind: v.picklist([...faultSteps, ...plainSteps]),
   /**
    * `other` is a node that is neither the focus nor the leader. `followers` is the largest minority
@@ -99,32 +142,84 @@ const step = v.object({
   /** The fault is healed after this time. By default, it lasts until a `return` or `settle`. */
   forMs: v.exactOptional(durationMs),
 });
-export type Step = ValueOf<typeof step>;
+export type RoleStep = ValueOf<typeof roleStep>;
+
+const ownFault = {
+  wait,
+  /** With this time since the episode began, the step holds up no later one. Such times ascend. */
+  atMs: v.exactOptional(durationMs),
+  /** The fault is healed this long after it is in place. By default, it lasts until a `settle`. */
+  forMs: v.exactOptional(durationMs),
+};
+
+/** A fault that one of the run's nemeses chooses. Skipped while its previous one is active. */
+const nemesisStep = v.object({
+  ...ownFault,
+  kind: v.literal('nemesis'),
+  /** An index into the run's nemeses. */
+  nemesis: count,
+  /** The step waits for this event in any node, and is skipped if that does not come. */
+  trigger: v.exactOptional(
+    v.object({ kind: v.picklist(triggerKinds), nth, timeoutMs: durationMs, delayMs: durationMs }),
+  ),
+  /** The node that the nemesis should hit. If none has that role, `choice` selects one. */
+  aim: v.exactOptional(v.object({ at: v.picklist(['trigger', 'leader', 'any']), choice: fraction })),
+  /**
+   * Whether the fault should leave a quorum, together with those that are active. If that is
+   * `preferred`, the nemesis chooses again. If it is `required`, the step is skipped.
+   */
+  quorum: v.exactOptional(v.picklist(['preferred', 'required'])),
+  /** The nemesis may have other active faults, on other nodes. */
+  mayOverlap: v.exactOptional(v.literal(true)),
+});
+export type NemesisStep = ValueOf<typeof nemesisStep>;
+
+/** A fault whose nodes are known, as in a hard case or a shrunk run. */
+const faultStep = v.object({ ...ownFault, kind: v.literal('fault'), nemesis: v.string(), target: v.looseObject({}) });
+export type FaultStep = ValueOf<typeof faultStep>;
+
+/** One of nemesis/hard-cases/, which decides on its faults as it goes. */
+const hardCaseStep = v.object({
+  wait,
+  kind: v.literal('hard-case'),
+  name: v.string(),
+  /** The kind of fault with which the case disables nodes. */
+  nemesis: v.picklist(['partition', 'pause', 'kill']),
+  /** Selects the node that is taken for the leader, if the system does not show which one leads. */
+  guess: count,
+  seed: v.pipe(count, v.maxValue(0xffffffff)),
+});
+export type HardCaseStep = ValueOf<typeof hardCaseStep>;
+
+const step = v.variant('kind', [roleStep, nemesisStep, faultStep, hardCaseStep]);
+export type EpisodeStep = ValueOf<typeof step>;
 
 export const episodeSchema = v.object({
-  /** An `instance` is a node of a service. */
-  focus: v.picklist(['leader', 'follower', 'dependency', 'instance']),
-  /** Chooses among the nodes that could be the focus. */
-  choice: fraction,
-  /**
-   * The longest election timeout, as stated or estimated. The waits time out in multiples of it.
-   */
+  /** The node that a random episode is about. An `instance` is a node of a service. */
+  focus: v.exactOptional(
+    v.object({ role: v.picklist(['leader', 'follower', 'dependency', 'instance']), choice: fraction }),
+  ),
+  /** The longest election timeout, as stated or estimated. Waits time out in multiples of it. */
   electionMs: v.pipe(durationMs, v.minValue(1)),
+  /** Clients are silent while the cluster settles, because a write may cure a stuck node. */
+  settlesSilently: v.exactOptional(v.literal(true)),
   steps: v.array(step),
 });
 export type Episode = ValueOf<typeof episodeSchema>;
 
-/** The value of the event `episode`. */
+/** The value with which the event `episode` begins. A replay needs nothing else. */
+export const begunEpisode = v.object({ number: v.number(), episode: episodeSchema });
+
+/** The value with which it ends. */
 export const playedEpisode = v.object({
   /** Counts from 1. */
   number: v.number(),
-  episode: episodeSchema,
   /** The name of the node that was the focus. */
-  focus: v.string(),
+  focus: v.optional(v.string()),
   /** The steps that were taken. A step is skipped if it is impossible, as a second kill is. */
   taken: v.array(
     v.object({
-      /** The position in `episode.steps`. */
+      /** The position in `episode.steps`. All faults of a hard case have the same. */
       index: v.number(),
       /** The time since the episode began. */
       elapsedNs: v.number(),
@@ -132,7 +227,14 @@ export const playedEpisode = v.object({
       sentence: v.string(),
     }),
   ),
+  /** How long the cluster took to replace a lost leader, each time that this was measured. */
+  failoversMs: v.array(v.number()),
+  hardCase: v.optional(hardCase),
   /** Set if the run ran out of time, or was stopped, before the episode had ended. */
   isCutShort: v.optional(v.literal(true)),
 });
 export type PlayedEpisode = ValueOf<typeof playedEpisode>;
+
+export function isRoleStep(step: EpisodeStep): step is RoleStep {
+  return 'size' in step;
+}

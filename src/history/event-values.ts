@@ -117,9 +117,13 @@ export const hardCase = v.object({
   isTried: v.optional(v.literal(true)),
   /** Says how the cluster reacted, or else why the situation was not reached. */
   outcome: v.string(),
+  /** Set if chance played a part, so that another attempt may test something else. */
+  isRaced: v.optional(v.literal(true)),
+  /** Set if the situation did not arise, and another attempt would not help. */
+  isUnreachable: v.optional(v.literal(true)),
   /** Set if the run ended during the attempt. */
   isOutOfTime: v.optional(v.literal(true)),
-  /** The names of the injected faults, in order. Empty if the case was never attempted. */
+  /** The names of the injected faults, in order. */
   faults: strings,
 });
 export type HardCaseValue = ValueOf<typeof hardCase>;

@@ -10,7 +10,7 @@
 // Events are written and read only through this file, so a misspelt name or field does not compile.
 
 import * as v from 'valibot';
-import { playedEpisode } from './episode.ts';
+import { begunEpisode, type Episode, playedEpisode } from './episode.ts';
 import * as values from './event-values.ts';
 import type { NewOperation, Operation, RecordOperation } from './operation.ts';
 import { convergenceOutcome, settlement } from './settlement.ts';
@@ -34,8 +34,6 @@ const eventSchemas = {
    * `snapshotIndex`, a node has a snapshot, or a node has caught up by installing one.
    */
   reached: v.picklist(['snapshotIndex', 'snapshot', 'catch-up']),
-  /** Spans the faults that bring about one of Raft's hard cases. No two such spans overlap. */
-  'hard-case': values.hardCase,
   /** Spans the steps of an episode, and the wait for the cluster to settle after them. */
   episode: playedEpisode,
   /** A pause in the load has just ended. */
@@ -134,7 +132,6 @@ const routineEvents: readonly EventName[] = [
   'node-role',
   'reaction',
   'commit-indexes',
-  'hard-case',
   'episode',
   'load-pause',
   'machine-load',
@@ -171,6 +168,15 @@ export function lastEvent<Name extends EventName>(
   name: Name,
 ): HarnessEvent<Name> | undefined {
   return history.findLast((operation) => isEventEnd(operation, name));
+}
+
+/** Returns the episodes that have begun, each with the operation that marks its beginning. */
+export function episodesOf(history: readonly Operation[]): (Operation & { readonly episode: Episode })[] {
+  return history.flatMap((operation) =>
+    isEventStart(operation, 'episode') && v.is(begunEpisode, operation.value)
+      ? { ...operation, episode: operation.value.episode }
+      : [],
+  );
 }
 
 /** Returns the `settle` events of one condition, such as `nodes-serve`, in history order. */

@@ -1,4 +1,4 @@
-// User-defined nemeses: the public `defineNemesis`, and the adapter that lets the harness schedule,
+// User-defined nemeses: the public `defineNemesis`, and the adapter that lets the harness inject,
 // record and replay one like a built-in nemesis.
 
 import * as v from 'valibot';
@@ -13,8 +13,8 @@ import type { SystemOption } from '../system/definition.ts';
 import { TestedNode } from '../system/tested-node.ts';
 import { type BreakpointWait, waitForBreakpoint } from './breakpoint-wait.ts';
 import type { Evidence, Fault, FaultTarget, NemesisKind } from './nemesis.ts';
-import { scheduleOptions } from './schedule.ts';
 import { leavesQuorum, NodeTargets, targetedNodes, targetOption } from './targets.ts';
+import { timingOptions } from './timing.ts';
 
 /**
  * A user-defined nemesis. `inject` starts a fault and `heal` ends it. `observe` inspects the nodes
@@ -26,7 +26,7 @@ export interface NemesisDefinition<Observation = unknown> {
   readonly name: string;
   readonly summary: string;
   /**
-   * Additional options, beyond the standard `target`, `nodes`, `every`, `for`, `times` and `at`.
+   * Additional options, beyond the standard `target`, `nodes`, `every`, `for` and `at`.
    */
   readonly options?: Readonly<Record<string, SystemOption>>;
   /**
@@ -106,7 +106,7 @@ export function defineNemesis<Observation>(definition: NemesisDefinition<Observa
  */
 export function toNemesisKind(definition: NemesisDefinition): NemesisKind {
   const { name, summary, options: userOptions = {} } = definition;
-  const reserved = Object.keys(userOptions).find((option) => Object.hasOwn(scheduleOptions, option));
+  const reserved = Object.keys(userOptions).find((option) => Object.hasOwn(timingOptions, option));
   if (reserved !== undefined) {
     const remedy = 'Rename your option.';
     throw new UsageError('bad-nemesis', `nemesis ${name}: the option name ${reserved} is reserved`, { remedy });

@@ -1,6 +1,6 @@
 import { UsageError } from '../base/errors.ts';
 import { isRecord } from '../base/value-checks.ts';
-import type { NemesisSpec } from './spec.ts';
+import type { NemesisSpec } from './nemesis.ts';
 
 /**
  * A nemesis and its options as an object, which the API and the configuration accept.

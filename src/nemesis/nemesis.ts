@@ -1,7 +1,7 @@
 // The vocabulary of fault injection, from the general to the concrete:
 //
 // - A `NemesisKind`, such as `partition`, is a file in `faults/`, listed in `spec.ts`.
-// - A `Nemesis` is a kind with options and a `Schedule`. `schedulers.ts` runs it.
+// - A `Nemesis` is a kind with options. It chooses faults, but not when they happen.
 // - A `FaultTarget` is what a nemesis has chosen for one fault, as JSON, such as
 //   `{"shape":"halves","groups":[...]}`.
 // - A `Fault` is made from a target. It is injected and healed, and returns `Evidence` of its
@@ -18,12 +18,21 @@ import type { Feature } from '../cluster/features.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import type { SystemDefinition, SystemOption } from '../system/definition.ts';
-import type { TriggerKind } from '../system/observer.ts';
+import type { Timing } from './timing.ts';
 
-/** A nemesis (the part of a test that injects faults), configured with its options and schedule. */
+/** A nemesis with its options, as plain data. */
+export interface NemesisSpec {
+  /** The name of a built-in nemesis, or the module of a user-defined one. */
+  readonly name: string;
+  readonly options: Readonly<Record<string, string>>;
+}
+
+/** A nemesis (the part of a test that injects faults), configured with its options. */
 export interface Nemesis {
   readonly name: string;
-  readonly schedule: Schedule;
+  readonly spec: NemesisSpec;
+  /** Set by the options `every`, `for` and `at`, which only sources/ reads. */
+  readonly timing: Timing;
   readonly impact: Impact;
   /** Whether its faults make nodes unavailable, as a kill or a partition does. */
   readonly stopsNodes: boolean;
@@ -32,105 +41,17 @@ export interface Nemesis {
    * hit least often. `turn` is the fault's one-based number.
    */
   choose(cluster: Cluster, first?: string, turn?: number): Promise<ChosenFault>;
-  readonly createFault: NemesisKind['createFault'];
 }
 
 /**
  * An `outage` may stop the nodes that it hits, and a `degradation` only slows them down. A
- * `planned-change` is a procedure that an operator carries out, such as a rolling restart. Paced
- * and dense schedules run only one planned change at a time.
+ * `planned-change` is a procedure that an operator carries out, such as a rolling restart.
  */
 export type Impact = 'outage' | 'degradation' | 'planned-change';
-
-/**
- * Restricts the load to the clients of `nodes`. They stop once `maxWrites` writes are acknowledged
- * or pending.
- */
-export interface LoadLimit {
-  readonly nodes: readonly string[];
-  readonly maxWrites?: number;
-  /** Clients send no writes. */
-  readonly onlyReads?: true;
-}
-
-/** Lets a nemesis limit and observe the clients' requests. */
-export interface LoadControl {
-  /** Null restores the usual load. */
-  restrict(limit: LoadLimit | null): void;
-  /** Sets the share of the run's rate at which operations start, from above 0 to 1. */
-  throttle(share: number): void;
-  /** The number of operations that the load has sent to `node`. */
-  requestCount(node: string): number;
-}
 
 export interface ChosenFault {
   readonly target: FaultTarget;
   readonly fault: Fault;
-}
-
-/** Determines when a nemesis injects faults, and for how long. */
-export type Schedule = SingleFault | TimedSchedule | TriggeredSchedule | PacedSchedule | DenseSchedule;
-
-interface SingleFault {
-  readonly kind: 'once';
-  readonly atMs: number;
-  readonly forMs: number;
-}
-
-/** Faults occur in this part of the run, counted from its start. The default is all of it. */
-interface Period {
-  readonly fromMs?: number | undefined;
-  readonly untilMs?: number | undefined;
-}
-
-interface Repetition extends Period {
-  /** The nemesis stops after this many faults. By default, it continues until its period ends. */
-  readonly times?: number | undefined;
-}
-
-/**
- * Faults start at random intervals that average `everyMs`, so that the faults of different nemeses
- * overlap in varying ways. Each fault lasts for `forMs`.
- */
-export interface TimedSchedule extends Repetition {
-  readonly kind: 'timed';
-  readonly everyMs: number;
-  readonly forMs: number;
-}
-
-interface TriggeredSchedule extends Repetition {
-  readonly kind: 'triggered';
-  /**
-   * - `election`: a fault starts shortly after the previous one ends. It lasts until another node
-   *   becomes leader, or at most `forMs`.
-   * - `write`: a fault starts as soon as every node has acknowledged a write since the previous
-   *   fault.
-   * - An event inside a node (`TriggerKind`), such as `snapshot`: a fault starts when that event
-   *   occurs, and that node is its preferred target.
-   */
-  readonly on: 'election' | 'write' | TriggerKind;
-  readonly forMs: number;
-}
-
-/**
- * A fault begins when the nodes have caught up, and lasts until they have reacted. See
- * `paced/scheduler.ts`.
- */
-interface PacedSchedule extends Period {
-  readonly kind: 'paced';
-  /** The names of the hard cases whose faults the nemesis injects. */
-  readonly cases: readonly string[];
-  /** True if the option `case=` named the cases. The nemesis then injects no other faults. */
-  readonly playsOnlyCases: boolean;
-}
-
-/**
- * Many short, overlapping faults, which users select with `every=dense` (see `dense.ts`).
- * `maxForMs` limits each fault's duration, and may be infinite.
- */
-interface DenseSchedule extends Repetition {
-  readonly kind: 'dense';
-  readonly maxForMs: number;
 }
 
 /**
@@ -262,7 +183,7 @@ export interface NemesisKind {
    * UsageError if the target does not match this cluster.
    */
   createFault(target: FaultTarget, cluster: Cluster): Fault;
-  /** Returns random options for a swarm run. Absent if swarms do not use this nemesis. */
+  /** Returns random options for a swarm run. Absent if swarms use it only on request. */
   randomOptions?(random: Random, nodeCount: number): Readonly<Record<string, string>>;
 }
 
@@ -276,8 +197,7 @@ export interface NemesisContext {
   /** The nodes, grouped by the machine they run on. By default, all nodes share one machine. */
   readonly hosts?: readonly (readonly string[])[];
   /**
-   * Returns the last known leader. Set only for a `DenseSchedule`, whose faults come too quickly to
-   * ask the nodes who leads.
+   * Returns the last known leader. Set only if faults come too quickly to ask the nodes who leads.
    */
   readonly knownLeader?: (() => string | null) | undefined;
 }

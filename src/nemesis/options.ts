@@ -6,7 +6,7 @@ import type { NemesisOptions } from './nemesis.ts';
 
 /** The help text of `case=` for the nemeses that run hard cases: partition, kill and pause. */
 export const caseOption = {
-  case: 'the hard case to repeat instead of other faults, or several joined by +; it can be combined only with from= and until=',
+  case: 'the hard case to play, or several joined by +; selects --scenario hard-cases, and excludes other options',
 };
 
 /**

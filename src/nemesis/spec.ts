@@ -23,8 +23,8 @@ import { restart } from './faults/restart.ts';
 import { pausesThread } from './faults/thread-pause.ts';
 import { transfer } from './faults/transfer.ts';
 import { upgrade } from './faults/upgrade.ts';
-import type { Nemesis, NemesisContext, NemesisKind, UserNemeses } from './nemesis.ts';
-import { checkFitsTimeLimit, type RunFacts, resolveSchedule, scheduleOptions } from './schedule.ts';
+import type { Nemesis, NemesisContext, NemesisKind, NemesisSpec, UserNemeses } from './nemesis.ts';
+import { parseTiming, timingOptions } from './timing.ts';
 
 /**
  * The nemeses that act on the nodes and the links between them. `nemesisKinds` adds those that need
@@ -45,13 +45,6 @@ export const nodeNemesisKinds: readonly NemesisKind[] = [
 ];
 
 export const nemesisKinds: readonly NemesisKind[] = [...nodeNemesisKinds, action, lateWrites, httpErrors, deletePod];
-
-/** A nemesis with its options, as plain data. */
-export interface NemesisSpec {
-  /** The name of a built-in nemesis, or the module of a user-defined one. */
-  readonly name: string;
-  readonly options: Readonly<Record<string, string>>;
-}
 
 export function nemesisSpec(name: string, options: Readonly<Record<string, string | number>> = {}): NemesisSpec {
   return { name, options: Object.fromEntries(Object.entries(options).map(([key, value]) => [key, String(value)])) };
@@ -113,7 +106,7 @@ export function fitsClusterSize({ name }: NemesisSpec, nodeCount: number): boole
 export function createNemesis(
   spec: NemesisSpec,
   context: NemesisContext,
-  run: RunFacts = { timeLimitMs: Number.POSITIVE_INFINITY, hasSpareReplica: context.nodes.length > 2 },
+  timeLimitMs = Number.POSITIVE_INFINITY,
 ): Nemesis {
   const { kind, options } = resolveNemesis(spec, context.userNemeses);
   const { name } = kind;
@@ -123,29 +116,18 @@ export function createNemesis(
     });
   }
 
-  const schedule = resolveSchedule(kind, options, run);
-  // A nemesis normally queries the nodes to find the leader. The schedule `every=dense` injects
-  // faults in such quick succession that there is no time for that, so it uses the last known one.
-  const knownLeader = schedule.kind === 'dense' ? context.knownLeader : undefined;
-  const chooseTarget = kind.create(options, { ...context, knownLeader });
-  checkFitsTimeLimit(formatNemesis(spec), schedule, run.timeLimitMs);
-
+  const chooseTarget = kind.create(options, context);
   return {
     name,
-    schedule,
+    spec,
+    timing: parseTiming(formatNemesis(spec), spec.options, timeLimitMs),
     choose: async (cluster, first, turn) => {
       const target = await chooseTarget(cluster, first, turn);
       return { target, fault: kind.createFault(target, cluster) };
     },
     stopsNodes: kind.stopsNodes === true && !pausesThread(spec),
     impact: kind.impact ?? (kind.injectsFaults?.(spec.options) === false ? 'planned-change' : 'outage'),
-    createFault: kind.createFault,
   };
-}
-
-/** Whether a spec says when its faults occur, or for how long. */
-export function hasSchedule({ options }: NemesisSpec): boolean {
-  return ['every', 'for', 'at', 'case'].some((name) => name in options);
 }
 
 /**
@@ -167,22 +149,10 @@ export function isInjectable(spec: NemesisSpec, cluster: Cluster, userNemeses?: 
   return kind.isInjectable?.(cluster, options) ?? true;
 }
 
-/**
- * Returns the total number of faults that these nemeses request with the option `times`, or null if
- * any of them lacks that option.
- */
-export function requestedFaultCount(specs: readonly NemesisSpec[]): number | null {
-  if (specs.some(({ options }) => options['times'] === undefined)) {
-    return null;
-  }
-  const sum = specs.reduce((count, { options }) => count + Number(options['times']), 0);
-  return sum > 0 ? sum : null;
-}
-
 /** Throws a UsageError for an unknown nemesis or option. */
 function resolveNemesis({ name, options }: NemesisSpec, userNemeses: UserNemeses | undefined) {
   const kind = getNemesisKind(name, userNemeses);
-  const known = Object.keys({ ...scheduleOptions, ...kind.options });
+  const known = Object.keys({ ...timingOptions, ...kind.options });
   const unknown = Object.keys(options).find((option) => !known.includes(option));
   if (unknown === undefined) {
     return { kind, options: new Map(Object.entries(options)) };

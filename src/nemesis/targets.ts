@@ -40,11 +40,8 @@ export function parseNodesOption(options: NemesisOptions, nemesis: string, { nod
  * it leaves no node to serve clients.
  */
 const defaultTargets = ['one', 'minority', 'majority', 'leader'] as const;
-/**
- * The default targets with the option `every=dense`, which injects many short faults. Its scheduler
- * names the node at which each fault is aimed, so most faults should hit only that node.
- */
-const denseTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
+/** Faults in quick succession are aimed at a node, so most of them should hit only that one. */
+const aimedTargets = ['one', 'one', 'one', 'minority', 'majority'] as const;
 
 /**
  * Chooses a nemesis's `target` option for a randomized run. Half of these runs omit the option, so
@@ -72,7 +69,7 @@ export class TargetSelector<Choice extends string> {
   readonly choices: ShuffledCycle<Choice>;
   readonly #leaderChoice: Choice;
   readonly #hits = new Map<string, number>();
-  /** Returns the last known leader without querying the nodes. Set only with `every=dense`. */
+  /** Returns the last known leader without querying the nodes. */
   readonly #knownLeader: NemesisContext['knownLeader'];
   #skipsLeader = false;
 
@@ -160,8 +157,7 @@ export class NodeTargets {
    * a UsageError if the options are invalid.
    */
   constructor(options: NemesisOptions, nemesis: string, context: NemesisContext, allowed: readonly Target[] = targets) {
-    // `knownLeader` is set only with `every=dense`.
-    const candidates = context.knownLeader === undefined ? defaultTargets : denseTargets;
+    const candidates = context.knownLeader === undefined ? defaultTargets : aimedTargets;
     const defaults = candidates.filter((target) => allowed.includes(target));
     const choices = allowedChoices(options, 'target', allowed, defaults);
     this.#selector = new TargetSelector(choices, 'leader', context);

@@ -4,10 +4,12 @@
 // missing ones.
 
 import { getOrCreate } from '../base/multimap.ts';
-import { scenarioQueue } from '../controller/scenarios/choice.ts';
-import { type RunRequest, scenarioContext } from '../controller/spec/resolve.ts';
+import { contextFor, rotationOf } from '../controller/scenarios/choice.ts';
+import { overlapScenario } from '../controller/scenarios/overlap.ts';
+import { scenarioContext } from '../controller/spec/resolve.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
-import { hardCases } from '../nemesis/paced/agenda.ts';
+import { hardCases } from '../nemesis/hard-cases/cases.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
 import { allowedFaults } from '../planning/allowed-faults.ts';
 import { type Situation, type SituationCount, situationKey } from '../search/swarm/situations.ts';
@@ -30,7 +32,7 @@ export function plannedSituations(specs: readonly RunSpec[], workloads: readonly
     ...workloads.map((name): Situation => ({ kind: 'workload', name })),
     ...faults.map(({ name }): Situation => ({ kind: 'fault', name })),
     ...cases.map((name): Situation => ({ kind: 'hard-case', name })),
-    ...specs.flatMap(({ scenario: name }): Situation[] => (name === undefined ? [] : [{ kind: 'scenario', name }])),
+    ...specs.map(({ scenario: name }): Situation => ({ kind: 'scenario', name })),
   ];
 }
 
@@ -40,18 +42,18 @@ export function swarmSituations(
   example: RunSpec,
   workloads: readonly string[],
 ): readonly Situation[] {
-  const context = scenarioContext(request, 'swarm');
+  const context = scenarioContext(request);
   // A swarm uses only the nemeses for which it can choose random options.
-  const swarmFaults = allowedFaults(context).filter(({ name }) =>
+  const swarmFaults = allowedFaults(contextFor(overlapScenario, context)).filter(({ name }) =>
     nemesisKinds.some((kind) => kind.name === name && kind.randomOptions !== undefined),
   );
-  const scenarios = [...new Set(scenarioQueue(context))].map(({ name }) => ({
+  const scenarios = [...new Set(rotationOf(context))].map((name) => ({
     ...example,
     scenario: name,
     nemeses: swarmFaults,
   }));
   return [
-    ...plannedSituations(example.scenario === undefined ? [example] : scenarios, workloads),
+    ...plannedSituations(scenarios.length === 1 ? [example] : scenarios, workloads),
     ...(observerHooksOf(context.system).rareStates ?? []).map((name): Situation => ({ kind: 'rare-state', name })),
   ];
 }

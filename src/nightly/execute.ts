@@ -33,7 +33,7 @@ export interface NightlyExecution {
   readonly onBatch: (record: BatchRecord) => void;
 }
 
-/** The shortest time limit for the scenario `episodes`. */
+/** The shortest time limit for the scenario `random`. */
 const minEpisodesMs = 30_000;
 /**
  * A run is expected to start and end as slowly as the slowest of this many valid runs before it.
@@ -89,7 +89,7 @@ function runClusters(execution: NightlyExecution, timing: RunTiming, endMs: numb
 
 /** Whether a run may have any length from `minEpisodesMs` on. */
 function isElastic({ test: { options }, variant }: Batch): boolean {
-  return variant?.scenario === 'episodes' && options.timeLimit === undefined && options.episodes === undefined;
+  return variant?.scenario === 'random' && options.timeLimit === undefined;
 }
 
 /** Fits Docker runs into the time that is left. */
@@ -172,7 +172,7 @@ async function runBatch(execution: NightlyExecution, batch: LimitedBatch, emit: 
     ...(timeLimitMs !== undefined && { timeLimit: timeLimitMs / 1000 }),
     seed: firstSeed,
     // `test.seed` is set if the test repeats a known failure. Omit `seeds`, the number of runs, in
-    // that case: with this option, the same seed may select other faults than in a single run.
+    // that case: with this option, the seed selects the scenario.
     ...(test.seed === undefined && { seeds: runs }),
     runsDir: `${execution.folder}/runs`,
   };

@@ -1,6 +1,6 @@
 import { seededRandom } from '../base/random.ts';
-import type { RunRequest } from '../controller/spec/resolve.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
+import { resolveInRotation } from '../controller/spec/resolve.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
 import type { Situation } from '../search/swarm/situations.ts';
 import { firstSimBatchSize } from './scheduler.ts';
 
@@ -20,7 +20,7 @@ export function findFirstSeed(request: RunRequest, planned: readonly Situation[]
   let best = { seed: 0, missing: Number.POSITIVE_INFINITY };
   for (let candidate = 0; candidate < maxCandidates && best.missing > 0; candidate++) {
     const seed = random.integer(0, 0x7fffffff);
-    const specs = Array.from({ length: firstSimBatchSize }, (_, offset) => drawSpec(request, seed + offset));
+    const specs = Array.from({ length: firstSimBatchSize }, (_, offset) => resolveInRotation(request, seed + offset));
     const drawn = new Set(specs.flatMap(({ nemeses }) => nemeses.map(({ name }) => name)));
     const missing = planned.filter(({ kind, name }) => kind === 'fault' && !drawn.has(name)).length;
     if (missing < best.missing) {

@@ -12,12 +12,11 @@ import { plural } from '../base/format.ts';
 import { flagOf, formatPairs, parseOption, parseOptions } from '../base/options.ts';
 import { isRecord } from '../base/value-checks.ts';
 import { hasInlineCode } from '../controller/spec/command.ts';
-import { type RunRequest, resolveSpec } from '../controller/spec/resolve.ts';
+import { resolveInRotation, resolveSpec } from '../controller/spec/resolve.ts';
 import { type RunOptions, runOptions, systemOptionsType } from '../controller/spec/run-options.ts';
-import type { RunSpec } from '../controller/spec/run-spec.ts';
-import { expectedLoadMs } from '../controller/spec/run-spec.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
+import { expectedLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
 import { formatNemeses } from '../nemesis/spec.ts';
-import { drawSpec } from '../search/swarm/draw.ts';
 import { canBeSimulated } from '../system/backends.ts';
 import { existingNodesOf } from '../system/image.ts';
 import { supportedWorkloads } from '../workload/workloads.ts';
@@ -211,13 +210,14 @@ function isSwarm(backend: Backend, fixedSeed: number | undefined): boolean {
 
 /** Returns the spec of one run of a test. Throws a UsageError if its options are invalid. */
 function exampleSpec(request: RunRequest, fixedSeed: number | undefined): RunSpec {
-  return isSwarm(request.backend, fixedSeed) ? drawSpec(request, 0) : resolveSpec(request, fixedSeed ?? 1);
+  return isSwarm(request.backend, fixedSeed) ? resolveInRotation(request, 1) : resolveSpec(request, fixedSeed ?? 1);
 }
 
 /** Takes from `example` the settings that are the same in all runs of its test. */
 function labelTest(request: RunRequest, fixedSeed: number | undefined, example: RunSpec): Omit<TestLabels, 'workload'> {
-  const isRandomized = (setting: unknown): boolean => setting === undefined && isSwarm(request.backend, fixedSeed);
-  const variesFaults = request.nemeses === undefined && example.scenario !== undefined && fixedSeed === undefined;
+  const isRandomized = (setting: unknown): boolean =>
+    setting === undefined && isSwarm(request.backend, fixedSeed) && !['standard', 'timed'].includes(example.scenario);
+  const variesFaults = request.nemeses === undefined && example.bug === null && fixedSeed === undefined;
   return {
     backend: request.backend,
     system: example.system.name,

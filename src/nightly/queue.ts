@@ -6,7 +6,8 @@
 // Consecutive seeds cycle through the scenarios, and `scenarioPeriodOf` returns the length of that
 // cycle. Seed 1 selects the *standard* scenario, the default one.
 
-import { type RunRequest, resolveSpec, scenarioPeriodOf } from '../controller/spec/resolve.ts';
+import { resolveInRotation, scenarioPeriodOf } from '../controller/spec/resolve.ts';
+import type { RunRequest } from '../controller/spec/run-request.ts';
 import { expectedLoadMs, maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
 import type { VariantName } from './nightly-record.ts';
 
@@ -22,12 +23,7 @@ export interface Variant extends VariantName {
 
 /** Returns the spec of one run for each scenario of a request, the standard scenario first. */
 export function scenarioSpecs(request: RunRequest): readonly RunSpec[] {
-  const specs = Array.from({ length: scenarioPeriodOf(request, 'single') }, (_, index) =>
-    resolveSpec({ ...request, isSeries: true }, index + 1),
-  );
-  // If the user's options rule out a seed's scenario, that seed gets the standard scenario instead.
-  // Remove these duplicates.
-  return specs.filter((spec) => spec === specs.find(({ scenario }) => scenario === spec.scenario));
+  return Array.from({ length: scenarioPeriodOf(request) }, (_, index) => resolveInRotation(request, index + 1));
 }
 
 const episodeRunsPerVariant = 3;
@@ -42,7 +38,7 @@ export function buildQueue(
   const variantsOf = (hasEpisodes: boolean) =>
     orderVariants(
       request,
-      specs.filter(({ episodes }) => (episodes !== undefined) === hasEpisodes),
+      specs.filter(({ source }) => (source === 'random') === hasEpisodes),
       workloads,
       recentRuns,
     );
@@ -71,7 +67,7 @@ function orderVariants(
   workloads: readonly string[],
   recentRuns: (variant: VariantName) => number,
 ): readonly Variant[] {
-  const step = scenarioPeriodOf(request, 'single');
+  const step = scenarioPeriodOf(request);
   const candidates = [...specs.slice(0, 1), ...specs.slice(1).reverse()].flatMap((spec) =>
     workloads.map((workload) => {
       const variant = variantOf(spec, workload, step);
@@ -110,7 +106,7 @@ function orderVariants(
 }
 
 function variantOf(spec: RunSpec, workload: string, step: number): Variant {
-  const { scenario = null, seed, quietTimeMs = 0 } = spec;
+  const { scenario, seed, quietTimeMs = 0 } = spec;
   const timeLimitMs = expectedLoadMs(spec);
   const times = { timeLimitMs, durationMs: timeLimitMs + quietTimeMs, maxExtensionMs: maxLoadMs(spec) - timeLimitMs };
   return { workload, scenario, seeds: { first: seed, step }, ...times };

@@ -59,10 +59,8 @@ export function blameFailedStarts(batch: BatchRecord, tests: readonly TestCase[]
     return batch;
   }
   const blamed = failed.map((run) => {
-    const args = argsOf(
-      runOptions,
-      parseOptions(runOptions, { workload: run.workload || undefined, ...test.options, seed: run.seed }),
-    );
+    const chosen = { workload: run.workload || undefined, scenario: batch.variant?.scenario ?? undefined };
+    const args = argsOf(runOptions, parseOptions(runOptions, { ...chosen, ...test.options, seed: run.seed }));
     return { ...run, valid: false, command: run.command || `raft-chaos run ${args.map(shellQuote).join(' ')}` };
   });
   return {

@@ -17,14 +17,14 @@ type Nemeses = SwarmRunInfo['nemeses'];
 
 /**
  * Chooses random timeouts. The election timeout follows from the heartbeat interval, which the user
- * may have set. Dense runs get few heartbeats per timeout, because simulating heartbeats costs CPU
- * time.
+ * may have set. Runs with short faults get few heartbeats per timeout, because simulating
+ * heartbeats costs CPU time.
  */
-export function randomTiming(random: Random, options: SystemOptions, isDense: boolean): SystemOptions {
+export function randomTiming(random: Random, options: SystemOptions, hasShortFaults: boolean): SystemOptions {
   const { heartbeatIntervalMs } = raftSettings(options).timing;
-  const heartbeatsMs = isDense ? [25, 40] : [20, 40, 75, 100];
+  const heartbeatsMs = hasShortFaults ? [25, 40] : [20, 40, 75, 100];
   const heartbeatMs = 'heartbeat' in options ? heartbeatIntervalMs : random.fork('heartbeat').pick(heartbeatsMs);
-  const minElectionMs = Math.ceil(heartbeatMs * (isDense ? 2.4 : random.fork('election').integer(3, 6)));
+  const minElectionMs = Math.ceil(heartbeatMs * (hasShortFaults ? 2.4 : random.fork('election').integer(3, 6)));
   return { heartbeat: `${heartbeatMs}ms`, 'election-timeout': `${minElectionMs}ms..${2 * minElectionMs}ms` };
 }
 
@@ -62,7 +62,7 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 
 /**
  * Overrides the node's request timeout where the default would hide bugs:
- * - Dense partitions and pauses end long before the default timeout. Half of these runs get a short
+ * - Short partitions and pauses end long before the default timeout. Half of these runs get a short
  *   timeout, so that some requests time out during a fault.
  * - A run with a fault at a fixed time (`at`) gets a long timeout, so that requests are still
  *   waiting when the cluster recovers.
@@ -71,7 +71,7 @@ function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions 
   const { nemeses, options } = run;
   const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;
   const silences = nemeses.filter(({ name }) => name === 'partition' || name === 'pause');
-  if (hasDenseFaults({ ...run, nemeses: silences }) && random.integer(1, 2) === 1) {
+  if (run.hasShortFaults && silences.length > 0 && random.integer(1, 2) === 1) {
     return { 'request-timeout': `${2 * minElectionMs}ms` };
   }
   return nemeses.some((nemesis) => 'at' in nemesis.options) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
@@ -91,27 +91,13 @@ function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   if (given !== raftOptions.application.default) {
     return given;
   }
-  const needsStateMachine = stateMachineOption(options) !== undefined || hasSnapshotTrigger(nemeses);
+  const needsStateMachine = stateMachineOption(options) !== undefined;
   // A `store` would turn one slow node into a slow cluster.
   const candidates = weightedApplications.filter((application) =>
     application === 'store' ? applyDelayMs === 0 : application !== 'deliveries' || !needsStateMachine,
   );
-  const stressesDisk = waitsForSnapshots(run) || nemeses.some(({ name }) => name === 'disk');
+  const stressesDisk = run.hasShortFaults || nemeses.some(({ name }) => name === 'disk');
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(candidates);
-}
-
-/** Whether any fault may be triggered by a node taking or receiving a snapshot. */
-function waitsForSnapshots(run: SwarmRunInfo): boolean {
-  return hasDenseFaults(run) || hasSnapshotTrigger(run.nemeses);
-}
-
-function hasSnapshotTrigger(nemeses: Nemeses): boolean {
-  return nemeses.some(({ options: { every } }) => every === 'snapshot' || every === 'catch-up');
-}
-
-/** The faults of episodes are as short as dense ones, and also strike at steps of the protocol. */
-function hasDenseFaults({ nemeses, hasEpisodes }: SwarmRunInfo): boolean {
-  return hasEpisodes || nemeses.some(({ options: { every } }) => every === 'dense');
 }
 
 const weightedApplications: readonly ApplicationKind[] = [
@@ -144,7 +130,7 @@ function randomPaddingBytes(random: Random, messages: number, run: SwarmRunInfo)
   const maxSizes = paddingLimits.filter(({ maxMessages }) => messages <= maxMessages).map(({ bytes }) => bytes);
   const causesTornWrites = run.nemeses.some(({ options }) => 'call' in options);
   const isPadded = random.integer(1, 3) === 1 || causesTornWrites;
-  return isPadded ? random.pick(hasDenseFaults(run) ? [1500, 1500, 5000] : maxSizes) : 0;
+  return isPadded ? random.pick(run.hasShortFaults ? [1500, 1500, 5000] : maxSizes) : 0;
 }
 
 /**
@@ -165,15 +151,14 @@ function randomLeases(random: Random, nemeses: Nemeses): SystemOptions {
  * If snapshots trigger faults, the interval is one of the two shortest that are allowed.
  */
 function randomSnapshotEvery(random: Random, messages: number, run: SwarmRunInfo): number | null {
-  const isNeeded = waitsForSnapshots(run);
   // A quarter of the runs have no snapshots, so that logs are repaired entry by entry. That
-  // includes dense runs, whose faults have other triggers besides snapshots.
-  if (random.integer(1, 4) === 1 && (!isNeeded || hasDenseFaults(run))) {
+  // includes runs with short faults, whose faults have other triggers besides snapshots.
+  if (random.integer(1, 4) === 1) {
     return null;
   }
   const maxSnapshots = 400;
   const intervals = [4, 10, 100, 1000].filter((every) => every === 1000 || messages / every <= maxSnapshots);
-  return random.pick(isNeeded ? intervals.slice(0, 2) : intervals);
+  return random.pick(run.hasShortFaults ? intervals.slice(0, 2) : intervals);
 }
 
 /**
@@ -193,7 +178,7 @@ function randomLimits(
   paddingBytes: number,
 ): Partial<Limits> {
   const { workload, inFlight } = run;
-  if (random.integer(1, 2) === 1 && !waitsForSnapshots(run) && workload !== 'sessions') {
+  if (random.integer(1, 2) === 1 && !run.hasShortFaults && workload !== 'sessions') {
     return {};
   }
 
@@ -206,12 +191,13 @@ function randomLimits(
     { maxEntriesPerMessage: 200, maxInflightMessages: 4 },
   ].filter((limits) => limits.maxEntriesPerMessage * limits.maxInflightMessages > 3 * inFlight);
 
-  // Dense runs have small snapshots. These sizes split one into several chunks, but not hundreds.
-  const denseChunkBytes = [16, 40, 150].map((bytes) => bytes + paddingBytes / 10);
+  // Runs with short faults have small snapshots. These sizes split one into several chunks, but not
+  // hundreds.
+  const smallChunkBytes = [16, 40, 150].map((bytes) => bytes + paddingBytes / 10);
   const limits = {
     segmentBytes: random.pick([2000, 10_000, 50_000]),
     catchUpBytes: random.fork('catch-up').pick([0, 10_000, 1_000_000]),
-    chunkBytes: random.pick(hasDenseFaults(run) ? denseChunkBytes : [500, 5000]),
+    chunkBytes: random.pick(run.hasShortFaults ? smallChunkBytes : [500, 5000]),
     maxUncommittedBytes: random.pick([1000, 10_000, 1_000_000]),
     // With the `disk` application, each node opens its own session, so the session limit must be
     // high.

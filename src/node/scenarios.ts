@@ -42,7 +42,7 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     // built-in node is checked after every protocol step, so cheaper runs with many short faults
     // find its bugs sooner.
     { name: 'hard-cases', weight: 1 },
-    { name: 'episodes', weight: 14 },
+    { name: 'random', weight: 14 },
     // Without snapshots, logs are repaired entry by entry.
     {
       name: 'log-repairs',

@@ -1,6 +1,7 @@
+import type { TriggerKind } from '../history/episode.ts';
 import { isJoint, latestConfiguration } from '../raft/protocol/configuration.ts';
 import type { State } from '../raft/protocol/state.ts';
-import type { DenseTriggerKind, Trigger } from '../system/observer.ts';
+import type { Trigger } from '../system/observer.ts';
 import { overwrittenEntries } from './monitors/rare-states.ts';
 import type { NodeObserver } from './program/node-observer.ts';
 
@@ -41,7 +42,7 @@ export function withTriggerListener(
  * Classifies a protocol step as an event that can trigger a fault, or returns null. A node takes
  * snapshots only of committed entries, so a snapshot beyond its commit index must be the leader's.
  */
-function triggerBetween(before: State, after: State): DenseTriggerKind | null {
+function triggerBetween(before: State, after: State): TriggerKind | null {
   if (after.snapshot !== before.snapshot) {
     const isFromLeader = after.logStart.index > before.commitIndex;
     return isFromLeader ? 'install' : 'snapshot';

@@ -5,17 +5,17 @@
 
 import type { PowerCutFiles } from '../base/ports/conditions.ts';
 import { pausesThread } from '../nemesis/faults/thread-pause.ts';
-import { leavesTimingOpen } from '../nemesis/schedule.ts';
+import type { NemesisSpec } from '../nemesis/nemesis.ts';
 import {
   damagesFiles,
   fitsClusterSize,
   fitsPlatform,
   getNemesisKind,
-  type NemesisSpec,
   nemesisKinds,
   nemesisSpec,
   parseNemesis,
 } from '../nemesis/spec.ts';
+import { hasTiming } from '../nemesis/timing.ts';
 import { nodeActionsOf } from '../system/actions.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { upgradeImageOf } from '../system/image.ts';
@@ -26,6 +26,7 @@ import {
   hasSpareReplica,
   machineCountOf,
   type Need,
+  need,
   type ScenarioContext,
   type ScenarioRun,
   type SystemConfig,
@@ -37,17 +38,19 @@ const defaultTolerated = ['partition', 'kill', 'pause'];
 
 /** The faults that scenarios may use. A scenario must keep their options, such as `target=one`. */
 export function allowedFaults(context: ScenarioContext): readonly NemesisSpec[] {
-  const { given, mode } = context;
-  const claimed = withActions(mode === 'swarm' ? simulatedFaults(context) : claimedFaults(context), context);
+  const { given, isRandomized } = context;
+  const claimed = withActions(isRandomized ? simulatedFaults(context) : claimedFaults(context), context);
   // A bare name, such as `--nemesis kill`, inherits the options of the system's claims for it.
   const named = given.nemeses?.flatMap((spec) => {
-    const claims = claimed.filter((claim) => claim.name === spec.name && isSchedulable(claim));
+    const claims = claimed.filter((claim) => claim.name === spec.name && !hasTiming(claim));
     return Object.keys(spec.options).length === 0 && claims.length > 0 ? claims : [spec];
   });
-  const fitting = (named ?? claimed).filter((spec) => fitsCluster(context, spec));
+  // A system that survives damaged files and other faults need not survive both at once.
+  const undamaged = claimed.every(damagesFiles) ? claimed : claimed.filter((spec) => !damagesFiles(spec));
+  const fitting = (named ?? undamaged).filter((spec) => fitsCluster(context, spec));
   // A swarm picks omitted options at random, so set `shape` if `wipe` is the only possible value.
   return fitting.map((spec) =>
-    mode === 'swarm' && onlyWipes(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
+    isRandomized && onlyWipes(context, spec) ? nemesisSpec(spec.name, { shape: 'wipe', ...spec.options }) : spec,
   );
 }
 
@@ -75,9 +78,15 @@ function withActions(claimed: readonly NemesisSpec[], { system }: SystemConfig):
   return isMissing ? [...claimed, nemesisSpec('action')] : claimed;
 }
 
+/** Returns the allowed faults that damage files, such as `disk:files=*.wal`. */
+export function allowedDamage(context: ScenarioContext): readonly NemesisSpec[] {
+  const specs = context.given.nemeses === undefined ? claimedFaults(context) : allowedFaults(context);
+  return specs.filter((spec) => damagesFiles(spec) && !hasTiming(spec) && fitsCluster(context, spec));
+}
+
 /** Returns the allowed `action` nemeses that have no schedule, such as `action:name=compact`. */
 export function allowedActions(context: ScenarioContext): readonly NemesisSpec[] {
-  return allowedFaults(context).filter((spec) => spec.name === 'action' && isSchedulable(spec));
+  return allowedFaults(context).filter((spec) => spec.name === 'action' && !hasTiming(spec));
 }
 
 /** Whether a scenario may use this kind of fault with whatever options it likes. */
@@ -99,7 +108,7 @@ export function mayChooseSize(context: ScenarioContext): boolean {
 
 /** The need of a scenario that chooses all options of this nemesis. */
 export function mayUse(nemesis: string): Need {
-  return (context) => allows(context, nemesis);
+  return need(`the nemesis ${nemesis} without options`, (context) => allows(context, nemesis));
 }
 
 /** Whether a scenario may use `pause:method=thread`, and choose all other options freely. */
@@ -115,11 +124,6 @@ export function fitsCluster(config: SystemConfig, spec: NemesisSpec): boolean {
     return false;
   }
   return fitsPlatform(spec, config.onKubernetes) && fitsClusterSize(spec, machineCountOf(config));
-}
-
-/** Whether a nemesis leaves it to scenarios when its faults occur, and for how long. */
-export function isSchedulable({ name, options }: NemesisSpec): boolean {
-  return nemesisKinds.some((kind) => kind.name === name && leavesTimingOpen(kind, Object.keys(options)));
 }
 
 /**
@@ -156,7 +160,7 @@ export function finalPowerCutOf(
  * restrict only timing and files, or if it targets all nodes, other than with a graceful SIGTERM.
  */
 function mayCrashAll({ options }: NemesisSpec): boolean {
-  const isTargetFree = Object.keys(options).every((name) => ['every', 'for', 'from', 'until', 'files'].includes(name));
+  const isTargetFree = Object.keys(options).every((name) => ['every', 'for', 'files'].includes(name));
   return isTargetFree || (options['target'] === 'all' && options['signal'] !== 'term');
 }
 
@@ -182,7 +186,7 @@ function simulatedFaults({ system, options }: SystemConfig): readonly NemesisSpe
   const supported = nemesisKinds
     .filter(({ missingField }) => !missingField?.(system, options))
     .map(({ name }) => name)
-    .filter((name) => fitsPlatform(nemesisSpec(name)));
+    .filter((name) => getNemesisKind(name).randomOptions !== undefined);
   if (listed !== undefined) {
     return listed.map(parseNemesis).filter((spec) => supported.includes(spec.name) && !pausesThread(spec));
   }
@@ -199,7 +203,7 @@ export function withNemesisOptions(spec: NemesisSpec, options: Readonly<Record<s
 
 /**
  * Whether a spec lets only some nodes crash, as `kill:target=one` does. A system with this limit
- * may keep its data only in memory. Such crashes must not be dense: they would hit one node after
+ * may keep its data only in memory. Such crashes must not overlap: they would hit one node after
  * another, with no time to catch up, and so erase every copy of the data.
  */
 export function isLimitedCrash({ name, options: { target = 'all' } }: NemesisSpec): boolean {

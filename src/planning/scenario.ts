@@ -3,32 +3,42 @@
 
 import type { Range } from '../base/duration.ts';
 import type { Random } from '../base/random.ts';
-import type { NemesisSpec } from '../nemesis/spec.ts';
+import { capabilitiesOf } from '../cluster/capabilities.ts';
+import type { NemesisSpec } from '../nemesis/nemesis.ts';
+import type { SourceName } from '../nemesis/sources/source.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf } from '../system/dependencies.ts';
 import { kindOf } from '../system/kind.ts';
 import type { BugPreset, SystemOptions } from '../system/tuning.ts';
 import type { WorkloadOptions } from '../workload/workload.ts';
 
-/** The purpose of one run: its faults, and the load that suits them. */
+/** How a run's faults are arranged, and the load that suits them. */
 export interface Scenario {
   readonly name: string;
-  /** Describes the scenario in one line. Absent if a system has defined the scenario. */
-  readonly summary?: string;
+  /** Describes the scenario in one line. */
+  readonly summary: string;
   /** The scenario applies only if all of these hold. */
   readonly needs?: readonly Need[];
-  /** How often seeds select this scenario, relative to the others. The default is 1. */
-  readonly weight?: number | ((context: ScenarioContext) => number);
+  /** Its share of a series of seeds, where time is virtual and where it is real. Defaults to 0. */
+  readonly weights?: Partial<Record<'virtual' | 'real', number | ((context: ScenarioContext) => number)>>;
+  /** Otherwise the seed of a simulation also draws the options that the user has omitted. */
+  readonly keepsDefaults?: true;
   /** Whether it has many short faults, and so should get a small cluster and short timeouts. */
-  readonly isDense?: true;
-  /** Returns the system options that this scenario fixes, so that a swarm does not vary them. */
-  readonly systemOptions?: (context: ScenarioContext) => SystemOptions;
-  /** Plans a run. Returns null if it cannot, in which case a default scenario is used. */
-  readonly plan: (run: ScenarioRun) => Plan | null;
+  readonly hasShortFaults?: true;
+  /** The system options that this scenario fixes, so that the seed does not vary them. */
+  readonly systemOptions?: SystemOptions | undefined;
+  readonly plan: (run: ScenarioRun) => Plan;
 }
 
-/** A condition for a scenario, such as that the run may use its faults. */
-export type Need = (context: ScenarioContext) => boolean;
+/** A condition for a scenario. `subject` completes the sentence "it needs ...". */
+export interface Need {
+  readonly subject: string;
+  readonly holds: (context: ScenarioContext) => boolean;
+}
+
+export function need(subject: string, holds: Need['holds']): Need {
+  return { subject, holds };
+}
 
 export interface SystemConfig {
   readonly system: SystemDefinition;
@@ -39,15 +49,16 @@ export interface SystemConfig {
 
 /** The system, and what the user has asked for. */
 export interface ScenarioContext extends SystemConfig {
-  /** `single` stands for an individual run, or one of a series in Docker. */
-  readonly mode: 'single' | 'swarm';
+  /** Whether the seed draws the omitted options. See `Scenario.keepsDefaults`. */
+  readonly isRandomized: boolean;
   readonly backend: 'docker' | 'sim';
   /** The planted bug that the user has selected, with the default settings that expose it. */
   readonly bug: BugPreset | undefined;
   /**
    * The user's own settings. A plan's faults must be among `nemeses`, and fit into `timeLimitMs`.
    */
-  readonly given: Pick<Settings, 'timeLimitMs' | 'episodes' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
+  readonly given: Pick<Settings, 'timeLimitMs' | 'rate' | 'opTimeoutMs' | 'recoveryTimeoutMs'> & {
+    readonly scenario?: string | undefined;
     readonly nodeCount?: number | undefined;
     readonly nemeses?: readonly NemesisSpec[] | undefined;
   };
@@ -56,14 +67,7 @@ export interface ScenarioContext extends SystemConfig {
 /** The inputs from which a scenario plans one run. */
 export interface ScenarioRun extends ScenarioContext {
   readonly random: Random;
-  /**
-   * Consecutive seeds cycle through the scenarios, and this is the number of the seed's cycle. A
-   * scenario uses it to plan different faults each time that it comes up.
-   */
-  readonly repetition: number;
-  /**
-   * How often the scenario has come up before. Unlike `repetition`, it also grows within a cycle.
-   */
+  /** How many lower seeds select the same scenario. A plan takes its variants in turn by this. */
   readonly turn: number;
 }
 
@@ -76,7 +80,6 @@ export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 /** The options of a run that a scenario may set. docs/reference/options.md describes them. */
 interface Settings {
   readonly timeLimitMs?: number;
-  readonly episodes?: number;
   readonly rate?: number;
   readonly burst?: number;
   readonly concurrency?: ClientCount;
@@ -91,16 +94,17 @@ interface Settings {
 /** The faults and load of one run. The user's own settings override the load. */
 export interface Plan extends Settings {
   readonly nemeses: readonly NemesisSpec[];
-  /**
-   * The nemeses to fall back on if this machine can inject none of `nemeses`. Without substitutes,
-   * such a run falls back on a default scenario.
-   */
-  readonly substitutes?: readonly NemesisSpec[] | undefined;
-  /** Replaces the system's number of nodes. Only outside swarms. */
+  /** What yields the run's episodes. */
+  readonly source: SourceName;
+  /** The number of episodes after which the run ends, unless the user has set a time limit. */
+  readonly episodes?: number;
+  /** Unless the user has set the time limit, the run goes on until each fault has had its turn. */
+  readonly allowsOvertime?: true;
+  /** Replaces the system's number of nodes. */
   readonly nodeCount?: number;
-  /** The name of the workload. Only in swarms. */
+  /** The name of the workload. By default, the seed may draw one. */
   readonly workloadName?: string | undefined;
-  /** The options of the transaction workloads. Only outside swarms. */
+  /** The options of the transaction workloads. */
   readonly transactions?: WorkloadOptions;
 }
 
@@ -123,6 +127,11 @@ export function hasStatus({ system }: SystemConfig): boolean {
   return system.status !== undefined;
 }
 
-export function isApplicable({ needs = [] }: Scenario, context: ScenarioContext): boolean {
-  return needs.every((need) => need(context));
+export const needsReplicas = need('a replicated system with at least 3 nodes', hasSpareReplica);
+export const needsSimulator = need('--backend sim', (context) => capabilitiesOf(context).seesEvents);
+export const needsStatus = need("the system's `status`", hasStatus);
+
+/** Returns what a scenario lacks, such as `the nemesis kill`, or undefined if it applies. */
+export function unmetNeedOf({ needs = [] }: Scenario, context: ScenarioContext): string | undefined {
+  return needs.find(({ holds }) => !holds(context))?.subject;
 }

@@ -1,7 +1,7 @@
 // Builds the *digest* of a run: the few lines with which both the terminal and the report sum it
 // up. `results.json` has the full reason of every check.
 //
-// A *hard case* is a scripted sequence of faults that aims at one difficult situation, and is
+// A *hard case* is a sequence of faults that aims at one difficult situation, and is
 // *reached* if that situation was seen. A *gap* is something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
@@ -146,7 +146,7 @@ function describeActivity({ test, results, operations }: RunData, incidents: rea
   const slowestNs = failoversNs.reduce((max, each) => Math.max(max, each), 0);
   const actions = results.faults.filter(isPlainAction);
   const parts = [
-    test.options.episodes !== undefined && countEpisodes(test.options.episodes, operations),
+    test.options.source === 'random' && countEpisodes(test.options, operations),
     actions.length > 0 && describeActions(actions),
     elections > 0 && plural(elections, 'election'),
     slowestNs > 0 && `${plural(failoversNs.length, 'timed failover')} of at most ${formatWait(slowestNs)}`,
@@ -409,7 +409,7 @@ function nextCommand(
   { options, command, scenarioPeriod = 1 }: RunData['test'],
   untestedKinds: readonly string[],
 ): string {
-  const { system, workload, backend, scenario } = options;
+  const { system, workload, backend, given } = options;
   // Copy flags from the run's command, not from `options`, which also holds defaults and the
   // scenario's choices, which other seeds must be free to vary.
   const words = shellSplit(command);
@@ -419,11 +419,13 @@ function nextCommand(
     'raft-chaos run',
     system.module !== null && `--system ${shellQuote(system.module)}`,
     keep('--workload') || (workload.module !== null && `--workload ${shellQuote(workload.module)}`),
-    ...system.overridden.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
+    system.module === null && options.bug !== null && `--bug ${options.bug}`,
+    ...given.systemOptions.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
     ...['--nodes', '--latency', '--kubernetes', '--config'].map(keep),
     ...['--op-timeout', '--recovery-timeout', '--quiet-time', '--final-restart'].map(keep),
     backend === 'sim' && '--backend sim',
-    (scenario !== undefined || untestedKinds.length === 0) && `--seeds ${backend === 'sim' ? 100 : seriesLength}`,
+    (!given.options.includes('nemeses') || untestedKinds.length === 0) &&
+      `--seeds ${backend === 'sim' ? 100 : seriesLength}`,
   ];
   return parts.filter((part) => part !== false).join(' ');
 }

@@ -1,12 +1,10 @@
 // The parts of a report that let someone else reproduce its run: the data for `raft-chaos replay`,
 // and the link from a *shrunk* run, the minimized version of a failing run, to its original.
 
-import { UsageError } from '../base/errors.ts';
 import { storedFailureOf, testToReplay } from '../controller/store/replay.ts';
 import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
-import { extractFaultPlan } from '../nemesis/plan.ts';
 import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
 import type { ReportInput, RunData } from './input.ts';
 
@@ -23,23 +21,9 @@ export function embeddedRun(input: ReportInput): Content {
     test: testToReplay(input),
     results: { valid: results.valid },
     failure: storedFailureOf(input),
-    faults: faultPlanOf(input),
     cause: explanations[0]?.cause?.text ?? null,
   };
   return html`${rawHtml(embeddedRunTag)}${scriptJson(run, bigintReplacer)}</script>`;
-}
-
-/** The faults that a replay in Docker injects again. A simulated run needs only its seed. */
-function faultPlanOf({ test, operations }: RunData): EmbeddedRun['faults'] {
-  try {
-    return test.options.backend === 'sim' ? null : extractFaultPlan(operations);
-  } catch (error) {
-    // A damaged history still gets its report.
-    if (error instanceof UsageError) {
-      return null;
-    }
-    throw error;
-  }
 }
 
 export function shrunkRunNotice({ test: { shrunkFrom } }: RunData): Content {

@@ -13,9 +13,8 @@ import { awaitPendingWork, hangTimeoutMsOf } from './phases/hangs.ts';
 import { drainAndShutDown, recordShutdowns } from './phases/shutdown.ts';
 import { withDependencyFaults } from './scenarios/dependency-faults.ts';
 import { drawLongOutage, drawOutage } from './scenarios/grammar.ts';
-import { oneAtATime } from './scenarios/one-at-a-time.ts';
-import { maxEpisodeMs } from './scenarios/plans.ts';
-import { episodeScenario, scenarios } from './scenarios/table.ts';
+import { firstOptionalOutage } from './scenarios/plans.ts';
+import { randomScenario, scenarios } from './scenarios/table.ts';
 import { validateNemesis } from './validate-nemesis.ts';
 
 export const services = {
@@ -27,6 +26,7 @@ export const services = {
     scenarios,
     drawLongOutage,
     withDependencyFaults,
+    firstOptionalOutage,
     validateNemesis,
     awaitPendingWork,
     hangTimeoutMsOf,
@@ -42,10 +42,8 @@ export const services = {
     closingBatchSize: 1,
     // Load does not make a correct service return an immediate 5xx response, or lose a connection.
     mayComeFromLoad: (failure: FailedRequest) => failure.kind === 'other' || mayBeTimeout(failure),
-    planStandard: oneAtATime,
-    episodeScenario,
+    randomScenario,
     drawEpisode: drawOutage,
-    maxEpisodeMs,
     watch: (run: LiveRun) => {
       recordShutdowns(run);
       superviseStarts(run);

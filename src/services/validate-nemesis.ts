@@ -1,7 +1,7 @@
 import { UsageError } from '../base/errors.ts';
 import { httpErrors } from '../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../nemesis/faults/late-writes.ts';
-import type { NemesisSpec } from '../nemesis/spec.ts';
+import type { NemesisSpec } from '../nemesis/nemesis.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { stubsOf } from '../system/stubs.ts';
 

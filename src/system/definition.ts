@@ -105,7 +105,7 @@ export interface SystemDefinition<Options extends string = string> {
   readonly nodes?: number;
   /**
    * The size of the smallest cluster that keeps the guarantees. Fewer nodes are refused. If it is
-   * less than `nodes`, the scenario `smallest-cluster` tests it in Docker, and so do swarms.
+   * less than `nodes`, the scenario `crash-points` tests it in Docker, and so do swarms.
    */
   readonly minNodes?: number;
   /**
@@ -363,11 +363,11 @@ export type ClientFactory<Client, Options extends string = string> = (
  */
 export interface ScenarioDefinition {
   readonly name: string;
-  /** How often the scenario runs, relative to the built-in scenario `calm`. Zero turns it off. */
+  /** How often the scenario runs, where the built-in `mixed` has 3. Zero turns it off. */
   readonly weight: number;
   /**
-   * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. A
-   * nemesis without `at` or `every` gets `every=dense`, which injects faults in quick succession.
+   * Each run gets one nemesis from each list, such as `[['kill', 'pause'], ['transfer']]`. Their
+   * faults are short and overlap, unless one has `at` or `every`, which puts all on timers.
    * The system must survive them, whatever `survives` says. Omit this field to change only the
    * weight of the built-in scenario of the same name.
    */

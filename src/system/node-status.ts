@@ -26,8 +26,7 @@ export interface NodeStatus {
   readonly commitIndex?: number;
   /**
    * The index of the last log entry covered by a stored snapshot, or 0 if there is no snapshot. In
-   * Docker, this is how the harness notices a new snapshot, so faults triggered by `every=snapshot`
-   * require it.
+   * Docker, this is how the harness notices a new snapshot.
    */
   readonly snapshotIndex?: number;
   /**

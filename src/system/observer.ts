@@ -1,6 +1,7 @@
 import { UsageError } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { ProtocolRule, RuleViolation } from '../checker/protocol.ts';
+import type { TriggerKind } from '../history/episode.ts';
 import type { Pair } from '../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from './explanation.ts';
 import type { NodeStatus } from './node-status.ts';
@@ -85,34 +86,9 @@ export function raftTraces({
   return { traceFile: { clock, when } };
 }
 
-/**
- * The triggers that `every=` accepts:
- * - `candidacy`: the node starts an election.
- * - `snapshot`: the node has stored a snapshot of its own state.
- * - `catch-up`: the node sends a snapshot to a node that lags far behind, receives part of a
- *   snapshot, or resumes from one.
- * - `start`: the node's process starts.
- * - `config-change`: the node learns of a membership change in progress.
- */
-export const triggerKinds = ['candidacy', 'snapshot', 'catch-up', 'start', 'config-change'] as const;
-export type TriggerKind = (typeof triggerKinds)[number];
-
-/**
- * The schedule `every=dense` injects many short faults. The triggers above start them, as do these:
- * - `elected`: the node has become the leader.
- * - `append`: the node adds entries to its log.
- * - `truncation`: the node drops or replaces entries at the end of its log.
- * - `install`: the node replaces its log with a leader's snapshot.
- * - `sync`: the node begins to sync a file or a directory.
- *
- * The simulator itself reports `start` and `sync`.
- */
-export const denseTriggerKinds = [...triggerKinds, 'elected', 'append', 'truncation', 'install', 'sync'] as const;
-export type DenseTriggerKind = (typeof denseTriggerKinds)[number];
-
 /** An event in a node that a fault can be timed to. */
 export interface Trigger {
-  readonly kind: DenseTriggerKind;
+  readonly kind: TriggerKind;
   readonly node: string;
   /** The node's commit index after the trigger, if it is known. */
   readonly commitIndex?: number;

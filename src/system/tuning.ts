@@ -84,18 +84,18 @@ export interface BugPreset {
 export interface SwarmTuning {
   /**
    * Chooses the options that `timing` depends on. The harness then chooses suitable latencies.
-   * `options` holds only the options that the user gave. `isDense` means a short run with faults in
-   * quick succession.
+   * `options` holds only the options that the user gave. `hasShortFaults` means a short run with
+   * faults in quick succession.
    */
-  readonly randomTiming: (random: Random, options: SystemOptions, isDense: boolean) => SystemOptions;
+  readonly randomTiming: (random: Random, options: SystemOptions, hasShortFaults: boolean) => SystemOptions;
   /** Chooses the other options, once the run's timing, workload and faults are known. */
   readonly randomOptions: (random: Random, run: SwarmRunInfo) => SystemOptions;
 }
 
 /** The workload and faults of one run in a swarm. */
 export interface SwarmRunInfo {
-  /** Whether the nemeses supply the steps of episodes. */
-  readonly hasEpisodes: boolean;
+  /** Whether the faults are short, and strike at steps of the protocol. */
+  readonly hasShortFaults: boolean;
   readonly bug: string | null;
   readonly workload: string;
   readonly nemeses: readonly { readonly name: string; readonly options: Readonly<Record<string, string>> }[];

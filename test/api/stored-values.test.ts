@@ -161,12 +161,9 @@ function storeReport(run: object): string {
 const replay = (path: string, options: object = code) =>
   runInProcess(['replay', path, ...flagsOf({ ...options, runsDir: runs })]);
 
-const plannedFault = {
-  name: 'mine-1',
-  nemesis: 'mine',
-  target: { nodes: ['n1'], options: { file: 'mine' } },
-  startNs: 0,
-  stopNs: 1,
+const plannedEpisode = {
+  electionMs: 300,
+  steps: [{ atMs: 0, forMs: 1, kind: 'fault', nemesis: 'mine', target: { nodes: ['n1'], options: { file: 'mine' } } }],
 };
 
 it('refuses free text, and prints the command that passes it on', async () => {
@@ -186,10 +183,11 @@ it("replays with a shrunk run's own command, and refuses another value", async (
 it.each([
   ['test.options.system.options.version', command],
   ['test.options.nodes.0', 'FORGED'],
-  ['faults.0.target.options.file', command],
+  ['test.options.nemeses.0.options.file', command],
+  ['test.options.plannedEpisodes.0.steps.0.target.options.file', command],
 ])('refuses a Docker run with a forged %s', async (field, payload) => {
-  const run = { ...readEmbeddedRun(join(original, 'report.html')), faults: [plannedFault] };
-  Object.assign(run.test.options, { backend: 'docker', latencyUs: null });
+  const run = readEmbeddedRun(join(original, 'report.html'));
+  Object.assign(run.test.options, { backend: 'docker', latencyUs: null, plannedEpisodes: [plannedEpisode] });
   const { status, stderr } = await replay(storeReport(forge(run, field.split('.'), payload)));
   expect([status, stderr, existsSync(marker)]).toEqual([254, expect.stringContaining('FORGED'), false]);
 });
@@ -220,18 +218,17 @@ it('a forged run executes nothing, and writes only runs', () =>
   }));
 
 it('so does the forged report of a shrunk run', () => {
-  const run = forge(
-    readEmbeddedRun(join(shrunk, 'report.html')),
-    ['test', 'options', 'script', 'faults'],
-    [plannedFault],
-  );
+  const run = readEmbeddedRun(join(shrunk, 'report.html'));
+  Object.assign(run.test.options, { plannedEpisodes: [plannedEpisode] });
   return fuzz(run, /\.label$|target\.options/, (forged) => replay(storeReport(forged)));
 });
 
 it('so does a forged history, even with a matching hash', { tags: 'slow' }, () => {
   const lines = readFileSync(join(original, 'history.jsonl'), 'utf8').trim().split('\n');
-  const history: object[] = lines.map((line) => JSON.parse(line));
-  const faultOption = /target\.options/;
+  const history = lines
+    .map((line) => JSON.parse(line))
+    .map((each) => (each.value?.episode ? forge(each, ['value', 'episode'], plannedEpisode) : each));
+  const faultOption = /steps\.0\.target\.options/;
   return fuzz(history, faultOption, async (forged, field) => {
     const test = readJson(original, 'test.json');
     // Only the replay of a Docker run takes its faults from the history.

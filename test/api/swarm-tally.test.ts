@@ -36,7 +36,7 @@ it.each([
 it('warns of a dependency that no partition affects, although others are affected', () => {
   const aimedAt = (nodes: string) => ({
     ...killed.options,
-    scenario: 'outages',
+    scenario: 'random',
     nemeses: [{ name: 'partition', options: { nodes } }],
   });
   const tally = new SwarmTally(2, []);

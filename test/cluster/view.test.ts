@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
+import { TriggerFeed } from '../../src/cluster/triggers.ts';
 import { ClusterView } from '../../src/cluster/view.ts';
-import { Waits } from '../../src/nemesis/waits.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
 
 /**
@@ -72,23 +72,14 @@ it.each([
 
 const never = 1e6;
 
-/** The waits of a nemesis in a quick cluster, whose only node has this `status`. */
-function waitsIn(clock: Cluster['clock'], status: () => Promise<unknown>): Waits {
-  const parts = { clock, backend: 'docker', nodes: ['n1'], inspector: null, system: { status }, timeScale: 0.2 };
-  const cluster = parts as unknown as Cluster;
-  return new Waits({ ...cluster, view: new ClusterView(cluster, cluster.nodes) }, never * 1e6);
-}
-
-it('a silent leader at most doubles the length of its fault, also in a quick cluster', async () => {
-  const clock = virtualClock();
-  await clock.drive(waitsIn(clock, () => sleep(clock, never)).forFailover('n1', 100));
-  expect(clock.nowNs()).toBeLessThanOrEqual(200e6);
-});
-
-it("a node's first status is no trigger", async () => {
-  const clock = virtualClock();
-  const waits = waitsIn(clock, async () => ({ isLeader: false, snapshotIndex: 50, commitIndex: 0 }));
-  expect(await clock.drive(waits.forTrigger('catch-up', 5))).toBeNull();
+it("a node's first status is no trigger", () => {
+  const feed = new TriggerFeed(null);
+  const kinds: string[] = [];
+  feed.subscribe(({ kind }) => kinds.push(kind));
+  feed.observe('n1', { isLeader: false, snapshotIndex: 50, commitIndex: 0 });
+  expect(kinds).toEqual([]);
+  feed.observe('n1', { isLeader: false, snapshotIndex: 90, commitIndex: 0 });
+  expect(kinds).toContain('catch-up');
 });
 
 it('finds a leader whose responses are slow, until they stop', async () => {

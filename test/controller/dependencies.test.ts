@@ -88,16 +88,16 @@ it('kills a dependency only if it guarantees durability, and always partitions i
   expect(cluster.nodes).toEqual(['n1', 'n2', 'ledger', 'mail']);
   expect(targetNodes(cluster, 'kill')).toEqual(['n1', 'n2', 'mail']);
   expect(targetNodes(cluster, 'partition')).toEqual(cluster.nodes);
-  const withoutTiming = (spec: string) => spec.replace(/:every=.*/, '');
-  expect(nemesesIn(specOf({ backend: 'sim', system }, 1)).map(withoutTiming)).toEqual([
+  expect(nemesesIn(specOf({ backend: 'sim', system }, 1))).toEqual([
     'network:fault=drop-responses:nodes=ledger+mail',
     'partition',
     'kill',
+    'pause',
     'network:fault=delay:nodes=ledger+mail',
     'kill:nodes=mail',
   ]);
   const guaranteeing = { module, definition: { ...system.definition, failoverMs: 5000 } };
-  expect(nemesesIn(specOf({ backend: 'sim', system: guaranteeing }, 1))[0]).toMatch(/^partition:/);
+  expect(nemesesIn(specOf({ backend: 'sim', system: guaranteeing }, 1))[0]).toBe('partition');
 });
 
 /**

@@ -76,15 +76,16 @@ function testFaultDurations(cases: readonly number[], options: TestOptions = {})
         seed: 2,
         rate: 10,
         timeLimitMs,
-        nemeses: ['partition', 'kill', 'pause'].map((name) => (seconds < 10 ? name : `${name}:every=10`)),
+        scenario: 'timed',
+        nemeses: ['partition', 'kill', 'pause'],
       });
       expect(new Set(results.faults.map(({ nemesis }) => nemesis)).size).toBe(3);
-      const durationMs = results.faults.map(({ injectedTime = 0, stopTime = 0 }) => (stopTime - injectedTime) / 1e6);
       const fullMs = Math.min(5000, timeLimitMs / 2);
-      for (const duration of durationMs) {
-        expect(duration).toBeGreaterThan(fullMs - 0.01);
-        // The fault may last twice as long if it hit the leader and no other node replaced it.
-        expect(duration).toBeLessThan(2 * fullMs + 600);
+      for (const { injectedTime = 0, stopTime = 0 } of results.faults) {
+        const durationMs = (stopTime - injectedTime) / 1e6;
+        // The time limit cuts a fault short if its injection took long.
+        expect(durationMs).toBeGreaterThan(Math.min(fullMs, timeLimitMs - injectedTime / 1e6) - 0.01);
+        expect(durationMs).toBeLessThan(fullMs + 1);
       }
     },
   );

@@ -30,10 +30,12 @@ const write = (fromS: number, toS: number): Timed[] => [
 ];
 
 const hardCase = { name: 'lag', title: 'n3 lags', reached: false, outcome: 'no leader', faults: ['at 11', 'at 13'] };
+const steps = [{ kind: 'hard-case', name: 'lag', nemesis: 'kill', guess: 0, seed: 1 }];
+const hardCaseEpisode = { number: 1, episode: { electionMs: 300, steps }, taken: [], failoversMs: [], hardCase };
 
 const history = [
   [kill(0.5, 4, 'n4'), kill(1, 2, 'n1'), reaction(1.5, 'n2', 'elected'), reaction(2.3, 'n1', 'caught-up')],
-  [span(10, 15, 'hard-case', hardCase), kill(11, 12, 'n3'), kill(13, 14, 'n2')],
+  [span(10, 15, 'episode', hardCaseEpisode), kill(11, 12, 'n3'), kill(13, 14, 'n2')],
   [kill(12.5, 20, 'db', {}), write(16, 18)],
   [kill(30, 31, 'n1', { leader: 'n1', effective: false }), write(30, 30.1), write(33, 33.1), write(40, 41)],
 ]
@@ -127,11 +129,11 @@ it('says how many of the faults belong to hard cases', () => {
 
 /** Episodes from 10 to 15 s and from 20 to 25 s, with steps after 1 and 3 s. */
 function withEpisodes(...others: Timed[]): Operation[] {
-  const episode = { focus: 'leader', choice: 0, electionMs: 300, steps: [] };
+  const episode = { focus: { role: 'leader', choice: 0 }, electionMs: 300, steps: [] };
   const taken = [1, 3].map((atS, index) => ({ index, elapsedNs: atS * 1e9, sentence: 'kill n1' }));
   return [10, 20]
     .flatMap((atS) => [
-      ...span(atS, atS + 5, 'episode', { number: atS / 10, episode, focus: 'n1', taken }),
+      ...span(atS, atS + 5, 'episode', { number: atS / 10, episode, focus: 'n1', taken, failoversMs: [] }),
       ...kill(atS + 1, atS + 2, 'n1'),
       ...kill(atS + 3, atS + 4, 'n1'),
     ])

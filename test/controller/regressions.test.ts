@@ -77,11 +77,12 @@ const regressions: readonly (readonly [what: string, seed: number, given: TestRe
   ],
   [
     'a removal that had timed out took effect after the heal, and the removed node was blamed for lagging',
-    2_001_441,
+    2_001_443,
     {
       backend: 'sim',
       workload: 'lock-set',
-      nemeses: ['membership:target=one:shape=replace:every=dense', 'partition:shape=isolate-one:every=dense'],
+      scenario: 'overlap',
+      nemeses: ['membership:target=one:shape=replace', 'partition:shape=isolate-one'],
       timeLimitMs: 2400,
       rate: 34,
       concurrency: { count: 20 },

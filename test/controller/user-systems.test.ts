@@ -60,7 +60,7 @@ it('replays with the default of an option that was added to the module later', a
 it('prints a command with the module and its options', () => {
   const options = specOf({ ...request, systemOptions: { isolation: 'serializable' } }, 1);
   expect(options.system.guarantee).toBe('serializable');
-  expect(commandOf(options)).toContain(`--system './the database'\\''s.ts' --workload append`);
+  expect(commandOf(options)).toContain(`--system './the database'\\''s.ts' --backend docker`);
   expect(commandOf(options)).toContain(' --option isolation=serializable ');
   expect(commandOf(options)).not.toMatch(/heartbeat|election-timeout|snapshot-every|--bug/);
 });

@@ -43,7 +43,6 @@ const exceptions: Readonly<Record<string, string>> = {
   'base/subprocess/call-stack.ts': 'converts URLs to paths, which has no other effect',
   'cluster/stack-origin.ts': 'shortens the path of a crash site, which is not part of the history',
   'controller/signature.ts': 'parses a path with node:path, which has no other effect',
-  'controller/phases/scripted-calls.ts': 'tells callers apart with node:async_hooks, which schedules nothing',
   'node/raft.ts': 'finds the files for the image of containers, once, when it is loaded',
   'base/format.ts': 'writes numbers for people, once the run is over',
   'cluster/sim/spool.ts': 'keeps text on disk, and returns the same text',

@@ -61,7 +61,6 @@ function notesOf(command: Command): string[] {
 /** For each command, the sections that already describe some of its options. */
 const sharedOptions: Readonly<Record<string, readonly string[]>> = {
   run: ['options.md#run'],
-  'run crash-points': ['options.md#run'],
   nightly: ['options.md#nightly', 'options.md#run'],
   'nightly merge': ['options.md#nightly'],
   check: ['options.md#check'],

@@ -1,14 +1,11 @@
 import { beforeAll, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { createSimulation, simulateRun } from '../../src/controller/simulation.ts';
-import type { FaultDeps } from '../../src/nemesis/ports.ts';
 import { createNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
-import { raft } from '../../src/node/raft.ts';
 import type { NodeStatus } from '../../src/system/node-status.ts';
 import type { TestedNode } from '../../src/system/tested-node.ts';
 import { scaled } from '../support/scale.ts';
 import { specOf } from '../support/spec.ts';
-import { runNemeses } from './run-nemeses.ts';
 import { withOverrides } from './with-overrides.ts';
 
 it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
@@ -26,28 +23,6 @@ it.each(Array.from({ length: scaled(1, 3) }, (_, index) => index + 1))(
     expect(results.warnings?.map(({ sentence }) => sentence).join()).not.toContain('leader');
   },
 );
-
-it.each(['kill:target=leader', 'partition:shape=isolate-leader'])(
-  '%s:every=election hits each new leader',
-  { tags: 'integration' },
-  async (spec) => {
-    const nemeses = [`${spec}:every=election:for=2`];
-    const { results } = await simulateRun(specOf({ backend: 'sim', rate: 20, timeLimitMs: 10_000, nemeses }, 1));
-    expect(results.valid).toBe(true);
-    expect(results.faults.length).toBeGreaterThan(10);
-    for (const [index, { hit, leader, startTime, stopTime }] of results.faults.entries()) {
-      expect(hit).toEqual([leader]);
-      expect(leader).not.toBe(results.faults[index - 1]?.leader);
-      expect(Number(stopTime) - startTime).toBeLessThan(2e9);
-    }
-  },
-);
-
-it('refuses a duration of zero for faults at elections', () => {
-  const create = () =>
-    createNemesis(parseNemesis('kill:every=election:for=0'), { random: seededRandom(1), nodes: ['n1'] });
-  expect(create).toThrow('for= must be greater than 0');
-});
 
 const cluster = createSimulation(specOf({ backend: 'sim', nodeCount: 5 }, 1), { traced: false });
 
@@ -108,25 +83,4 @@ it('if two nodes claim leadership, the one elected last is the leader', async ()
   expect(await leader()).toBe('n4');
   const byTerm = withStatus(async ({ name }) => ({ isLeader: true, term: name === 'n3' ? 7 : 6 }));
   expect(await cluster.drive(byTerm.view.leader())).toBe('n3');
-});
-
-it('an isolated leader is reconnected only after a failover, or after twice the duration', async () => {
-  const faultDuration = async (electedAfterMs: number): Promise<number> => {
-    const simulation = createSimulation(specOf({ backend: 'sim', nodeCount: 3 }, 1), { traced: false });
-    await simulation.drive(simulation.start());
-    const times: number[] = [];
-    // Makes the nodes report a new leader late, like a system with slow elections.
-    const leads = (name: string) =>
-      name === 'n1' || (name === 'n2' && simulation.clock.nowNs() - (times[0] ?? Infinity) > electedAfterMs * 1e6);
-    const slow = withOverrides(simulation, {
-      inspector: null,
-      system: { ...raft, status: async ({ name }) => ({ isLeader: leads(name), term: name === 'n2' ? 2 : 1 }) },
-    });
-    const ports: FaultDeps = { cluster: slow, record: () => times.push(simulation.clock.nowNs()) };
-    await simulation.drive(runNemeses(['partition:shape=isolate-leader:every=4:for=2'], ports, 10_000));
-    return ((times[2] ?? 0) - (times[1] ?? 0)) / 1e9;
-  };
-  expect(await faultDuration(1000)).toBeCloseTo(2, 1);
-  expect(await faultDuration(3000)).toBeGreaterThan(2.3);
-  expect(await faultDuration(60_000)).toBeLessThan(4.7);
 });

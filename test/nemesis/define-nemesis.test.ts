@@ -63,8 +63,8 @@ it('nodes that it stopped are restarted when the fault heals', { tags: 'integrat
 it('refuses a definition without functions, and a name that is already used', async () => {
   expect(() => defineNemesis({ name: 'x' } as NemesisDefinition)).toThrow(/inject.*observe.*hasEffect is missing/);
   expect(() => defineNemesis({ ...restarts, name: 'a b' })).toThrow('"a b"');
-  const options = { times: { summary: 'number of kills', default: '2' } };
-  expect(() => toNemesisKind({ ...restarts, options })).toThrow('times is reserved');
+  const options = { every: { summary: 'number of kills', default: '2' } };
+  expect(() => toNemesisKind({ ...restarts, options })).toThrow('every is reserved');
   await expect(
     loadCode({ nemeses: [{ name: 'kill', options: {}, definition: { ...restarts, name: 'kill' } }] }),
   ).rejects.toThrow('kill already exists');

@@ -67,11 +67,11 @@ it('keeps all slots busy until no further run would end in time', async () => {
   expect((await night(testOf('docker', 'standard'))).docker).toBeGreaterThan(0.83);
 });
 
-it('gives the last runs of episodes the time that is left', async () => {
-  expect((await night(testOf('docker', 'episodes'))).docker).toBeGreaterThan(0.97);
+it('gives the last runs of random episodes the time that is left', async () => {
+  expect((await night(testOf('docker', 'random'))).docker).toBeGreaterThan(0.97);
 });
 
 it('gives each backend half of the time', async () => {
   const half = expect.closeTo(0.5, 1);
-  expect(await night(testOf('docker', 'episodes'), testOf('sim'))).toEqual({ docker: half, sim: half });
+  expect(await night(testOf('docker', 'random'), testOf('sim'))).toEqual({ docker: half, sim: half });
 });

@@ -11,6 +11,7 @@ import { keyOf, readLedger, restoreFailures } from '../../src/nightly/ledger.ts'
 import { createManifest } from '../../src/nightly/manifest.ts';
 import type { Acceptance, NightlyRecord } from '../../src/nightly/nightly-record.ts';
 import { nightlyOptions } from '../../src/nightly/options.ts';
+import { reproduceCommand } from '../../src/nightly/report/format.ts';
 import { reportFailures } from '../../src/nightly/report/issues.ts';
 import { BatchScheduler, type TestCase } from '../../src/nightly/scheduler.ts';
 import { withDirectory } from '../cli/command-line.ts';
@@ -289,3 +290,11 @@ describe('an issue', () => {
       }),
     ));
 });
+
+it('repeats a failed start, which has no command, with the scenario and seed of its batch', () =>
+  withDirectory(async (folder) => {
+    record(folder, 1, [passes(1)]);
+    const run = { ...fails(crash).runs![0]!, valid: 'unknown', command: '' } as const;
+    const { failures } = record(folder, 2, [{ runs: [run], variant: { workload: 'set', scenario: 'pauses' } }]);
+    expect(reproduceCommand(failures[0]!)).toMatch(/--scenario pauses .*--seed 1 /);
+  }));

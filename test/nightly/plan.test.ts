@@ -2,14 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { loadRequest } from '../../src/api/run.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { parseOptions } from '../../src/base/options.ts';
-import { resolveSpec } from '../../src/controller/spec/resolve.ts';
+import { resolveInRotation } from '../../src/controller/spec/resolve.ts';
 import { type RunOptions, runOptions } from '../../src/controller/spec/run-options.ts';
 import { executeSchedule } from '../../src/nightly/execute.ts';
 import type { PastNightly } from '../../src/nightly/nightly-record.ts';
 import { expandTests } from '../../src/nightly/plan.ts';
 import { type Batch, BatchScheduler, estimateDurationMs, type TestCase } from '../../src/nightly/scheduler.ts';
 import { toPastNightly } from '../../src/nightly/triage.ts';
-import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { passingNightly } from './report/fixtures.ts';
 
 const etcd = { system: 'systems/etcd.ts' };
@@ -51,8 +50,8 @@ function plannedOf([test]: readonly TestCase[], kind: string): Set<string> {
 
 it.each([
   { leftS: 600, quietTime: 0, timeLimit: undefined },
-  { leftS: 120, quietTime: 0, timeLimit: 30 },
-  { leftS: 120, quietTime: 20, timeLimit: 30 },
+  { leftS: 120, quietTime: 0, timeLimit: 20 },
+  { leftS: 120, quietTime: 20, timeLimit: 20 },
 ])('limits a run only if its hard cases could pass the deadline: %j', async ({ leftS, quietTime, timeLimit }) => {
   const tests = await plan({ ...etcd, workload: 'register', nemesis: 'partition,kill', quietTime });
   const limits: unknown[] = [];
@@ -88,24 +87,25 @@ describe('the default plan', () => {
       () => true,
     )!;
     const request = { ...(await loadRequest({})), backend: 'sim' } as const;
-    const nemeses = Array.from({ length: runs }, (_, offset) => drawSpec(request, firstSeed + offset).nemeses);
+    const nemeses = Array.from({ length: runs }, (_, offset) => resolveInRotation(request, firstSeed + offset).nemeses);
     expect(new Set(nemeses.flat().map(({ name }) => name))).toEqual(plannedOf(tests, 'fault'));
   });
 
-  it('has every fault and workload in ten minutes without simulations', async () => {
+  it('has every fault and workload in 13 minutes without simulations', async () => {
     const tests = await plan(etcd);
-    const batches = schedule(tests, 10);
+    const batches = schedule(tests, 13);
     expect(new Set(batches.map(({ variant }) => variant?.workload))).toEqual(plannedOf(tests, 'workload'));
 
     const request = {
       ...(await loadRequest(parseOptions(runOptions, etcd))),
       backend: 'docker',
-      isSeries: true,
     } as const;
-    const faults = batches.flatMap(({ firstSeed }) => resolveSpec(request, firstSeed).nemeses.map(({ name }) => name));
+    const faults = batches.flatMap(({ firstSeed }) =>
+      resolveInRotation(request, firstSeed).nemeses.map(({ name }) => name),
+    );
     expect(new Set(faults)).toEqual(plannedOf(tests, 'fault'));
     for (const { firstSeed, variant } of schedule(tests, 60)) {
-      expect(resolveSpec(request, firstSeed).scenario).toBe(variant?.scenario);
+      expect(resolveInRotation(request, firstSeed).scenario).toBe(variant?.scenario);
     }
   });
 
@@ -139,11 +139,11 @@ describe('the default plan', () => {
   it('begins a first night with the standard scenario, and then the most specialized, among episodes', async () => {
     const [test] = await plan({ system: 'examples/rafts/sofajraft/system.ts', backend: 'docker' });
     expect(test?.queue?.slice(0, 16).map(({ scenario }) => scenario)).toEqual(
-      ['standard', 'other-size', 'thread-pauses', 'smallest-cluster'].flatMap((scenario) => [
+      ['standard', 'hard-cases', 'thread-pauses', 'crash-points'].flatMap((scenario) => [
         scenario,
-        'episodes',
-        'episodes',
-        'episodes',
+        'random',
+        'random',
+        'random',
       ]),
     );
   });
@@ -159,7 +159,7 @@ describe('the default plan', () => {
     const workloads: string[] = [];
     while (pastRuns.length < 3) {
       const batches = schedule(await plan({}, pastRuns), 10);
-      const ofEpisodes = batches.filter(({ variant }) => variant?.scenario === 'episodes');
+      const ofEpisodes = batches.filter(({ variant }) => variant?.scenario === 'random');
       workloads.push(...ofEpisodes.map(({ variant }) => variant!.workload));
       pastRuns.push(pastNightlyOf(batches));
     }

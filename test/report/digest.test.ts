@@ -6,6 +6,7 @@ import type { CheckerResult } from '../../src/checker/verdict.ts';
 import { describeNotTested, digestOf } from '../../src/report/digest.ts';
 import { renderJunit } from '../../src/report/junit.ts';
 import { renderSummary } from '../../src/report/summary.ts';
+import { specOf } from '../support/spec.ts';
 import { validRun } from './fixture-run.ts';
 
 it('suggests a command for the same system and workload, with other faults and seeds', () => {
@@ -76,7 +77,7 @@ it('names the untested kinds of faults together', () => {
 
 it('suggests as many seeds as run all scenarios', () => {
   const run = validRun(1);
-  const test = { ...run.test, scenarioPeriod: 9, options: { ...run.test.options, scenario: 'standard' } };
+  const test = { ...run.test, scenarioPeriod: 9, options: specOf({ backend: 'docker' }, 1) };
   expect(digestOf({ ...run, test }).nextCommand).toMatch(/--seeds 9$/);
 });
 

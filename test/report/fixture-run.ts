@@ -131,8 +131,11 @@ export function hostileRun(hostile: string): RunData {
       error: { code: hostile, message: hostile },
     };
   });
+  const test = replaceTexts(run.test) as RunData['test'];
+  // A stored run with an unknown backend is refused when it is read.
+  const options = { ...test.options, backend: run.test.options.backend };
   return {
-    test: { ...(replaceTexts(run.test) as RunData['test']), versions: { [hostile]: hostile } },
+    test: { ...test, options, versions: { [hostile]: hostile } },
     results: {
       ...(replaceTexts(run.results) as RunData['results']),
       valid: false,

@@ -21,12 +21,12 @@ const faultsOf = (...args: Parameters<typeof drawn>) =>
     .join(' ');
 
 describe('a swarm of a system with dependencies', () => {
-  it.each([0, 7, 1001])('has each reset and two outages in the 14 seeds from %i', (firstSeed) => {
-    const faults = faultsOf({ dependencies: { db } }, {}, firstSeed, 14);
+  it.each([0, 7, 1001])('has each reset and two outages in the 13 seeds from %i', (firstSeed) => {
+    const faults = faultsOf({ dependencies: { db } }, {}, firstSeed, 13);
     for (const fault of resetFaults) {
       expect(faults).toContain(`network:fault=${fault}:nodes=db`);
     }
-    const outages = drawn({ dependencies: { db } }, {}, firstSeed, 14).filter(({ episodes }) => episodes);
+    const outages = drawn({ dependencies: { db } }, {}, firstSeed, 13).filter(({ episodes }) => episodes);
     expect(outages.map((spec) => nemesesIn(spec).sort().join()).sort()).toEqual([
       'kill,network,restart',
       'partition,pause,restart',
@@ -49,13 +49,13 @@ describe('a swarm of a system with dependencies', () => {
 
   it("does not shorten the system's own recovery timeout", () => {
     const tuning = { defaults: { opTimeoutMs: 2000, recoveryTimeoutMs: 600_000, clientsPerNode: 2 } };
-    const timeoutsMs = drawn({ dependencies: { db }, tuning }, {}, 0, 14).map((spec) => spec.recoveryTimeoutMs);
+    const timeoutsMs = drawn({ dependencies: { db }, tuning }, {}, 0, 13).map((spec) => spec.recoveryTimeoutMs);
     expect(new Set(timeoutsMs)).toEqual(new Set([600_000]));
   });
 
   it("keeps the user's settings", () => {
     for (const settings of [{ timeLimitMs: 3000 }, { rate: 7 }, { recoveryTimeoutMs: 5000 }]) {
-      for (const spec of drawn({ dependencies: { db } }, settings, 0, 14)) {
+      for (const spec of drawn({ dependencies: { db } }, settings, 0, 13)) {
         expect(spec).toMatchObject(settings);
       }
     }

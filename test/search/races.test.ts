@@ -5,9 +5,9 @@ import { describe, expect, it } from 'vitest';
 import { seededRandom, seekableRandom } from '../../src/base/random.ts';
 import { LateWrites } from '../../src/cluster/sim/late-writes.ts';
 import { Bursts } from '../../src/controller/clients/bursts.ts';
-import { type ScriptedOperation, scriptSchema } from '../../src/controller/script.ts';
+import { fullEnding, type PlannedOperation } from '../../src/controller/shrunk-run.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
-import { toScriptedRun } from '../../src/search/shrink/reductions.ts';
+import { runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import { postgres } from '../../src/simulator/databases/postgres.ts';
 import { redis } from '../../src/simulator/databases/redis.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
@@ -57,12 +57,12 @@ describe('bursts', () => {
     expect(sizes.filter((size) => size === 2).length).toBeGreaterThan(8);
   });
 
-  it('keep their keys in a script', { tags: 'integration' }, async () => {
+  it('keep their keys as planned operations', { tags: 'integration' }, async () => {
     const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 600 }, 1);
-    const script = { faults: [], operations: [] as ScriptedOperation[] };
-    const onNextOperation = (operation: ScriptedOperation) => script.operations.push(operation);
-    const { operations } = await simulateRun({ ...spec, burst: 2 }, { onNextOperation });
-    const replayed = await simulateRun(toScriptedRun(spec, v.parse(scriptSchema, script)));
+    const plannedOperations: PlannedOperation[] = [];
+    const onOperation = (operation: PlannedOperation) => plannedOperations.push(operation);
+    const { operations } = await simulateRun({ ...spec, burst: 2 }, { onOperation });
+    const replayed = await simulateRun(v.parse(runSpecSchema, { ...spec, plannedOperations, ending: fullEnding }));
     const firstCalls = (history: typeof operations) =>
       history.flatMap(({ type, key }) => (type === 'invoke' && key !== undefined ? [key] : [])).slice(0, 30);
     expect(firstCalls(replayed.operations)).toEqual(firstCalls(operations));

@@ -219,7 +219,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       echo: async (node) => node.get('/note/' + (await node.exec(['echo', '-n', 'echoed']))),
       fail: (node) => node.exec(['sh', '-c', 'echo no >&2; exit 3']),
     }`;
-    const outcome = await probe(actions, '--nemesis action:fault=none:every=0.2:times=2 --time-limit 20');
+    const outcome = await probe(actions, '--nemesis action:fault=none:every=1 --time-limit 6');
     const reason = backend === 'sim' ? 'node.exec cannot run sh in a simulation' : 'sh exited with status 3: no';
     expect(outcome.json.warnings?.map(({ sentence }) => sentence)).toContain(
       `the action fail never succeeded: ${reason}`,

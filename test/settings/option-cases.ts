@@ -120,18 +120,19 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(followers.length).toBeGreaterThan(calls.filter(({ time = 0 }) => time < 2e9).length / 3);
     await expectUsageError(raft('--burst 1'), '--burst');
   },
-  '--episodes': async ({ raft }) => {
-    const { history } = await expectVerdict(raft('--episodes 2 --nemesis partition no--time-limit'), true);
-    expect(history().filter(({ f, type }) => f === 'episode' && type === 'info')).toHaveLength(2);
-    await expectUsageError(raft('--episodes 0 --nemesis kill'), '--episodes');
-    await expectUsageError(raft('--episodes 1 --nemesis kill --nodes 2'), 'at least 3 nodes');
-    for (const nemesis of ['clock', 'kill:target=one', 'kill:every=1']) {
-      await expectUsageError(raft(`--episodes 1 --nemesis pause,${nemesis}`), `no step for --nemesis ${nemesis}`);
+  '--scenario': async ({ raft }) => {
+    const outcome = await expectVerdict(raft('--scenario random --nemesis partition --time-limit 10'), true);
+    expect(outcome.json['scenario']).toBe('random');
+    expect(outcome.history().find(({ f }) => f === 'episode')?.value).toHaveProperty('episode.focus');
+    await expectUsageError(raft('--scenario randon'), '--scenario');
+    await expectUsageError(raft('--scenario random --nemesis kill --nodes 2'), 'at least 3 nodes');
+    await expectUsageError(raft('--scenario random --nemesis pause,kill:every=1'), 'belongs to the scenario timed');
+    for (const nemesis of ['none', 'transfer', 'kill:target=one']) {
+      await expectUsageError(
+        raft(`--scenario random --nemesis ${nemesis}`),
+        'it needs partition, kill, power or pause',
+      );
     }
-    for (const nemesis of ['none', 'transfer']) {
-      await expectUsageError(raft(`--episodes 1 --nemesis ${nemesis}`), 'a fault by which a node can leave');
-    }
-    await expectUsageError(raft('--episodes 1 --nemesis pause,clock --seeds 2'), 'no step for --nemesis clock');
   },
   '--concurrency': async (runner) => {
     const outcome = await loadedRun(runner);

@@ -1,9 +1,9 @@
 import { builtInSystems } from '../../src/controller/spec/definitions.ts';
-import { type RunRequest, resolveSpec } from '../../src/controller/spec/resolve.ts';
+import { resolveInRotation, resolveSpec } from '../../src/controller/spec/resolve.ts';
+import type { RunRequest } from '../../src/controller/spec/run-request.ts';
 import type { RunSpec } from '../../src/controller/spec/run-spec.ts';
 import type { LoadedWorkload } from '../../src/controller/spec/user-module.ts';
 import { formatNemesis, parseNemesis } from '../../src/nemesis/spec.ts';
-import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 
 /**
@@ -35,9 +35,9 @@ export function specOf(request: TestRequest, seed: number): RunSpec {
   return resolveSpec(requestOf({ ...(skipsRestart && { finalRestart: 'none' }), ...request }), seed);
 }
 
-/** The spec that a swarm draws for this seed. */
+/** The spec that this seed has in a series, where the scenarios take turns. */
 export function drawnSpecOf(request: TestRequest, seed: number): RunSpec {
-  return drawSpec(requestOf(request), seed);
+  return resolveInRotation(requestOf(request), seed);
 }
 
 /** The nemeses of a spec, as written on the command line. */

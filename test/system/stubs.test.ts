@@ -1,9 +1,8 @@
 import { X509Certificate } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { stubCertificate } from '../../src/base/real/stub-certificate.ts';
-import { drawSpec } from '../../src/search/swarm/draw.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
-import { nemesesIn, requestOf, specOf, type TestRequest } from '../support/spec.ts';
+import { drawnSpecOf, nemesesIn, specOf, type TestRequest } from '../support/spec.ts';
 import { testStubErrors } from './stub-cases.ts';
 
 function serviceWith(name: string): TestRequest {
@@ -28,7 +27,7 @@ describe('stubs', () => {
     ['api.stripe.com', true],
     ['stripe', false],
   ])('%s gets http-errors by default: %s', (name, isStub) => {
-    const swarm = Array.from({ length: 10 }, (_, index) => drawSpec(requestOf(serviceWith(name)), index + 1));
+    const swarm = Array.from({ length: 10 }, (_, index) => drawnSpecOf(serviceWith(name), index + 1));
     for (const specs of [[specOf(serviceWith(name), 3)], swarm]) {
       expect(specs.flatMap(nemesesIn).join().includes('http-errors')).toBe(isStub);
     }

@@ -36,7 +36,7 @@ it("starts with the bug's scenario, rotates the seed of a correct system, and sa
 it('fails on a false alarm, on a bug that several seeds miss, and on an unknown scenario', () => {
   const cases = [
     stuck('alarm', 'bad-behind-once', { is: 'correct' }),
-    stuck('missed', 'ok-plain', { is: 'broken', foundBy: 'dense' }),
+    stuck('missed', 'ok-plain', { is: 'broken', foundBy: 'overlap' }),
     stuck('typo', 'bad-behind-once', { is: 'broken', foundBy: 'long-outrage' }),
   ];
   const { status, stdout, stderr } = runShort(cases, 1);

@@ -1,6 +1,6 @@
 // Shrinks a simulated run, in the steps that search/shrink provides:
 //
-// 1. Record the run's episodes, or else a script, which lists its faults and operations.
+// 1. Repeat the run from its recorded episodes.
 // 2. Search for a smaller run with the same failure.
 // 3. Store it with its report.
 
@@ -12,14 +12,12 @@ import type { Results } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import { targetFailureOf } from '../../controller/recurrence.ts';
 import { type RunSpec, withPlayedEpisodes } from '../../controller/spec/run-spec.ts';
-import { countSteps, describeSize, type RunSize } from '../../controller/store/shrink-record.ts';
+import { describeSize, type RunSize } from '../../controller/store/shrink-record.ts';
 import type { Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import type { SimulationPool } from '../../search/pool.ts';
-import { recordScriptIn } from '../../search/shrink/record-script.ts';
-import type { ShrinkProgress } from '../../search/shrink/shrink.ts';
-import { EpisodeShrinker } from '../../search/shrink/shrink-episodes.ts';
-import { ScriptShrinker } from '../../search/shrink/shrink-script.ts';
+import { recordIn } from '../../search/shrink/record.ts';
+import { Shrinker, type ShrinkProgress } from '../../search/shrink/shrink.ts';
 import { sizeOf } from '../../search/shrink/trial.ts';
 import type { Context } from '../progress.ts';
 import { repeatRunIn } from '../repeat-run.ts';
@@ -71,7 +69,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
   const lines = operations.map(formatOperation);
   const original = await raceForcedStop(
     interrupt,
-    recordScriptIn(pool, { options: withPlayedEpisodes(spec, operations), results, lines, signature }),
+    recordIn(pool, { options: withPlayedEpisodes(spec, operations), results, lines, signature }),
   );
   if (original === null) {
     const remedy = request.mismatchRemedy;
@@ -82,7 +80,7 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     message: `shrinking a run with ${describeSize(from)}, keeping this failure: ${original.sentence}`,
   });
 
-  // Start the time budget only now. On a busy machine, recording the script could use up a short
+  // Start the time budget only now. On a busy machine, the repetition could use up a short
   // budget before the search has begun.
   const deadlineMs = performance.now() + budgetMs;
 
@@ -91,16 +89,12 @@ export async function shrinkRun(request: RunShrinkRequest, context: Context): Pr
     shouldStop: () => interrupt.requested || performance.now() > deadlineMs,
     onProgress: (progress: ShrinkProgress) => emit({ type: 'shrink', ...progress }),
   };
-  const shrinker =
-    'trial' in original
-      ? new EpisodeShrinker({ ...original, ...search })
-      : new ScriptShrinker({ ...original, ...search });
+  const shrinker = new Shrinker({ ...original, ...search });
   const { smallest, attempts, isMinimal } = await raceForcedStop(interrupt, shrinker.run());
-  if (smallest === null || !isSmaller(smallest.size, from)) {
-    const reason =
-      isMinimal && smallest !== null
-        ? `the run is already minimal (${attempts} runs tried)`
-        : `none of ${attempts} runs was smaller and had the failure`;
+  if (!isSmaller(smallest.size, from)) {
+    const reason = isMinimal
+      ? `the run is already minimal (${attempts} runs tried)`
+      : `none of ${attempts} runs was smaller and had the failure`;
     return { status: exitStatus.unknown, attempts, isMinimal, from, to: null, run: null, reason };
   }
 
@@ -130,16 +124,10 @@ function raceForcedStop<T>(interrupt: Interrupt, work: Promise<T>): Promise<T> {
 
 /**
  * Whether one run is smaller than another in at least one of the displayed metrics: duration,
- * steps, faults, operations or nodes.
+ * faults, operations or nodes.
  */
 function isSmaller(size: RunSize, other: RunSize): boolean {
   const isShorter =
     size.seconds < other.seconds && formatDuration(size.seconds * 1e9) !== formatDuration(other.seconds * 1e9);
-  return (
-    isShorter ||
-    countSteps(size) < countSteps(other) ||
-    size.faults < other.faults ||
-    size.operations < other.operations ||
-    size.nodes < other.nodes
-  );
+  return isShorter || size.faults < other.faults || size.operations < other.operations || size.nodes < other.nodes;
 }

@@ -1,4 +1,4 @@
-// Tells the episodes (history/episode.ts) that a history records. A history shows when an anomaly
+// Tells the random episodes (history/episode.ts) of a history. A history shows when an anomaly
 // appeared, but not which episode caused it, so nothing here claims a cause.
 
 import { binarySearch } from '../../base/binary-search.ts';
@@ -17,7 +17,7 @@ export interface EpisodeRecord extends Pick<FindingEpisode, 'number' | 'steps'> 
   readonly endNs: number;
 }
 
-/** Returns the episodes that begin and end among these events. */
+/** Returns the episodes with a focus that begin and end among these events. */
 export function extractEpisodes(events: readonly Operation[]): EpisodeRecord[] {
   const starts = events.filter((event) => isEventStart(event, 'episode'));
   return eventsOf(events, 'episode').flatMap(
@@ -25,7 +25,9 @@ export function extractEpisodes(events: readonly Operation[]): EpisodeRecord[] {
       const begun = binarySearch(0, starts.length, (i) => starts[i]!.index > endIndex);
       const { index, time: startNs = 0 } = starts[begun - 1] ?? {};
       const steps = taken.map(({ elapsedNs, sentence }) => ({ timeNs: startNs + elapsedNs, sentence }));
-      return index === undefined ? [] : { number, focus, steps, index, endIndex, startNs, endNs };
+      return index === undefined || focus === undefined
+        ? []
+        : { number, focus, steps, index, endIndex, startNs, endNs };
     },
   );
 }

@@ -136,13 +136,12 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
   const beforeRestart = restartIndex < 0 ? history : history.slice(0, restartIndex);
   const leaders = new Set(findLeaderships(beforeRestart).map(({ node }) => node));
   const lastDequeue = beforeRestart.findLast(({ type, f }) => type === 'ok' && f === 'dequeue');
-  const hasOnlyEpisodes = lastEvent(history, 'episode') !== undefined && lastEvent(history, 'hard-case') === undefined;
 
   const gaps = [
     {
       applies: isReplicated && leaders.size < 2,
       subject: 'leader change',
-      advice: hasOnlyEpisodes ? ': more --episodes' : ': --nemesis partition:shape=isolate-leader',
+      advice: ': --nemesis partition:shape=isolate-leader',
     },
     {
       applies: isReplicated && !reportsSnapshots,
@@ -163,7 +162,7 @@ export function notTried(history: readonly Operation[], finalRestart = 'none'): 
       // A dequeue that returns null found the queue empty, so the restart had nothing to lose.
       applies: restartIndex >= 0 && lastDequeue?.value === null,
       subject: 'loss of elements in the final restart',
-      advice: ` (queue drained first): --nemesis kill:target=all${hasOnlyEpisodes ? ' without --episodes' : ''}`,
+      advice: ' (queue drained first): --nemesis kill:target=all',
     },
     {
       applies: restartIndex < 0 && finalRestart === 'all',

@@ -1,5 +1,5 @@
 import { formatCount } from '../../base/format.ts';
-import { eventsOf, isEventStart } from '../../history/events.ts';
+import { episodesOf, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { MachineLoad } from './machine.ts';
 import { between, healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
@@ -48,12 +48,14 @@ export function missedRateWarnings(
 }
 
 /**
- * Returns the periods in which hard cases (scripted sequences of faults) ran. They do not count
- * towards the rate, because the script restricts what clients may send.
+ * Returns the periods in which hard cases (aimed sequences of faults) ran. They do not count
+ * towards the rate, because a case restricts what clients may send.
  */
 function hardCasePeriods(history: readonly Operation[]): Period[] {
-  const ends = eventsOf(history, 'hard-case');
-  return history
-    .filter((operation) => isEventStart(operation, 'hard-case'))
-    .map(({ time = 0 }, index) => ({ beginNs: time, endNs: ends[index]?.time ?? Number.POSITIVE_INFINITY }));
+  const ends = eventsOf(history, 'episode');
+  return episodesOf(history).flatMap(({ time = 0, episode }, index) =>
+    episode.steps.some(({ kind }) => kind === 'hard-case')
+      ? { beginNs: time, endNs: ends[index]?.time ?? Number.POSITIVE_INFINITY }
+      : [],
+  );
 }

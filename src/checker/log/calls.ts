@@ -4,7 +4,7 @@
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
-import { PendingCalls } from '../pending-calls.ts';
+import { PendingInvocations } from '../pending-invocations.ts';
 import { checkCall, rejectVersion, type Vocabulary } from '../vocabulary.ts';
 
 /** Handles the completion of one call. It is not invoked for a call that never completes. */
@@ -25,7 +25,7 @@ export function streamCalls(
   onInvocation: (invocation: Operation) => OnCompletion,
   onNemesis?: (operation: Operation) => void,
 ): string | undefined {
-  const pending = new PendingCalls<OnCompletion>();
+  const pending = new PendingInvocations<OnCompletion>();
   let cutShort: string | undefined;
 
   for (const operation of history) {

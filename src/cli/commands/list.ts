@@ -5,10 +5,14 @@ import { unknownNameError } from '../../base/errors.ts';
 import { models } from '../../checker/linearizability/check.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { type NamedChecker, namedCheckers } from '../../controller/check/named-checkers.ts';
+import { scenariosOf, whyNot } from '../../controller/scenarios/choice.ts';
 import { builtInSystems } from '../../controller/spec/definitions.ts';
+import { scenarioContext } from '../../controller/spec/resolve.ts';
+import { loadCode } from '../../controller/spec/user-module.ts';
 import { findRuns, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
-import { scheduleOptions } from '../../nemesis/schedule.ts';
 import { nemesisKinds } from '../../nemesis/spec.ts';
+import { timingOptions } from '../../nemesis/timing.ts';
+import { canBeSimulated, canRunInDocker } from '../../system/backends.ts';
 import { workloads } from '../../workload/workloads.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -44,10 +48,17 @@ const workloadOptions: Readonly<Record<string, string>> = {
   quantity: 'maximum number of units with which an item is created',
 };
 
+interface ListArgs {
+  readonly runsDir: string;
+  readonly system?: string;
+  readonly json?: boolean;
+}
+
 /** The items of each topic. */
-const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListItem[]>> = {
+const lists: Readonly<Record<string, (args: ListArgs) => readonly ListItem[] | Promise<readonly ListItem[]>>> = {
+  scenarios: listScenarios,
   nemeses: () =>
-    nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...scheduleOptions } })),
+    nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...timingOptions } })),
   workloads: () =>
     workloads.map(({ name, summary, options = {} }) => ({
       name,
@@ -67,6 +78,29 @@ const lists: Readonly<Record<string, (runsDirectory: string) => readonly ListIte
   runs: listRuns,
 };
 
+/** Says for each scenario on which backends it applies to the system, or else why it does not. */
+async function listScenarios({ system }: ListArgs): Promise<ListItem[]> {
+  const loaded = await loadCode(system === undefined ? {} : { system });
+  const { definition } = loaded.system;
+  const backends = [
+    ...(canRunInDocker(definition) ? (['docker'] as const) : []),
+    ...(canBeSimulated(definition) ? (['sim'] as const) : []),
+  ];
+  const contexts = backends.map((backend) => scenarioContext({ ...loaded, backend }));
+  const items = scenariosOf(contexts[0]!).map((scenario) => {
+    const { name, summary } = scenario;
+    const reasons = contexts.map((context) => whyNot(scenario, context));
+    const usable = backends.filter((_, index) => reasons[index] === undefined);
+    const only = usable.length < backends.length ? ` [only --backend ${usable[0]}]` : '';
+    return {
+      name,
+      summary: summary + (usable.length > 0 ? only : ` [not for ${definition.name}: ${reasons.at(-1)}]`),
+      backends: usable,
+    };
+  });
+  return items.sort((a, b) => Number(a.backends.length === 0) - Number(b.backends.length === 0));
+}
+
 function withAliases({ name, aliases = [], summary }: Pick<NamedChecker, 'name' | 'aliases' | 'summary'>): ListItem {
   return { name, summary: [summary, ...aliases].join('; or ') };
 }
@@ -79,12 +113,15 @@ export function configure(command: Command): void {
     .addArgument(new Argument('[topic]', 'what to list (default: the names in all topics)').choices(Object.keys(lists)))
     .argument('[name]', 'the item to show in full, with its options')
     .option('--runs-dir <directory>', 'directory of stored runs', 'runs')
+    .option('--system <name|file>', 'the system whose scenarios to list (default: raft)')
     .option('--json', 'print one JSON document instead of text')
-    .action((topic: string | undefined, name: string | undefined, args: { runsDir: string; json?: boolean }) => {
+    .action(async (topic: string | undefined, name: string | undefined, args: ListArgs) => {
       const terminal = new Terminal();
-      const selected = Object.entries(lists)
-        .filter(([title]) => topic === undefined || title === topic)
-        .map(([title, list]) => [title, select(list(args.runsDir), title, name)] as const);
+      const selected = await Promise.all(
+        Object.entries(lists)
+          .filter(([title]) => topic === undefined || title === topic)
+          .map(async ([title, list]) => [title, select(await list(args), title, name)] as const),
+      );
       if (args.json) {
         return terminal.printJson(Object.fromEntries(selected));
       }
@@ -153,7 +190,7 @@ function printDetails(terminal: Terminal, items: readonly ListItem[]): void {
 }
 
 /** All stored runs, newest last. */
-function listRuns(runsDirectory: string): ListItem[] {
+function listRuns({ runsDir: runsDirectory }: ListArgs): ListItem[] {
   return findRuns(runsDirectory, runsDepth).map((path) => {
     const folder = join(runsDirectory, path);
     return { name: folder, ...readVerdict(folder) };

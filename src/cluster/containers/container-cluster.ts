@@ -176,8 +176,8 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /**
    * A simulated cluster advances its clock here until the promise settles. Real time needs no help.
    */
-  drive<T>(scenario: Promise<T>): Promise<T> {
-    return scenario;
+  drive<T>(work: Promise<T>): Promise<T> {
+    return work;
   }
 
   async start(): Promise<ClusterMetadata> {

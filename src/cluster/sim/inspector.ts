@@ -25,7 +25,6 @@ interface SimNodes {
  * violations of the protocol's rules, and triggers.
  */
 export class SimInspector implements Inspector {
-  readonly events: Inspector['events'];
   readonly leader: Inspector['leader'];
   readonly status: Inspector['status'];
   /**
@@ -45,7 +44,6 @@ export class SimInspector implements Inspector {
   constructor(options: SimOptions, world: MemoryWorld, nodes: SimNodes) {
     this.#options = options;
     this.#world = world;
-    this.events = world.clock.events;
     this.#nodes = nodes;
     this.#dependencies = [...dependenciesOf(options.system).keys()];
     this.#shutdownListeners = new Listeners(world.clock);

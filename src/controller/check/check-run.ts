@@ -32,6 +32,7 @@ import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { mask } from '../../checker/mask.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import { asSentence, type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -51,6 +52,7 @@ import {
   ineffectiveFaultsNote,
   requireConfirmation,
   shortfallsOf,
+  withUnplayedCases,
 } from './coverage.ts';
 import type { ResourceLimits } from './search-limits.ts';
 import { rejectUnusedLimits, workloadCheckers } from './workload-checkers.ts';
@@ -139,6 +141,7 @@ function checkStartedRun(
     // `recovery` also fails if the final reads show that a node never caught up.
     checkers: withStuckNodesUnrecovered(results),
     summary: results.summary + ineffectiveFaultsNote(results),
+    hardCases: withUnplayedCases(spec, history, results.hardCases),
     servers: spec.system.servers && describeServers(spec.system),
     notTried: shortfalls.notTried?.(),
     unavailableFaults: spec.unavailableFaults?.map(({ faults, reason }) => ({ faults, reason })),
@@ -189,7 +192,7 @@ function correctnessCheckers(spec: RunSpec, workload: Workload, limits: Resource
 export function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
   // Simulated nodes start at once. A real process needs seconds on a busy machine, so it may take
   // up to the recovery timeout to start.
-  const startMs = spec.backend === 'docker' ? spec.recoveryTimeoutMs : 0;
+  const startMs = capabilitiesOf(spec).startsInstantly ? 0 : spec.recoveryTimeoutMs;
   return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, startMs), history);
 }
 

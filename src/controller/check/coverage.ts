@@ -18,13 +18,14 @@ import {
   toWarnings,
   type Warning,
 } from '../../checker/verdict.ts';
+import { isRoleStep } from '../../history/episode.ts';
 import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { isFaultStep } from '../../nemesis/episodes/steps.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
-import { formatNemeses, isModule, requestedFaultCount } from '../../nemesis/spec.ts';
-import { fallbacks } from '../scenarios/table.ts';
+import { plannedCases } from '../../nemesis/hard-cases/cases.ts';
+import { isFaultStep } from '../../nemesis/player/fault-steps.ts';
+import { formatNemeses, isModule } from '../../nemesis/spec.ts';
 import { injectsFaults } from '../scenarios/unavailable-faults.ts';
 import { isShrunk, machinesOf, type RunSpec } from '../spec/run-spec.ts';
 
@@ -48,41 +49,62 @@ export function shortfallsOf(spec: RunSpec, history: readonly Operation[], machi
     missingFaults: (faults) => describeMissingFaults(spec, history, faults),
     warnings: (faults) => {
       const injected = faults.map(({ nemesis }) => nemesis);
-      // Episodes use the full rate only now and then, and each draws only a few kinds of faults.
-      const [sentences, expected] =
-        spec.episodes === undefined
-          ? [missedRateWarnings(history, spec.rate, machine), [...requested, ...injected]]
-          : [
-              episodeWarnings(
-                spec,
-                history,
-                requested.filter((name) => !injected.includes(name)),
-              ),
-              injected,
-            ];
-      return [...toWarnings('coverage', sentences), ...coverageWarnings(expected, machinesOf(spec), faults, history)];
+      // Random episodes use the full rate only now and then, and each draws only a few faults.
+      const isRandom = spec.source === 'random';
+      const undrawn = requested.filter((name) => !injected.includes(name));
+      const sentences = isRandom
+        ? episodeWarnings(spec, history, undrawn)
+        : missedRateWarnings(history, spec.rate, machine);
+      const expected = isRandom ? injected : [...requested, ...injected];
+      return [
+        ...toWarnings('coverage', [...unusedNemesisWarnings(spec), ...sentences]),
+        ...coverageWarnings(expected, machinesOf(spec), faults, history),
+      ];
     },
     notTried: () => notTried(history, spec.finalRestart).map(({ line }) => line),
   };
 }
 
+/** `--nemesis` says what may occur, so a scenario need not use all of it. */
+export function unusedNemesisWarnings({ given, nemeses, scenario }: RunSpec): string[] {
+  const unused = given.nemeses.filter(({ name }) => !nemeses.some((used) => used.name === name));
+  const advice = 'the scenarios standard and timed use every nemesis';
+  return unused.length === 0 ? [] : [`the scenario ${scenario} leaves out ${formatNemeses(unused)}; ${advice}`];
+}
+
 /** Counts the episodes that were played to their end, as in `6 episodes` or `2 of 6 episodes`. */
-export function countEpisodes(requested: number, history: readonly Operation[]): string {
+export function countEpisodes({ episodes = 0 }: RunSpec, history: readonly Operation[]): string {
   const played = eventsOf(history, 'episode').filter(({ value }) => !value.isCutShort).length;
-  return `${played < requested ? `${played} of ` : ''}${plural(requested, 'episode')}`;
+  return played < episodes ? `${played} of ${plural(episodes, 'episode')}` : plural(played, 'episode');
 }
 
 function episodeWarnings(spec: RunSpec, history: readonly Operation[], undrawn: readonly string[]): string[] {
-  const { episodes = 0, plannedEpisodes, timeLimitMs } = spec;
+  const { episodes, plannedEpisodes, timeLimitMs } = spec;
   const { value: last, time: endNs = 0 } = lastEvent(history, 'episode') ?? {};
-  if (last?.number === episodes && !last.isCutShort) {
-    const sentence = `the episodes left out ${formatList([...new Set(undrawn)])} faults; try more --episodes`;
+  const isOutOfTime = endNs >= timeLimitMs * 1e6;
+  if (episodes === undefined ? isOutOfTime : last?.number === episodes && !last.isCutShort) {
+    const sentence = `the episodes left out ${formatList([...new Set(undrawn)])} faults; try more --seeds`;
     return undrawn.length > 0 && plannedEpisodes === undefined ? [sentence] : [];
   }
   // Episodes also end early if the cluster is stuck or the run is stopped, which is reported
   // anyway.
-  const share = countEpisodes(episodes, history);
-  return endNs >= timeLimitMs * 1e6 ? [`the time limit left room for only ${share}; raise --time-limit`] : [];
+  return isOutOfTime ? [`there was time for only ${countEpisodes(spec, history)}; set a longer --time-limit`] : [];
+}
+
+/**
+ * Adds the hard cases that the run should have played but did not, so that the verdict says why.
+ */
+export function withUnplayedCases(spec: RunSpec, history: readonly Operation[], played: Results['hardCases'] = []) {
+  const isPlanned = ['in-turn', 'hard-cases'].includes(spec.source) && spec.plannedEpisodes === undefined;
+  const hasReplicas = spec.system.kind === 'replicated' && spec.nodes.length > 2;
+  const planned = new Set(isPlanned && hasReplicas ? plannedCases(spec.nemeses).map(({ hardCase }) => hardCase) : []);
+  const hasElections =
+    spec.system.timing !== null || eventsOf(history, 'episode').some(({ value }) => value.failoversMs.length > 0);
+  const outcome = hasElections ? 'the faults ended first' : 'no election was seen after the loss of a node';
+  const unplayed = [...planned]
+    .filter(({ name }) => !played.some((each) => each.name === name))
+    .map(({ name, title }) => ({ name, title, reached: false, outcome, faults: [] }));
+  return played.length + unplayed.length > 0 ? [...played, ...unplayed] : undefined;
 }
 
 /**
@@ -111,10 +133,12 @@ export function checkFaults(
   history: readonly Operation[],
   shortfalls: Shortfalls,
 ): CheckerResult | null {
-  if (spec.unavailableFaults !== undefined && spec.scenario === fallbacks.single.name && !injectsFaults(spec.nemeses)) {
-    return unknown('none of the default faults can be injected here; choose others with --nemesis');
+  if (spec.unavailableFaults !== undefined && !injectsFaults(spec.nemeses)) {
+    return unknown("none of the scenario's faults can be injected here; choose others with --nemesis");
   }
-  const plansNoFault = spec.plannedEpisodes?.every(({ steps }) => !steps.some(({ kind }) => isFaultStep(kind)));
+  const plansNoFault = spec.plannedEpisodes?.every(
+    ({ steps }) => !steps.some((step) => !isRoleStep(step) || isFaultStep(step.kind)),
+  );
   if (spec.nemeses.length === 0 || plansNoFault) {
     return null;
   }
@@ -131,24 +155,28 @@ export function checkFaults(
     : { valid: true, reason: `${reason}, but ${missed.reason}`, hasCaveat: true, anomalies: [] };
 }
 
-/** If a number of faults was requested, each must have happened, and at the requested moment. */
+/**
+ * A run must have had at least one whole random episode, hard case, crash point or strike, if it
+ * asks for such.
+ */
 function describeMissingFaults(
-  { nemeses, episodes }: RunSpec,
+  { nemeses, source }: RunSpec,
   history: readonly Operation[],
   faults: readonly FaultRecord[],
 ) {
-  if (episodes !== undefined && eventsOf(history, 'episode')[0]?.value.isCutShort) {
+  if (source === 'random' && eventsOf(history, 'episode')[0]?.value.isCutShort) {
     return 'the run ended before its first episode did; omit --time-limit, or raise it';
   }
-  const requested = requestedFaultCount(nemeses);
-  if (requested !== null && faults.length < requested) {
-    const share = `${faults.length} of ${plural(requested, 'fault')}`;
-    return `only ${share} were injected, because time ran out or the nodes accepted no writes`;
+  const named = nemeses.flatMap(({ name, options }) => (isModule(name) ? [] : (options['case']?.split('+') ?? [])));
+  const results = eventsOf(history, 'episode').map(({ value }) => value.hardCase);
+  const unplayed = named.filter((name) => !results.some((result) => result?.name === name && !result.isOutOfTime));
+  if (unplayed.length > 0) {
+    return `case= asks for ${formatList(unplayed)}, but there was no time for that, or no election; omit --time-limit, or raise it`;
   }
-  // A few misses are normal, because a node may be idle or dead. They make the verdict unknown only
-  // if all crash points were missed, or the user asked for an exact number of faults.
+
+  // A few misses are normal, because a node may be idle or dead.
   const missed = missedCrashPoints(history);
-  if (missed !== null && (requested !== null || missed.areAll)) {
+  if (missed?.areAll) {
     return missed.reason;
   }
   // A strike is injected when the node reaches a breakpoint, such as a certain file operation or

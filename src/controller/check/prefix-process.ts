@@ -23,7 +23,7 @@ const longEpisodesMs = 180_000;
 /** If the subprocess fails, as for lack of memory, the run goes on without these checks. */
 export function checkInSubprocess(run: Run, onFound: (anomaly: LiveAnomaly) => void): PrefixChecker {
   const { options, history, cluster, writes } = run;
-  const delay = deadlineAfter(cluster.clock, options.episodes === undefined ? 0 : longEpisodesMs);
+  const delay = deadlineAfter(cluster.clock, options.source === 'random' ? longEpisodesMs : 0);
   const module = new URL('./prefix-process.js', builtModule(import.meta.url));
   const startUsage = process.cpuUsage();
   let subprocess: Subprocess | undefined;

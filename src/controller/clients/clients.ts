@@ -3,30 +3,25 @@
 // number is never used again after an unknown outcome. The checkers rely on both.
 //
 // A *worker* corresponds to a Jepsen worker thread, and opens a `Client` for each node that it
-// uses. Workloads and scripts refer to a worker by its index, which they call the client number.
+// uses. Workloads refer to a worker by its index, which they call the client number.
 
 import { assert, present } from '../../base/assert.ts';
-import type { Clock, Timer } from '../../base/ports/clock.ts';
+import { type Clock, type Timer, toDelayMs } from '../../base/ports/clock.ts';
 import type { Random } from '../../base/random.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { NewOperation, RecordOperation } from '../../history/operation.ts';
 import type { TraitTable } from '../../history/operation-traits.ts';
-import type { LoadLimit } from '../../nemesis/nemesis.ts';
-import type { ActAt } from '../../nemesis/plan.ts';
+import type { LoadLimit } from '../../nemesis/ports.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import type { Client, Completion, Invocation } from '../../system/tested-node.ts';
 import { type IdleClient, spareClient, type WorkloadRun } from '../../workload/workload.ts';
-import type { ScriptedOperation } from '../script.ts';
+import type { PlannedOperation } from '../shrunk-run.ts';
 import type { Bursts, SharedChoice } from './bursts.ts';
 import { LeaderSearch } from './leader-search.ts';
 import { NodeBackoff } from './node-backoff.ts';
 
-/**
- * Called when a client asks the workload for its next operation. `isEmpty` is true if the workload
- * had none to give. Such calls are reported too, because asking may change the workload's state, so
- * a replay has to repeat them.
- */
-export type OperationListener = (operation: ScriptedOperation, isEmpty: boolean) => void;
+/** Called with each operation of the main load. */
+export type OperationListener = (operation: PlannedOperation) => void;
 
 export interface ClientsDeps {
   readonly clock: Clock;
@@ -45,8 +40,7 @@ export interface ClientsDeps {
   readonly openClient: (node: string, hasLongTimeout: boolean) => Client;
   /** Returns the nodes' current addresses, to resolve the leader hint of a `NotLeader` error. */
   readonly describeNodes: () => readonly NodeDescriptor[];
-  /** Called whenever a client asks the workload for its next operation. */
-  readonly onNextOperation?: (operation: Omit<ScriptedOperation, 'atNs'>, isEmpty: boolean) => void;
+  readonly onOperation?: OperationListener | undefined;
 }
 
 interface WriteLimit extends LoadLimit {
@@ -102,7 +96,7 @@ interface Worker {
   isBusy: boolean;
   operationCount: number;
   /**
-   * A scripted operation that came due while the worker was busy, to be run after the current one.
+   * A planned operation that came due while the worker was busy, to be run after the current one.
    * Null if there is none.
    */
   queued: (() => void) | null;
@@ -123,8 +117,8 @@ export class Clients {
   readonly #waiting: ((worker: Worker) => void)[] = [];
   /**
    * The random stream for the phases after the main load. During that load, a normal run draws from
-   * the main stream but a scripted replay does not. With a separate stream, both pick the same
-   * workers and times afterwards.
+   * the main stream but one with planned operations does not. With a separate stream, both pick the
+   * same workers and times afterwards.
    */
   readonly #randomAfterLoad: Random;
   readonly #backoff: NodeBackoff;
@@ -178,15 +172,15 @@ export class Clients {
   }
 
   /**
-   * Performs a script's operations at their recorded times. If operations come due while their
+   * Performs these operations instead of random ones. If operations come due while their
    * worker is busy, the first of them runs when the worker is free, and the rest are skipped.
    */
-  runScript(script: readonly ScriptedOperation[], at: ActAt): void {
+  startPlanned(operations: readonly PlannedOperation[]): void {
     this.#isRunning = true;
     const { clock, bursts } = this.#ports;
     this.#startNs = clock.nowNs();
 
-    for (const { atNs, rank, client, node, isReadOnly, random, shared } of script) {
+    for (const { atNs, client, node, isReadOnly, random, shared } of operations) {
       const worker = this.#workers[client];
       if (worker?.index !== client) {
         continue;
@@ -202,7 +196,7 @@ export class Clients {
         bursts.random.setState(random);
         this.#startOperation(worker, node, isReadOnly, shared);
       };
-      at(atNs, rank, start);
+      clock.setTimer(toDelayMs(atNs), start);
     }
   }
 
@@ -222,7 +216,7 @@ export class Clients {
 
   /**
    * Starts the load again after `stop`, with the same clients and connections. These operations use
-   * no bursts, and are not recorded for a scripted replay.
+   * no bursts, and are not reported to `onOperation`.
    */
   resume(load: ClosingLoad): void {
     this.#closing = load;
@@ -258,8 +252,9 @@ export class Clients {
 
   throttle(share: number): void {
     this.#rateShare = share;
-    if (this.#isRunning) {
-      this.#timer?.cancel();
+    // Planned operations have no timer.
+    if (this.#isRunning && this.#timer !== null) {
+      this.#timer.cancel();
       this.#nextNs = this.#ports.clock.nowNs();
       this.#scheduleNext();
     }
@@ -393,12 +388,12 @@ export class Clients {
     // If the workload has run out of operations in the closing phase, keep the load going with
     // `probe`, the operation that tests whether a node has recovered.
     const invocation = next === 'done' && this.#closing !== null && !isReadOnly ? workload.probe(node) : next;
-    const isEmpty = typeof invocation !== 'object';
-    if (this.#closing === null) {
-      this.#ports.onNextOperation?.({ client: worker.index, node, isReadOnly, random, shared }, isEmpty);
-    }
-    if (isEmpty) {
+    if (typeof invocation !== 'object') {
       return false;
+    }
+    if (this.#closing === null) {
+      const atNs = this.#ports.clock.nowNs() - this.#startNs;
+      this.#ports.onOperation?.({ atNs, client: worker.index, node, isReadOnly, random, shared });
     }
 
     this.#requestCounts.set(node, this.requestCount(node) + 1);

@@ -9,7 +9,7 @@ import type { FaultMonitor } from './fault-monitor.ts';
 const maxBaselineSize = 2000;
 
 /** An operation that a client has invoked. Times are on the cluster's clock. */
-export interface PendingCall {
+export interface PendingClientCall {
   readonly invocation: NewOperation;
   /** The node to which the client first sent the operation. */
   readonly node: string;
@@ -20,7 +20,7 @@ export interface PendingCall {
 }
 
 /** A client's completed operation. */
-export interface Call extends PendingCall {
+export interface ClientCall extends PendingClientCall {
   readonly completion: NewOperation;
   readonly keys: readonly string[];
   readonly outcome: CallOutcome;
@@ -32,8 +32,8 @@ export interface Call extends PendingCall {
  * depend on only one node or client, and so do not show that the cluster works.
  */
 export interface CallObserver {
-  onInvocation?(call: PendingCall): void;
-  onCompletion(call: Call): void;
+  onInvocation?(call: PendingClientCall): void;
+  onCompletion(call: ClientCall): void;
 }
 
 /**
@@ -54,18 +54,18 @@ export class CallMonitor {
   /** When the healing of a fault last began or ended. Earlier calls show no recovery. */
   healedNs = 0;
   /** The last calls of the load that completed before the first fault. */
-  readonly baseline: Call[] = [];
+  readonly baseline: ClientCall[] = [];
   readonly observers: CallObserver[] = [];
 
   readonly #clock: Clock;
   readonly #traits: TraitTable;
   readonly #faults: FaultMonitor;
-  readonly #pending = new Map<NewOperation['process'], PendingCall>();
+  readonly #pending = new Map<NewOperation['process'], PendingClientCall>();
   /** The time of the first response since the last fault or failure. Infinity if there is none. */
   #servedSinceNs = Infinity;
   #isBaselineOver = false;
   /** Receives each completed call after the main load has ended. Null until then. */
-  #listener: ((call: Call) => void) | null = null;
+  #listener: ((call: ClientCall) => void) | null = null;
   /** The `loadCount` at the first and the last write of each key. */
   readonly #writes = new Map<string, { readonly first: number; last: number }>();
 
@@ -85,7 +85,7 @@ export class CallMonitor {
     }
   }
 
-  pendingWrites(): PendingCall[] {
+  pendingWrites(): PendingClientCall[] {
     return [...this.#pending.values()].filter(({ isWrite }) => isWrite);
   }
 
@@ -93,7 +93,7 @@ export class CallMonitor {
    * Stops collecting statistics, and passes calls to `listener`. Returns a function that
    * unsubscribes.
    */
-  subscribe(listener: (call: Call) => void): () => void {
+  subscribe(listener: (call: ClientCall) => void): () => void {
     this.#listener = listener;
     return () => {
       this.#listener = () => {};
@@ -151,7 +151,7 @@ export class CallMonitor {
     }
   }
 
-  #trackRemission({ completion, outcome, beginNs, endNs }: Call): void {
+  #trackRemission({ completion, outcome, beginNs, endNs }: ClientCall): void {
     if (outcome === 'failed' && !this.#traits.mayBlock(completion)) {
       this.longestRemissionNs = Math.max(this.longestRemissionNs, beginNs - this.#servedSinceNs);
       this.#servedSinceNs = Infinity;
@@ -160,7 +160,7 @@ export class CallMonitor {
     }
   }
 
-  #countLoad({ invocation, f, keys, outcome }: Call): void {
+  #countLoad({ invocation, f, keys, outcome }: ClientCall): void {
     const count = ++this.loadCount;
     if (outcome === 'succeeded') {
       this.loadKinds.add(f);

@@ -19,9 +19,9 @@ import type { StatusRules } from './status-rules.ts';
  */
 const stalledMs = 4 * rolePollMs;
 /**
- * Episodes poll for their own events. So this monitor asks the nodes less often, but together,
- * which takes less CPU time and finds their digests at equal
- * indexes. Two rounds are just over `rolePollMs`, so `StatusRules` gets every other one.
+ * Random episodes poll for their own events. So this monitor asks the nodes less often, but
+ * together, which takes less CPU time and finds their digests at equal indexes. Two rounds are just
+ * over `rolePollMs`, so `StatusRules` gets every other one.
  */
 const episodeRoundMs = 260;
 
@@ -46,7 +46,7 @@ export function watchTriggers(cluster: Cluster, record: RecordOperation): () => 
 export function watchRoles(run: Run, rules: StatusRules | null): () => Promise<void> {
   const { cluster, record, replicas, members } = run;
   const observeSnapshots = watchSnapshots(record);
-  const roundMs = run.options.episodes === undefined ? undefined : episodeRoundMs;
+  const roundMs = run.options.source === 'random' ? episodeRoundMs : undefined;
   const reactions = new ReactionMonitor(
     cluster.clock,
     record,

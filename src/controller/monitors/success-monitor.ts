@@ -4,7 +4,7 @@ import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-suc
 import { isServed } from '../../history/operation-traits.ts';
 import type { ServiceMonitor } from '../../nemesis/ports.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import type { Call, CallObserver, PendingCall } from './call-monitor.ts';
+import type { CallObserver, ClientCall, PendingClientCall } from './call-monitor.ts';
 
 /**
  * A run's first fault tests the system's guaranteed failover time. If clients are still not served
@@ -31,11 +31,11 @@ export class SuccessMonitor implements CallObserver {
   readonly #attempted = new Map<string, Tally>();
   readonly #served = new Map<string, Tally>();
 
-  onInvocation(call: PendingCall): void {
+  onInvocation(call: PendingClientCall): void {
     addCall(this.#attempted, call);
   }
 
-  onCompletion(call: Call): void {
+  onCompletion(call: ClientCall): void {
     if (isServed(call.outcome)) {
       addCall(this.#served, call);
       this.hasAny ||= call.outcome === 'succeeded';
@@ -68,7 +68,7 @@ export class SuccessMonitor implements CallObserver {
   }
 }
 
-function addCall(tallies: Map<string, Tally>, { f, node, beginNs }: PendingCall): void {
+function addCall(tallies: Map<string, Tally>, { f, node, beginNs }: PendingClientCall): void {
   const tally = getOrCreate(tallies, f, (): Tally => ({ count: 0, latestNs: new Map() }));
   tally.count++;
   tally.latestNs.set(node, Math.max(beginNs, tally.latestNs.get(node) ?? 0));

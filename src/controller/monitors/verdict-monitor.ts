@@ -5,6 +5,7 @@
 import { formatElapsed } from '../../base/format.ts';
 import type { Timer } from '../../base/ports/clock.ts';
 import { type LiveAnomaly, liveAnomalyOf } from '../../checker/health/live-anomalies.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { recordEvent } from '../../history/events.ts';
 import { checkPrefix, type PrefixChecker } from '../check/check-prefix.ts';
 import { checkInSubprocess } from '../check/prefix-process.ts';
@@ -34,7 +35,7 @@ export function followVerdict(run: Run, endLoad: () => void): () => void {
     nextCheckMs = Infinity;
     recordEvent(run.record, 'anomaly', anomaly);
   };
-  const checker = cluster.backend === 'sim' ? checkInPlace(run, onFound) : checkInSubprocess(run, onFound);
+  const checker = capabilitiesOf(cluster).hasVirtualTime ? checkInPlace(run, onFound) : checkInSubprocess(run, onFound);
 
   const endEarly = (topic: string, reason: string): void => {
     run.onRecord = undefined;
@@ -45,7 +46,6 @@ export function followVerdict(run: Run, endLoad: () => void): () => void {
   const endAfter = ({ timeNs }: LiveAnomaly): void => {
     timer ??= cluster.clock.setTimer(Math.max(0, timeNs / 1e6 + aftermathMs - elapsedMs()), () => {
       run.isDecided = true;
-      run.noteCall({ kind: 'end-early' });
       endEarly('decided', 'the verdict was certain; only the final reads followed (--keep-going runs on)');
     });
   };

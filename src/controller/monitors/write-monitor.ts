@@ -1,6 +1,6 @@
 import { isServed } from '../../history/operation-traits.ts';
 import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
-import type { Call, CallMonitor, CallObserver } from './call-monitor.ts';
+import type { CallMonitor, CallObserver, ClientCall } from './call-monitor.ts';
 
 /** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
@@ -27,7 +27,7 @@ export class RecentWrites implements WriteMonitor, CallObserver {
     this.timeoutMs = timeoutMs;
   }
 
-  onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: Call): void {
+  onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: ClientCall): void {
     if (!isWrite) {
       return;
     }
@@ -48,7 +48,6 @@ export class RecentWrites implements WriteMonitor, CallObserver {
     }
   }
 
-  /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
   areStalled(): boolean {
     const areHanging = this.#servedNs < this.#calls.healedNs && this.#calls.pendingWrites().length > 0;
     return this.#count > 0 && (this.#failuresInRow >= failuresPerStall || areHanging);

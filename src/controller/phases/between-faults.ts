@@ -1,4 +1,4 @@
-// Settles the cluster between two paced faults. If a fault leaves the cluster stuck, the next fault
+// Settles the cluster after an episode. If a fault leaves the cluster stuck, the next fault
 // often hides that bug by causing a restart or an election.
 
 import { deadlineAfter, sleep } from '../../base/ports/clock.ts';

@@ -1,39 +1,38 @@
-// The main phase of a run: clients apply load while nemeses inject faults. A scripted run, such as
-// a shrunk one, takes its operations and faults from a fixed list. Its `ending` may also *cut off*
-// the run: end it at the time limit, without healing the faults.
+// The main phase of a run: clients apply load while the player injects faults. The `ending` of a
+// shrunk run may *cut it off*: end it at the time limit, without healing the faults.
 
 import { asChaosError } from '../../base/errors.ts';
-import { cancellableSleep, sleep, toDelayMs } from '../../base/ports/clock.ts';
-import { EpisodeScheduler } from '../../nemesis/episodes/scheduler.ts';
-import { stepsOf } from '../../nemesis/episodes/steps.ts';
-import { replayFaults } from '../../nemesis/plan.ts';
-import type { FaultDeps, RunningNemesis } from '../../nemesis/ports.ts';
-import { Schedulers } from '../../nemesis/schedulers.ts';
-import { createNemesis, requestedFaultCount } from '../../nemesis/spec.ts';
-import { Waits } from '../../nemesis/waits.ts';
+import { cancellableSleep, deadlineAfter, sleep } from '../../base/ports/clock.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { lendsFaults } from '../../nemesis/hard-cases/cases.ts';
+import { Countdown } from '../../nemesis/player/countdown.ts';
+import { Player } from '../../nemesis/player/player.ts';
+import type { PlayerDeps } from '../../nemesis/ports.ts';
+import { sources } from '../../nemesis/sources/sources.ts';
+import { createNemesis } from '../../nemesis/spec.ts';
+import { hasSpareReplica } from '../../planning/scenario.ts';
 import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { isShrunk, maxLoadMs, runFactsOf } from '../spec/run-spec.ts';
+import { isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
-import { recordCalls, replayCall } from './scripted-calls.ts';
 
 /**
- * Runs clients and nemeses until time is up and all faults are healed. The clients are left running
+ * Runs clients and faults until time is up and all faults are healed. The clients are left running
  * for the next phase.
  */
 export async function applyLoadAndFaults(run: Run): Promise<void> {
   const { options, clients, context } = run;
   context.onPhase('running');
-  if (options.script === null) {
+  if (options.plannedOperations === undefined) {
     clients.start();
   } else {
-    clients.runScript(options.script.operations, run.at);
+    clients.startPlanned(options.plannedOperations);
   }
 
-  const nemeses = createNemeses(run);
-  const faultsDone = nemeses.run();
-
+  const { clock } = run.cluster;
+  const countdown = new Countdown(clock, clock.nowNs() + (maxLoadMs(options) + marginMsOf(run)) * 1e6);
+  const faultsDone = playEpisodes(run, countdown);
   try {
     const ending = await awaitEndOfPhase(run, faultsDone);
     if (run.ending.kind === 'cut-off') {
@@ -41,17 +40,16 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
     }
 
     context.onPhase('healing');
-    nemeses.stop();
-    const timer = run.isDecided ? run.cluster.clock.setTimer(maxHealingLoadMs, () => stopClients(run)) : undefined;
+    countdown.stop();
+    const timer = run.isDecided ? clock.setTimer(maxHealingLoadMs, () => void clients.stop()) : undefined;
     await faultsDone;
     await run.cluster.healAll();
     timer?.cancel();
     if (ending !== 'early') {
       await extendLoad(run);
     }
-    run.noteCall({ kind: 'end-load' });
   } catch (error) {
-    nemeses.stop();
+    countdown.stop();
     await clients.stop();
     throw error;
   }
@@ -61,94 +59,93 @@ export async function applyLoadAndFaults(run: Run): Promise<void> {
 const maxHealingLoadMs = 4000;
 const successPollMs = 20;
 
-function stopClients(run: Run): void {
-  run.noteCall({ kind: 'stop-clients' });
-  void run.clients.stop();
-}
-
 /**
  * Extends a simulation's load by up to `timeLimitMs`, if too few operations have succeeded for a
  * verdict. If none has succeeded, the faults had no data to endanger, so the load is not extended
  * and the verdict stays unknown.
  */
-async function extendLoad({ cluster, options, successes, interrupt, offsets }: Run): Promise<void> {
+async function extendLoad({ cluster, options, successes, interrupt }: Run): Promise<void> {
   const choseFaults = !isShrunk(options) && options.nemeses.length > 0;
-  if (cluster.backend !== 'sim' || !choseFaults || !successes.hasAny) {
+  if (!capabilitiesOf(cluster).hasVirtualTime || !choseFaults || !successes.hasAny) {
     return;
   }
 
-  const { clock } = cluster;
-  const endNs = clock.nowNs() + options.timeLimitMs * 1e6;
-  while (!successes.hasEnough(options) && clock.nowNs() < endNs && !interrupt.requested) {
-    // End a whole number of milliseconds after the run's start (`originNs`), so that a scripted
-    // replay can use exactly this duration as its time limit.
-    const fractionNs = (clock.nowNs() - offsets.originNs) % 1e6;
-    await sleep(clock, toDelayMs(successPollMs * 1e6 - fractionNs));
+  const deadline = deadlineAfter(cluster.clock, options.timeLimitMs);
+  while (!successes.hasEnough(options) && !deadline.isExpired() && !interrupt.requested) {
+    await sleep(cluster.clock, successPollMs);
   }
 }
 
-function createNemeses(run: Run): RunningNemesis {
-  const { context, cluster, successes, writes } = run;
-  const { failoverMs } = run.options.system;
+/** The player heals its faults when its time is over, so a run is cut off just before that. */
+function marginMsOf({ ending }: Run): number {
+  return ending.kind === 'cut-off' ? 1 : 0;
+}
+
+function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
+  const { context, options, cluster, random, successes, writes } = run;
+  const { system, source, plannedEpisodes } = options;
+  const { userNemeses } = context.definitions;
   const grace = cancellableSleep(cluster.clock);
   const unsubscribe = run.interrupt.onRequest(grace.cancel);
   run.onClose(async () => {
     unsubscribe();
     grace.cancel();
   });
-  const ports: FaultDeps = {
-    cluster,
-    userNemeses: context.definitions.userNemeses,
-    record: (operation) => run.record({ process: 'nemesis', ...operation }),
-    service: failoverMs === null ? undefined : successes.forFailover(cluster.clock, failoverMs),
-    writes,
-    staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
-    load: run.clients,
-    grace: { sleep: (durationMs) => grace.sleep(run.crashes.isClusterDead && run.isDecided ? 0 : durationMs) },
-  };
 
-  const plan = context.scriptedFaults ?? run.options.script?.faults;
-  if (plan === undefined) {
-    const create = (deps: FaultDeps) => scheduleNemeses(run, deps);
-    return context.recorder === undefined ? create(ports) : recordCalls(run, ports, create);
-  }
-  // Calls come first, because a restriction of the load has the same rank as a fault after it.
-  const calls = run.options.script?.calls?.map((call) => replayCall(run, call)) ?? [];
-  const faults = replayFaults(plan, ports, run.at);
-  return { ...faults, run: async () => void (await Promise.all([...calls, faults.run()])) };
+  const { nodes, hosts } = cluster;
+  const knownLeader = source === 'overlap' ? () => cluster.view.triggers.leader() : undefined;
+  const nemeses = options.nemeses.map((spec, index) =>
+    createNemesis(
+      spec,
+      { nodes, hosts, userNemeses, knownLeader, random: random.fork(`nemesis ${index}`) },
+      plannedEpisodes ? undefined : maxLoadMs(options),
+    ),
+  );
+  const deps: PlayerDeps = {
+    cluster,
+    nemeses,
+    userNemeses,
+    record: run.record,
+    writes,
+    load: run.clients,
+    loadShares: loadSharesOf(options),
+    service: system.failoverMs === null ? undefined : successes.forFailover(cluster.clock, system.failoverMs),
+    mayKillAll: source === 'random' || options.finalRestart === 'all',
+    mayKill: lendsFaults(options.nemeses, 'kill'),
+    staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),
+    grace: (durationMs) => grace.sleep(run.crashes.isClusterDead && run.isDecided ? 0 : durationMs),
+  };
+  const player = new Player(deps, countdown);
+
+  const overtimeMs = maxLoadMs(options) - options.timeLimitMs;
+  const episodes =
+    plannedEpisodes ??
+    sources[source]({
+      cluster,
+      nemeses,
+      random,
+      played: player.played,
+      electionTimeoutMs: system.timing?.electionTimeoutMs,
+      hasSpareReplica: hasSpareReplica({ system: cluster.system, nodeCount: options.nodes.length }),
+      episodeCount: options.episodes,
+      overtimeMs,
+      remainingMs: () => countdown.remainingMs - overtimeMs,
+      drawEpisode: (...args) => rulesOf(system.kind).drawEpisode(...args, cluster),
+    });
+  return player.play(nemeses.length === 0 ? [] : episodes);
 }
 
-function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): RunningNemesis {
-  const electionTimeoutMs = options.system.timing?.electionTimeoutMs;
-  const episodes = options.plannedEpisodes ?? options.episodes;
-  const kinds = options.nemeses.flatMap((spec) => stepsOf(spec, cluster.system));
-  if (episodes !== undefined) {
-    const wait = new Waits(cluster, cluster.clock.nowNs() + options.timeLimitMs * 1e6);
-    return new EpisodeScheduler(ports, wait, {
-      episodes,
-      kinds,
-      draw: (...args) => rulesOf(options.system.kind).drawEpisode(...args, cluster),
-      random,
-      rate: options.rate,
-      electionMs: electionTimeoutMs?.[1],
-    });
-  }
+const maxIdleLoadShare = 1 / 8;
+/** More requests a second would take CPU time from the other clusters on the machine. */
+const maxRealRates = { busy: 50, idle: 6 };
 
-  const facts = runFactsOf(options);
-  const { nodes, hosts } = cluster;
-  const context = { nodes, hosts, userNemeses: ports.userNemeses, knownLeader: () => cluster.view.triggers.leader() };
-  const nemeses = options.nemeses.map((spec, index) =>
-    createNemesis(spec, { ...context, random: random.fork(`nemesis ${index}`) }, facts),
-  );
-  const maxExtensionMs = maxLoadMs(options) - options.timeLimitMs;
-  return new Schedulers(nemeses, ports, {
-    ...facts,
-    maxExtensionMs,
-    stepKinds: kinds,
-    mayKillAll: options.finalRestart === 'all',
-    random,
-    electionTimeoutMs,
-  });
+/** Random episodes use the full rate only in the steps that need many writes. */
+function loadSharesOf(spec: RunSpec): PlayerDeps['loadShares'] {
+  const { source, rate } = spec;
+  const { busy, idle } = capabilitiesOf(spec).hasVirtualTime ? { busy: rate, idle: rate } : maxRealRates;
+  return source === 'random'
+    ? { busy: Math.min(1, busy / rate), idle: Math.min(maxIdleLoadShare, idle / rate) }
+    : { busy: 1, idle: 1 };
 }
 
 /**
@@ -159,12 +156,9 @@ function scheduleNemeses({ options, cluster, random }: Run, ports: FaultDeps): R
 function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<'early' | undefined> {
   const { options, interrupt } = run;
   const { clock } = run.cluster;
-  // Nemeses enforce the time limit themselves. If they have a fixed number of faults or episodes,
-  // the run ends after the last one.
-  const hasFixedCount = options.script === null && (options.episodes ?? requestedFaultCount(options.nemeses)) !== null;
-  // All times of a script count from the start of the run.
-  const elapsedMs = options.script === null ? 0 : run.moment.atNs / 1e6;
-  const minDurationMs = hasFixedCount ? 0 : Math.max(0, options.timeLimitMs - elapsedMs);
+  // The player keeps the time limit itself. A run with a number of episodes ends after the last.
+  const hasFixedCount = options.episodes !== undefined;
+  const minDurationMs = hasFixedCount ? 0 : options.timeLimitMs;
 
   return clock.promise((resolveWith, reject) => {
     const resolve = (): void => resolveWith(undefined);
@@ -194,13 +188,13 @@ function awaitEndOfPhase(run: Run, faultsDone: Promise<unknown>): Promise<'early
       endIfDone();
     });
     const unsubscribe = interrupt.onRequest(() => end(resolve));
-    // A script says by itself when it ends.
-    const stopFollowing =
-      options.script === null ? followVerdict(run, () => end(() => resolveWith('early'))) : undefined;
-    // End a real run early if most nodes have exited. A simulation runs on, because that is cheap,
-    // and its scripted replay must have the same duration.
+    // A shrunk run says by itself when it ends.
+    const stopFollowing = options.plannedOperations
+      ? undefined
+      : followVerdict(run, () => end(() => resolveWith('early')));
+    // If most nodes have exited, only a run whose time costs nothing goes on.
     run.cluster.onCrash(() => {
-      if (run.cluster.backend !== 'sim' && run.crashes.isClusterDead) {
+      if (!capabilitiesOf(options).hasVirtualTime && run.crashes.isClusterDead) {
         end(resolve);
       }
     });

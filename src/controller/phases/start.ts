@@ -6,10 +6,11 @@ import { sleep } from '../../base/ports/clock.ts';
 import { redactData } from '../../base/secrets/secrets.ts';
 import { checkCrashes } from '../../checker/health/crashes.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ClusterMetadata } from '../../cluster/cluster.ts';
 import { crashedAtStart } from '../../cluster/startup.ts';
 import { beginEvent, endEvent, eventsOf, recordEvent } from '../../history/events.ts';
-import { formatNemesis, isInjectable, mayWipeNodes, nemesisSpec } from '../../nemesis/spec.ts';
+import { formatNemesis, isInjectable, mayWipeNodes } from '../../nemesis/spec.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { workersOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
@@ -30,13 +31,10 @@ import { electionTimesOut, leaderIsElected, measureClockOffsets, requireProbes }
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
   options,
-  scriptedFaults,
   cluster,
   definitions,
-}: Pick<RunContext, 'options' | 'scriptedFaults' | 'cluster' | 'definitions'>): void {
-  const faults = scriptedFaults ?? options.script?.faults;
-  const specs = faults?.map(({ nemesis }) => nemesisSpec(nemesis)) ?? options.nemeses;
-  const unsupported = specs.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
+}: Pick<RunContext, 'options' | 'cluster' | 'definitions'>): void {
+  const unsupported = options.nemeses.filter((spec) => !isInjectable(spec, cluster, definitions.userNemeses));
   const names = [...new Set(unsupported.map(formatNemesis))];
   if (names.length === 0) {
     return;
@@ -146,7 +144,7 @@ export function startMonitors(run: Run): void {
   // Poll the nodes' status for their roles, unless they have no status or the simulator traces them
   // directly. Without polling, `watchTriggers` records what simulated nodes do, such as elections.
   const areRolesTraced =
-    cluster.backend === 'sim' && observer?.traces !== undefined && observer.traceFile === undefined;
+    capabilitiesOf(cluster).seesEvents && observer?.traces !== undefined && observer.traceFile === undefined;
   if (status !== undefined && !areRolesTraced) {
     // Also check Raft's invariants on the polled statuses, unless the system's observer checks them
     // from inside the nodes, which is more precise.
@@ -175,15 +173,6 @@ function recordViolation({ record }: Run, violation: RuleViolation): void {
 }
 
 /**
- * Whether to call `verifyClients`. A run with a `script` repeats a recorded run, whose clients have
- * already been verified, so shrinking may remove that.
- */
-export function needsClientCheck({ cluster, options }: Run): boolean {
-  const isScripted = options.script?.calls?.some(({ kind }) => kind === 'verify-clients') === true;
-  return cluster.system.tuning?.skipSetupChecks !== true && (options.script === null || isScripted);
-}
-
-/**
  * Rejects with `no-operation-succeeds` unless every node serves a client while there is no fault.
  */
 export async function verifyClients(run: Run): Promise<void> {
@@ -191,7 +180,6 @@ export async function verifyClients(run: Run): Promise<void> {
   const timeout = run.machine.deadline(run.options.recoveryTimeoutMs);
   const deadline = { isExpired: () => run.hasWorkloadFailed || interrupt.requested || timeout.isExpired() };
 
-  run.noteCall({ kind: 'verify-clients' });
   beginEvent(record, 'first-operations');
   try {
     await requireWorkingClients(run, deadline);

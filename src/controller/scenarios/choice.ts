@@ -1,125 +1,130 @@
-// Maps seeds to scenarios. A random choice could miss a scenario for dozens of runs, so the
-// scenarios form a repeating queue. In any range of consecutive seeds, each scenario occurs roughly
-// in proportion to its weight.
+// Decides which scenario a run has:
+//
+// - `--scenario` names it.
+// - A nemesis with `every=`, `for=` or `at=` implies `timed`, and one with `case=` `hard-cases`.
+// - Otherwise a single run has `standard`, and a series of seeds takes the scenarios in turn. A
+//   random choice could miss one for dozens of runs, so they form a repeating *rotation*.
+//
+// Once the scenario is known, the run depends only on it, the seed and the user's options.
 
-import { present } from '../../base/assert.ts';
+import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { seededRandom } from '../../base/random.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
-import { damagesFiles } from '../../nemesis/spec.ts';
-import {
-  isApplicable,
-  type Plan,
-  type Scenario,
-  type ScenarioContext,
-  type ScenarioRun,
-} from '../../planning/scenario.ts';
+import { formatNemesis, isModule, parseNemesis } from '../../nemesis/spec.ts';
+import { hasTiming } from '../../nemesis/timing.ts';
+import { type Plan, type Scenario, type ScenarioContext, unmetNeedOf } from '../../planning/scenario.ts';
 import { kindOf } from '../../system/kind.ts';
-import { rulesOf } from '../kinds.ts';
 import { systemScenarios } from './system-scenarios.ts';
-import { episodeScenario, fallbacks, seriesScenarios, swarmScenarios } from './table.ts';
-import { availableFaults, injectsFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
-
-/** The scenario that a seed selects. */
-export interface ScenarioChoice {
-  readonly scenario: Scenario;
-  readonly seed: number;
-  /** How many times the seeds have cycled through the queue. Plans use it to vary their faults. */
-  readonly repetition: number;
-  /** How many lower seeds, from 1 on, select the same scenario. */
-  readonly turn: number;
-}
+import { builtInScenarios, hardCasesScenario, standard, timed } from './table.ts';
+import { availableFaults, type UnavailableFaults, unavailableFaults } from './unavailable-faults.ts';
 
 export interface NamedPlan extends Plan {
   readonly scenario: string;
   readonly unavailableFaults?: readonly UnavailableFaults[];
 }
 
-/** Returns the scenarios of the seeds 1, 2 and so on, until they repeat. */
-export function scenarioQueue(context: ScenarioContext): readonly Scenario[] {
-  if (context.given.episodes !== undefined || (context.mode === 'single' && context.backend === 'sim')) {
-    return [fallbackOf(context)];
+/** The built-in scenarios and the system's own, which replace those of the same name. */
+export function scenariosOf(context: ScenarioContext): readonly Scenario[] {
+  const all = [...builtInScenarios(kindOf(context.system)), ...systemScenarios(context)];
+  return [...new Map(all.map((scenario) => [scenario.name, scenario])).values()];
+}
+
+/** Returns the context as this scenario sees it. */
+export function contextFor({ keepsDefaults }: Scenario, context: ScenarioContext): ScenarioContext {
+  const { bug, given } = context;
+  const isRandomized = capabilitiesOf(context).controlsHardware && !keepsDefaults;
+  // A planted bug's faults stand in for the user's, unless their times contradict the scenario.
+  const preset = bug?.nemeses.map(parseNemesis);
+  const fits = given.scenario === undefined || given.scenario === timed.name || !preset?.some(hasTiming);
+  return { ...context, isRandomized, given: { ...given, nemeses: given.nemeses ?? (fits ? preset : undefined) } };
+}
+
+/** Says why a scenario does not apply, as in `it needs --backend sim`, or returns undefined. */
+export function whyNot(scenario: Scenario, context: ScenarioContext): string | undefined {
+  const own = contextFor(scenario, context);
+  const implied = impliedScenario(own);
+  if (implied !== undefined && implied.scenario.name !== scenario.name) {
+    return `${formatNemesis(implied.spec)} belongs to the scenario ${implied.scenario.name}`;
   }
-  // A swarm also uses the system's own scenarios, which replace built-in ones of the same name.
-  const all = context.mode === 'swarm' ? [...swarmScenarios, ...systemScenarios(context)] : seriesScenarios;
-  const byName = new Map(all.map((scenario) => [scenario.name, scenario]));
-  const applicable = [...byName.values()].filter((scenario) => isApplicable(scenario, context));
+  const lacking = unmetNeedOf(scenario, own);
+  return lacking && `it needs ${lacking}`;
+}
+
+function impliedScenario({ given: { nemeses = [] } }: ScenarioContext) {
+  const withCase = nemeses.find(({ name, options }) => 'case' in options && !isModule(name));
+  const spec = withCase ?? nemeses.find(hasTiming);
+  return spec && { spec, scenario: withCase ? hardCasesScenario : timed };
+}
+
+/** Returns the scenario of a single run. Throws a UsageError if it does not apply. */
+export function scenarioOf(context: ScenarioContext): Scenario {
+  const all = scenariosOf(context);
+  const name = context.given.scenario ?? defaultScenarioOf(context).name;
+  const scenario = all.find((each) => each.name === name);
+  if (scenario === undefined) {
+    const known = all.map((each) => each.name);
+    throw unknownNameError('bad-option', '--scenario', name, known, 'See `raft-chaos list scenarios`.');
+  }
+  const reason = whyNot(scenario, context);
+  if (reason !== undefined) {
+    throw new UsageError('bad-option', `the scenario ${name} does not apply: ${reason}`, {
+      remedy: 'Change that, or choose another; `raft-chaos list scenarios` says which apply.',
+    });
+  }
+  return scenario;
+}
+
+function defaultScenarioOf(context: ScenarioContext): Scenario {
+  return impliedScenario(contextFor(standard, context))?.scenario ?? standard;
+}
+
+/** Returns the names of the scenarios of the seeds 1, 2 and so on, until they repeat. */
+export function rotationOf(context: ScenarioContext): readonly string[] {
+  const { scenario: named } = context.given;
+  const weightOf = (scenario: Scenario): number => {
+    const weight = scenario.weights?.[capabilitiesOf(context).hasVirtualTime ? 'virtual' : 'real'] ?? 0;
+    return typeof weight === 'function' ? weight(contextFor(scenario, context)) : weight;
+  };
+  const applicable = scenariosOf(context)
+    .filter((scenario) => named === undefined && whyNot(scenario, context) === undefined)
+    .map((scenario) => ({
+      name: scenario.name,
+      length: weightOf(scenario),
+    }))
+    .filter(({ length }) => length > 0);
 
   // Interleave the scenarios. Each gets `weight` evenly spaced positions between 0 and 1, shifted
-  // by its index. For example, A with weight 2 and B with weight 1 give the queue A, A, B.
-  const entries = applicable.flatMap((scenario, index) => {
-    const length = typeof scenario.weight === 'function' ? scenario.weight(context) : (scenario.weight ?? 1);
-    return Array.from({ length }, (_, entry) => ({ scenario, position: (entry + index / applicable.length) / length }));
-  });
-  return entries.sort((a, b) => a.position - b.position).map(({ scenario }) => scenario);
+  // by its index. For example, A with weight 2 and B with weight 1 give A, A, B.
+  const entries = applicable.flatMap(({ name, length }, index) =>
+    Array.from({ length }, (_, entry) => ({ name, position: (entry + index / applicable.length) / length })),
+  );
+  const names = entries.sort((a, b) => a.position - b.position).map(({ name }) => name);
+  return names.length > 0 ? names : [named ?? defaultScenarioOf(context).name];
 }
 
-export function chooseScenario(context: ScenarioContext, seed: number): ScenarioChoice {
-  const queue = scenarioQueue(context);
-  const scenario = present(queue.at((seed - 1) % queue.length), 'the fallback always applies');
-  const countBefore = (end: number) => queue.slice(0, end).filter((other) => other === scenario).length;
-  const turn =
-    Math.trunc((seed - 1) / queue.length) * countBefore(queue.length) + countBefore((seed - 1) % queue.length);
-  return { scenario, seed, repetition: Math.floor(seed / queue.length), turn: Math.max(0, turn) };
+/** Counts the seeds from 1 on, and below `seed`, for which the rotation selects this scenario. */
+export function turnOf({ name }: Scenario, context: ScenarioContext, seed: number): number {
+  const rotation = rotationOf({ ...context, given: { ...context.given, scenario: undefined } });
+  const countBefore = (end: number) => rotation.slice(0, end).filter((other) => other === name).length;
+  const index = Math.max(0, seed - 1);
+  const perCycle = countBefore(rotation.length);
+  return perCycle === 0 ? index : Math.floor(index / rotation.length) * perCycle + countBefore(index % rotation.length);
 }
 
-/**
- * Chooses the *fallback*, the scenario that applies to every system. `repetition` is odd, so that a
- * plan that mixes file damage with other faults keeps the other faults (see `separateDamage`).
- */
-export function chooseFallback(context: ScenarioContext, seed: number): ScenarioChoice {
-  return { scenario: fallbackOf(context), seed, repetition: 1, turn: 0 };
-}
-
-function fallbackOf({ mode, given, system }: ScenarioContext): Scenario {
-  return given.episodes === undefined ? fallbacks[mode] : (rulesOf(kindOf(system)).episodeScenario ?? episodeScenario);
-}
-
-/**
- * Returns the plan of the chosen scenario, or the fallback's plan if the chosen scenario returns
- * none.
- */
-export function planRun({ scenario, seed, repetition, turn }: ScenarioChoice, context: ScenarioContext): NamedPlan {
-  const run = { ...context, repetition, turn, random: seededRandom(seed).fork('scenario') };
-  const plan = scenario.plan(run);
-  const fallback = fallbacks[context.mode];
-  return { ...separateDamage(plan ?? fallback.plan(run), run), scenario: (plan ? scenario : fallback).name };
-}
-
-/** Like `planRun`, but omits the faults that need a feature which this machine lacks. */
-export function planAvailable(
-  choice: ScenarioChoice,
+/** Plans a run, without the default faults that need a feature which this machine lacks. */
+export function planRun(
+  scenario: Scenario,
   context: ScenarioContext,
-  missing: readonly MissingFeature[],
+  { seed, turn, missing }: { seed: number; turn: number; missing: readonly MissingFeature[] },
 ): NamedPlan {
-  const { system } = context;
-  const wanted = planRun(choice, context);
-  if (unavailableFaults(wanted.nemeses, system, missing).length === 0) {
-    return wanted;
-  }
-
-  // If no fault would be left, use the plan's substitute nemeses, or else the fallback scenario.
-  let plan = wanted;
-  if (!injectsFaults(availableFaults(wanted.nemeses, system, missing))) {
-    plan = wanted.substitutes
-      ? { ...wanted, nemeses: [...wanted.nemeses, ...wanted.substitutes] }
-      : planRun(chooseFallback(context, choice.seed), context);
-  }
-  return {
-    ...plan,
-    nemeses: availableFaults(plan.nemeses, system, missing),
-    unavailableFaults: unavailableFaults([...wanted.nemeses, ...plan.nemeses], system, missing),
+  const own = contextFor(scenario, context);
+  const plan = {
+    ...scenario.plan({ ...own, turn, random: seededRandom(seed).fork('scenario') }),
+    scenario: scenario.name,
   };
-}
-
-/**
- * If a plan has both file damage and other faults, keeps only the damage in even repetitions, and
- * only the other faults in odd ones. A system that survives each need not survive both at once. If
- * the user has chosen the nemeses (`given`), all are kept.
- */
-function separateDamage(plan: Plan, { given, repetition }: ScenarioRun): Plan {
-  const { nemeses } = plan;
-  if (given.nemeses !== undefined || !nemeses.some(damagesFiles) || nemeses.every(damagesFiles)) {
-    return plan;
-  }
-  return { ...plan, nemeses: nemeses.filter((spec) => damagesFiles(spec) === (repetition % 2 === 0)) };
+  const unavailable = own.given.nemeses === undefined ? unavailableFaults(plan.nemeses, own.system, missing) : [];
+  return unavailable.length === 0
+    ? plan
+    : { ...plan, nemeses: availableFaults(plan.nemeses, own.system, missing), unavailableFaults: unavailable };
 }

@@ -1,230 +1,237 @@
-// The table of scenarios, from which every run gets the faults and load that the user did not
-// specify. Consecutive seeds cycle through the rows that apply, starting with the first row at seed
-// 1 (choice.ts). docs/reference/faults.md lists the rows, and a system may add its own
-// (system-scenarios.ts). Add none for a missed bug: widen the grammar of episodes, or a check.
+// The built-in scenarios. `--scenario` names one, and consecutive seeds take them in turn, by their
+// weights (choice.ts). A system may add its own (system-scenarios.ts). Add none for a missed bug:
+// widen the grammar of random episodes, or a check.
 //
-// - `needs` says when a row can be used.
-// - `isDense` rows get a small cluster and short timeouts, to fit many faults into a run.
-//
-// `weight` sets a row's share of the runs, not of the CPU time. With these weights, a swarm of a
-// system with a leader spends about two thirds of its CPU time on episodes. After changing them,
-// run `npm run mutants`, which measures how well deliberately inserted bugs are found.
+// A weight is a share of the runs, not of the CPU time. After changing one, run `npm run mutants`.
 
-import { parseNemesis } from '../../nemesis/spec.ts';
-import { allowedActions, allowsThreadPauses } from '../../planning/allowed-faults.ts';
-import { calm, heavyLoad, mixed } from '../../planning/random-faults.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
+import { casesOf } from '../../nemesis/hard-cases/cases.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { getNemesisKind } from '../../nemesis/spec.ts';
 import {
-  hasDependencies,
-  hasSpareReplica,
+  allowedActions,
+  allowedDamage,
+  allowedFaults,
+  allows,
+  allowsThreadPauses,
+  mayUse,
+  withNemesisOptions,
+} from '../../planning/allowed-faults.ts';
+import { mixed } from '../../planning/mixed.ts';
+import {
   hasStatus,
+  need,
+  needsReplicas,
+  needsStatus,
   type Scenario,
   type ScenarioContext,
 } from '../../planning/scenario.ts';
+import { repeatSchedule } from '../../planning/schedules.ts';
 import { existingNodesOf } from '../../system/image.ts';
-import { commonRules } from '../kinds.ts';
-import { allowsDenseFaults, dense, diskFaults, lateMessages, longOutage, plannedChanges } from './dense.ts';
-import { allowsEpisodes, episodes } from './episodes.ts';
-import { mayResize, otherSize } from './other-size.ts';
-import { allowsHardCases, hardCases } from './pace.ts';
+import type { SystemKind } from '../../system/kind.ts';
+import { commonRules, rulesOf } from '../kinds.ts';
+import { longOutageScenario, overlapScenario } from './overlap.ts';
+import { mayResize, otherNodeCount } from './random.ts';
 import {
   catchUp,
+  catchUpPeriodS,
   crashes,
+  crashPoints,
   fullSpeed,
   interruptedActions,
   partitions,
   pauses,
-  smallestCluster,
-  standard,
   threadPauses,
-} from './single-runs.ts';
+} from './timed.ts';
 
-/** The scenarios to use when the selected one returns no plan. They apply to every system. */
-export const fallbacks = {
-  single: {
-    name: 'standard',
-    summary: "the default faults and, for a replicated system, Raft's hard cases",
-    plan: standard,
+/** Every nemesis and hard case gets its turn even after this time, unless the user sets a limit. */
+const minStandardMs = 20_000;
+
+export const standard: Scenario = {
+  name: 'standard',
+  summary: "each kind of fault in turn; with 3 or more replicas also Raft's hard cases",
+  weights: { real: 1 },
+  keepsDefaults: true,
+  plan: (run) => {
+    const { controlsHardware } = capabilitiesOf(run);
+    const allowed = allowedFaults(run);
+    // Unless they are asked for, omit thread pauses, which conflict with other faults.
+    const isDefault = (spec: NemesisSpec) =>
+      (!pausesThread(spec) || allowed.every(pausesThread)) &&
+      (controlsHardware || !getNemesisKind(spec.name).needsSimulator);
+    const faults = run.given.nemeses === undefined ? allowed.filter(isDefault) : allowed;
+    const first = commonRules.firstOptionalOutage(run);
+    const nemeses = [...first.nemeses, ...commonRules.withDependencyFaults(faults, run)];
+    return {
+      ...first,
+      source: 'in-turn',
+      nemeses,
+      ...(nemeses.length > 0 && { timeLimitMs: minStandardMs, allowsOvertime: true }),
+    };
   },
-  swarm: {
+};
+
+export const timed: Scenario = {
+  name: 'timed',
+  summary: 'each nemesis on a timer with jitter, as every=, for= and at= say, for 30 s',
+  keepsDefaults: true,
+  plan: (run) => ({ source: 'timed', nemeses: allowedFaults(run) }),
+};
+
+export const hardCasesScenario: Scenario = {
+  name: 'hard-cases',
+  summary: "only Raft's hard cases, for at least 20 s; case= selects some",
+  needs: [
+    needsReplicas,
+    need('partition, pause or kill, without options but case=', (context) => caseNemeses(context).length > 0),
+  ],
+  weights: {
+    virtual: (context) => (hasStatus(context) ? 6 : 10),
+    // Where runs are few, it adds to `standard` only if its cluster may have another size.
+    real: (context) => Number(hasStatus(context) && mayResize(context)),
+  },
+  plan: (run) => {
+    const plan = {
+      source: 'hard-cases',
+      nemeses: caseNemeses(run),
+      timeLimitMs: minStandardMs,
+      allowsOvertime: true,
+    } as const;
+    // A low rate saves CPU time. Many clients ensure that some are free while others are blocked.
+    return capabilitiesOf(run).hasVirtualTime
+      ? { ...plan, rate: 25, concurrency: { perNode: 6 } }
+      : {
+          ...plan,
+          rate: 200,
+          concurrency: { count: 20 },
+          ...(mayResize(run) && run.random.integer(1, 2) === 1 && { nodeCount: otherNodeCount(run) }),
+        };
+  },
+};
+
+const afterRandom: readonly Scenario[] = [
+  longOutageScenario,
+  {
+    name: 'actions',
+    summary: 'crashes and pauses at the file operations and log lines of operator actions',
+    needs: [need('a system with `actions`, and the nemesis action', (context) => allowedActions(context).length > 0)],
+    weights: { virtual: 2, real: 1 },
+    plan: interruptedActions,
+  },
+  {
     name: 'mixed',
-    summary: 'a random subset of the faults, overlapping',
-    weight: 3,
+    summary: 'a random subset of the faults, each on a random timer',
+    weights: { virtual: 3 },
     plan: mixed,
   },
-} satisfies Record<ScenarioContext['mode'], Scenario>;
+  {
+    name: 'damaged-files',
+    summary: 'damage to the files of a minority, and no other fault',
+    needs: [
+      need(
+        'a fault such as disk:files=PATTERN in `survives` or --nemesis',
+        (context) => allowedDamage(context).length > 0,
+      ),
+    ],
+    weights: { virtual: 4, real: 1 },
+    plan: (run) => ({
+      source: 'timed',
+      nemeses: [withNemesisOptions(run.random.pick(allowedDamage(run)), repeatSchedule(run, 2, 0.5))],
+    }),
+  },
+  {
+    name: 'catch-up',
+    summary: 'for 60 s, each node in turn is cut off for 9 s while the others restart',
+    needs: [
+      needsReplicas,
+      mayUse('partition'),
+      need(
+        `a --time-limit of at least ${catchUpPeriodS}`,
+        ({ given }) => (given.timeLimitMs ?? Infinity) >= catchUpPeriodS * 1000,
+      ),
+    ],
+    weights: { real: 1 },
+    plan: catchUp,
+  },
+  {
+    name: 'crash-points',
+    summary: '30 power cuts of all nodes: before the 1st disk call after a write, the 2nd…',
+    needs: [need('the nemesis power or kill without options', mayCrashAll)],
+    weights: { real: ({ system, nodeCount }) => Number((system.minNodes ?? nodeCount) < nodeCount) },
+    plan: crashPoints,
+  },
+  {
+    name: 'thread-pauses',
+    summary: 'single threads pause while the leadership keeps moving',
+    needs: [
+      needsReplicas,
+      needsStatus,
+      // To pause a thread, the harness wraps the node's program and intercepts its system calls.
+      need(
+        'containers that the run creates in Docker',
+        (context) =>
+          capabilitiesOf(context).runsProcesses && !context.onKubernetes && existingNodesOf(context.system) === null,
+      ),
+      need('the nemesis pause', allowsThreadPauses),
+    ],
+    weights: { real: 1 },
+    plan: threadPauses,
+  },
+  hardCasesScenario,
+];
 
-const actions: Scenario = {
-  name: 'actions',
-  summary: "the operator's actions, with a crash or a pause at each of their file operations and log lines in turn",
-  needs: [hasActions],
-  plan: interruptedActions,
-};
-
-/** This is the only scenario of a run with `--episodes`. */
-export const episodeScenario: Scenario = {
-  name: 'episodes',
-  summary: 'a node leaves, the world changes, and faults strike as it returns; then the cluster must settle',
-  weight: byStatus(80, 2),
-  isDense: true,
-  plan: episodes,
-};
-
-/**
- * The scenarios of several runs in a row in Docker. The rows go from general to specialized, and
- * nightly runs try them in this order.
- */
-export const seriesScenarios: readonly Scenario[] = [
-  fallbacks.single,
+const beforeRandom: readonly Scenario[] = [
+  standard,
+  timed,
   {
     name: 'full-speed',
-    summary: 'many busy clients and short-lived keys, without faults',
+    summary: '60 s of many busy clients and short-lived keys, without faults of the nodes',
+    needs: [need('no --nemesis, or none', ({ given }) => !given.nemeses?.length)],
+    weights: { real: 1 },
     plan: fullSpeed,
   },
   {
     name: 'pauses',
-    summary:
-      'the leader, or else any node, pauses for longer than a lease, and half of the clients wait for it; then replicas get diverged logs',
+    summary: 'for 60 s, the leader pauses for 6 s in about every 8',
+    needs: [mayUse('pause')],
+    weights: { real: 1 },
     plan: pauses,
   },
   {
     name: 'crashes',
-    summary: 'kills all nodes at once, starting early in the run; the cluster idles before the final reads',
+    summary: 'all nodes crash 4 times, spread over 40 s or --time-limit; then they idle',
+    needs: [need('the nemesis power or kill without options', mayCrashAll)],
+    weights: { real: 1 },
     plan: crashes,
   },
   {
     name: 'partitions',
-    summary: 'partitions of every shape, and long-lived keys; then each new leader is cut off at once',
+    summary: 'for 60 s, partitions of every shape for 6 s in about every 9',
+    needs: [mayUse('partition')],
+    weights: { real: 1 },
     plan: partitions,
   },
-  { ...episodeScenario, needs: [allowsEpisodes], weight: 1 },
-  actions,
-  {
-    name: 'catch-up',
-    summary: 'each node in turn falls far behind, and gets many reads while it catches up',
-    needs: [hasSpareReplica],
-    plan: catchUp,
-  },
-  {
-    name: 'smallest-cluster',
-    summary: 'as few nodes as the system allows, which crash again and again',
-    needs: [mayShrinkCluster],
-    plan: smallestCluster,
-  },
-  {
-    name: 'thread-pauses',
-    summary: 'single threads pause at log lines and file operations, while the leadership keeps moving',
-    needs: [hasSpareReplica, hasStatus, mayPauseThreads],
-    plan: threadPauses,
-  },
-  {
-    name: 'other-size',
-    summary: 'five nodes instead of three, or the reverse; leaders are cut off while followers lag unevenly',
-    needs: [hasStatus, mayResize],
-    plan: otherSize,
-  },
-];
-
-export const swarmScenarios: readonly Scenario[] = [
-  // Swarms with `--bug`. Random faults would rarely trigger some of the planted bugs.
-  {
-    name: 'planted-bug',
-    summary: 'the faults that are known to expose the planted bug',
-    needs: [({ bug, given }) => bug !== undefined && given.nemeses === undefined],
-    weight: 160,
-    systemOptions: ({ bug }) => bug?.options ?? {},
-    plan: ({ bug }) => ({ nemeses: bug?.nemeses.map(parseNemesis) ?? [] }),
-  },
-
-  // Swarms of replicated systems.
-  {
-    name: 'dense',
-    summary: 'many short faults of a few kinds, which start at steps of the protocol',
-    needs: [hasSpareReplica, allowsDenseFaults],
-    weight: byStatus(20, 3),
-    isDense: true,
-    plan: dense,
-  },
-  { ...episodeScenario, needs: [allowsEpisodes] },
-  {
-    name: 'hard-cases',
-    summary: "Raft's hard cases, provoked one after another with partitions, pauses and kills",
-    needs: [allowsHardCases],
-    weight: byStatus(6, 10),
-    plan: hardCases,
-  },
-  {
-    name: 'long-outage',
-    summary: 'one fault outlasts the timeouts of connections and requests, and then the cluster must recover',
-    needs: [hasSpareReplica, hasStatus, allowsDenseFaults],
-    weight: 8,
-    isDense: true,
-    plan: longOutage,
-  },
-  {
-    name: 'late-messages',
-    summary: 'messages are delayed or reordered, while the leadership moves or nodes restart',
-    weight: 24,
-    ...lateMessages,
-  },
-  {
-    name: 'planned-changes',
-    summary: 'many transfers or membership changes, alone, concurrently, or while nodes are cut off',
-    weight: byStatus(20, 8),
-    ...plannedChanges,
-  },
-  {
-    name: 'disk-faults',
-    summary: 'brief I/O errors, power cuts in the middle of writes, or damage to the files of a minority',
-    weight: byStatus(14, 6),
-    ...diskFaults,
-  },
-
+  overlapScenario,
   ...commonRules.scenarios,
-
-  // Swarms of any system.
-  { ...actions, weight: 2 },
-  fallbacks.swarm,
-  {
-    name: 'calm',
-    summary: 'long faults of one kind, during which the system must make progress',
-    plan: calm,
-  },
-  {
-    name: 'heavy-load',
-    summary: 'a random subset of the faults, at a high rate of requests',
-    needs: [(context) => !hasCostlyRequests(context)],
-    plan: heavyLoad,
-  },
 ];
+
+/** The rows go from general to specialized. */
+export function builtInScenarios(kind: SystemKind): readonly Scenario[] {
+  const summary = 'random episodes, in each of which a node leaves and returns under more faults';
+  return [...beforeRandom, { name: 'random', summary, ...rulesOf(kind).randomScenario }, ...afterRandom];
+}
 
 /** Returns `name: summary`, or only the name for a scenario that a system has defined. */
 export function describeScenario(name: string): string {
-  const summary = [...seriesScenarios, ...swarmScenarios].find((scenario) => scenario.name === name)?.summary;
+  const summary = builtInScenarios('replicated').find((scenario) => scenario.name === name)?.summary;
   return summary === undefined ? name : `${name}: ${summary}`;
 }
 
-/** Without `status`, faults cannot aim at leaders or events, so rows that would are worth less. */
-function byStatus(weight: number, weightWithout: number): (context: ScenarioContext) => number {
-  return (context) => (hasStatus(context) ? weight : weightWithout);
+function caseNemeses(context: ScenarioContext): readonly NemesisSpec[] {
+  return allowedFaults(context).filter((spec) => casesOf(spec).length > 0);
 }
 
-/**
- * To pause a thread, the harness wraps the node's program and intercepts its system calls. That is
- * possible only in Docker containers that the harness starts itself.
- */
-function mayPauseThreads(context: ScenarioContext): boolean {
-  return allowsThreadPauses(context) && !context.onKubernetes && existingNodesOf(context.system) === null;
-}
-
-function mayShrinkCluster({ system, nodeCount }: ScenarioContext): boolean {
-  return (system.minNodes ?? nodeCount) < nodeCount && existingNodesOf(system) === null;
-}
-
-/** Whether the system is a Node.js program or has dependencies, and so is slow to simulate. */
-function hasCostlyRequests(context: ScenarioContext): boolean {
-  return context.system.program !== undefined || hasDependencies(context);
-}
-
-function hasActions(context: ScenarioContext): boolean {
-  return allowedActions(context).length > 0;
+function mayCrashAll(context: ScenarioContext): boolean {
+  return allows(context, 'power') || allows(context, 'kill');
 }

@@ -4,13 +4,13 @@
 
 import { formatList } from '../../checker/verdict.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
-import { stepsOf } from '../../nemesis/episodes/steps.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
-import type { UserNemeses } from '../../nemesis/nemesis.ts';
-import { getNemesisKind, isModule, type NemesisSpec, nemesisSpec } from '../../nemesis/spec.ts';
+import type { NemesisSpec, UserNemeses } from '../../nemesis/nemesis.ts';
+import { stepsOf } from '../../nemesis/player/fault-steps.ts';
+import { getNemesisKind, isModule, nemesisSpec } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
-import { type RunSpec, runFactsOf } from '../spec/run-spec.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 
 /** The scenario's faults that a run left out for lack of one feature. */
 export interface UnavailableFaults extends MissingFeature {
@@ -74,12 +74,12 @@ export function unavailableFaults(
 }
 
 /**
- * Whether a run's episodes should crash replicas at breakpoints. That needs the launcher, which
- * only the containers that the harness creates in Docker have by default.
+ * Whether a run's random episodes should crash replicas at breakpoints. That needs the launcher,
+ * which only the containers that the harness creates in Docker have by default.
  */
 export function crashesAtBreakpoints(run: RunSpec, system: SystemDefinition): boolean {
-  const { episodes, kubernetes, nemeses } = run;
-  const isAboutReplicas = episodes !== undefined && runFactsOf(run).hasSpareReplica;
+  const { source, kubernetes, nemeses } = run;
+  const isAboutReplicas = source === 'random' && run.system.kind === 'replicated';
   const hasCrashes = nemeses
     .flatMap((spec) => stepsOf(spec, system))
     .some((kind) => ['kill', 'cut-power'].includes(kind));

@@ -17,13 +17,13 @@ import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import type { FailedRequest } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
 import { rulesOf } from '../kinds.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { classify } from './classify.ts';
 
 /** An operation that was either served or has failed. Tolerated errors are neither. */
 export interface Attempt {
-  readonly call: Call;
+  readonly call: ClientCall;
   readonly failure: FailedRequest | null;
 }
 
@@ -43,7 +43,7 @@ const lowerLoad = 'lower --rate or --concurrency, or declare normal errors in `e
  */
 export async function doubtAboutLoad(
   run: Run,
-  calls: readonly Call[],
+  calls: readonly ClientCall[],
   lastingFromNs: number,
 ): Promise<string | undefined> {
   const baseline = attemptsOf(run, run.calls.baseline);
@@ -128,7 +128,7 @@ async function failsWithin(run: Run, count: number, send?: () => Promise<void>):
   return hasFailed();
 }
 
-function attemptsOf(run: Run, calls: readonly Call[]): Attempt[] {
+function attemptsOf(run: Run, calls: readonly ClientCall[]): Attempt[] {
   return calls.flatMap<Attempt>((call) => {
     const result = classify(run, call);
     if (result.kind === 'failed') {

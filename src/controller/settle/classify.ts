@@ -1,6 +1,6 @@
 import { redact } from '../../base/secrets/secrets.ts';
 import { type FailedRequest, failedRequests, isExpected } from '../../checker/health/failed-requests.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 
 type CallResult =
@@ -13,7 +13,7 @@ type CallResult =
  * declares them in `expectedErrors`, if other clients may have caused them, for example by holding
  * a lock, or if the server closed an idle connection.
  */
-export function classify(run: Run, call: Call): CallResult {
+export function classify(run: Run, call: ClientCall): CallResult {
   const { completion, outcome } = call;
   if (outcome !== 'failed') {
     return { kind: outcome === 'unsent' ? outcome : 'served' };
@@ -34,7 +34,7 @@ export function classify(run: Run, call: Call): CallResult {
   return isTolerated ? { kind: 'tolerated', isDeclared, dependsOnOthers } : { kind: 'failed', failure };
 }
 
-function toFailedRequest({ cluster, options, traits }: Run, call: Call): FailedRequest {
+function toFailedRequest({ cluster, options, traits }: Run, call: ClientCall): FailedRequest {
   const { invocation, completion, node } = call;
   const request = {
     ...call,

@@ -2,7 +2,7 @@ import { formatCount, formatElapsed, plural } from '../../base/format.ts';
 import { abbreviate, formatList } from '../../checker/verdict.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import type { FailingOperation } from '../../history/settlement.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Poll } from './settle.ts';
 
 /**
@@ -10,8 +10,8 @@ import type { Poll } from './settle.ts';
  * such as `final reads`. `failures` are among `calls`, and there is at least one.
  */
 export function describeFailures(
-  failures: readonly Call[],
-  calls: readonly Call[],
+  failures: readonly ClientCall[],
+  calls: readonly ClientCall[],
   durationNs: number,
   activity: string,
 ): Poll {
@@ -28,11 +28,11 @@ function describeShare({ f, node, key, failed, attempted }: FailingOperation): s
 }
 
 /** Sums up the failures for each node and kind of operation. */
-function summarizeFailures(failures: readonly Call[], calls: readonly Call[]): FailingOperation[] {
+function summarizeFailures(failures: readonly ClientCall[], calls: readonly ClientCall[]): FailingOperation[] {
   const lastOfEach = new Map(failures.map((call) => [`${call.node} ${call.f}`, call]));
   return [...lastOfEach.values()].map((last) => {
     const { node, f, keys, completion } = last;
-    const isAlike = (call: Call): boolean => call.node === node && call.f === f;
+    const isAlike = (call: ClientCall): boolean => call.node === node && call.f === f;
     const failed = failures.filter(isAlike);
     const attempts = calls.filter(isAlike);
 

@@ -14,7 +14,7 @@ import type { FailedRequest } from '../../checker/health/failed-requests.ts';
 import { minLateFailures } from '../../checker/health/settle.ts';
 import type { ClosingLoad } from '../clients/clients.ts';
 import { rulesOf } from '../kinds.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { doubtAboutLoad } from './baseline.ts';
 import { classify } from './classify.ts';
@@ -68,8 +68,8 @@ class StreakSearch implements ClosingLoad {
   readonly #retryGoal: StreakGoal;
   readonly #streak: Streak;
 
-  readonly #calls: Call[] = [];
-  readonly #failures: Call[] = [];
+  readonly #calls: ClientCall[] = [];
+  readonly #failures: ClientCall[] = [];
   /** The number of failures after the recovery timeout. Those that overlap count as one. */
   #lateCount = 0;
   /** A failed operation adds to `#lateCount` only if it began at this time or later. */
@@ -77,8 +77,7 @@ class StreakSearch implements ClosingLoad {
 
   constructor(run: Run, deadline: Deadline) {
     const { calls, cluster, options, requiredNodes: nodes } = run;
-    const { recoveryTimeoutMs, rate } = options;
-    const timeLimitMs = options.script?.recordedTimeLimitMs ?? options.timeLimitMs;
+    const { recoveryTimeoutMs, rate, timeLimitMs } = options;
     // Episodes end long before the time limit, and use the full rate only in bursts.
     const loadMs = options.episodes === undefined ? timeLimitMs : (1000 * calls.loadCount) / rate;
     this.nodes = nodes;
@@ -164,7 +163,7 @@ class StreakSearch implements ClosingLoad {
     }
   }
 
-  #observe(call: Call): void {
+  #observe(call: ClientCall): void {
     this.#calls.push(call);
     const result = classify(this.#run, call);
     if (result.kind === 'served') {
@@ -182,7 +181,7 @@ class StreakSearch implements ClosingLoad {
     }
   }
 
-  #addServed(call: Call): void {
+  #addServed(call: ClientCall): void {
     const { traits, failingKeys } = this.#run;
     this.#streak.addServed(call, { isRead: traits.isRead(call.invocation) });
     for (const key of call.keys.filter((each) => failingKeys.has(each))) {
@@ -190,7 +189,7 @@ class StreakSearch implements ClosingLoad {
     }
   }
 
-  #addFailure(call: Call, failure: FailedRequest): void {
+  #addFailure(call: ClientCall, failure: FailedRequest): void {
     this.#run.context.onWait?.(`${call.f} to succeed again on ${call.node} (${failure.message})`);
     this.#failures.push(call);
     if (call.beginNs >= this.#lateFromNs && this.#deadline.isExpired()) {
@@ -202,13 +201,13 @@ class StreakSearch implements ClosingLoad {
     this.#restartStreak(call);
   }
 
-  #keepKeysOf({ keys }: Call): void {
+  #keepKeysOf({ keys }: ClientCall): void {
     for (const key of keys) {
       this.#run.failingKeys.set(key, keyRecoveryCount);
     }
   }
 
-  #restartStreak(failed?: Call): void {
+  #restartStreak(failed?: ClientCall): void {
     this.#streak.restart(this.#retryGoal, this.#nowNs, failed);
   }
 
@@ -220,7 +219,7 @@ class StreakSearch implements ClosingLoad {
       // Report only recent failures. Operations that failed only at first have recovered.
       const run = this.#run;
       const recentNs = this.#beginNs + (run.options.recoveryTimeoutMs / 2) * 1e6;
-      const isRecent = ({ beginNs }: Call) => beginNs > recentNs;
+      const isRecent = ({ beginNs }: ClientCall) => beginNs > recentNs;
       const failed = await this.#blame(this.#failures.filter(isRecent), this.#calls.filter(isRecent));
       const doubt = await doubtAboutLoad(run, this.#calls, recentNs);
       // A doubt leaves no gap, so that the later phases can still find a lost write.
@@ -244,7 +243,7 @@ class StreakSearch implements ClosingLoad {
     return { gaps: [], summary: `${when} ${plural(served, 'operation')} in a row were served`, hasCaveat, warnings };
   }
 
-  async #blame(failures: readonly Call[], calls: readonly Call[]): Promise<Poll> {
+  async #blame(failures: readonly ClientCall[], calls: readonly ClientCall[]): Promise<Poll> {
     const durationNs = this.#nowNs - this.#beginNs;
     await requireWorkingHarness(this.#run);
     return describeFailures(failures, calls, durationNs, 'load without faults');

@@ -10,7 +10,7 @@ import type { ConvergenceOutcome } from '../../history/settlement.ts';
 import { finishWorkload, minReadAttempts, readAll } from '../../workload/final-reads.ts';
 import type { Lag, Perform, WorkloadRun } from '../../workload/workload.ts';
 import { workloadCheckers } from '../check/workload-checkers.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { describeFailures } from './failures.ts';
 import { type Condition, inDoubt, type Poll, settle } from './settle.ts';
@@ -25,7 +25,7 @@ export async function settleReads(run: Run): Promise<{ convergence: ConvergenceO
 
   const poll = async (): Promise<Poll> => {
     const beginNs = clock.nowNs();
-    const calls: Call[] = [];
+    const calls: ClientCall[] = [];
     const unsubscribe = run.calls.subscribe((call) => calls.push(call));
     convergence = await readNodes(run);
     unsubscribe();
@@ -47,8 +47,8 @@ export async function settleReads(run: Run): Promise<{ convergence: ConvergenceO
  * Returns the calls of the reads that kept failing for at least half of the recovery timeout. If
  * there are none, the reads may just have been too slow.
  */
-function findLastingFailures({ options, traits, requiredNodes }: Run, calls: readonly Call[]): Call[] {
-  const failuresByRead = new Map<string, Call[]>();
+function findLastingFailures({ options, traits, requiredNodes }: Run, calls: readonly ClientCall[]): ClientCall[] {
+  const failuresByRead = new Map<string, ClientCall[]>();
   for (const call of calls.filter(({ node }) => requiredNodes.includes(node))) {
     const read = [call.node, call.f, ...call.keys].join(' ');
     // A timeout is no failure if the operation may wait for another client, as with a lock.

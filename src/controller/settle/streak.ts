@@ -9,7 +9,7 @@
 
 import { addToList } from '../../base/multimap.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
-import type { Call } from '../monitors/call-monitor.ts';
+import type { ClientCall } from '../monitors/call-monitor.ts';
 
 export interface StreakGoal {
   /** The number of operations to serve. */
@@ -47,7 +47,7 @@ export class Streak {
   #beginNs: number;
   readonly #servedRoutes = new Set<string>();
   /** The calls passed to `addTolerated`, for each route in which no operation has been served. */
-  readonly #errorsByRoute = new Map<string, Call[]>();
+  readonly #errorsByRoute = new Map<string, ClientCall[]>();
 
   constructor(goal: StreakGoal, beginNs: number) {
     this.#goal = goal;
@@ -61,7 +61,7 @@ export class Streak {
    * Resets the streak's count and start time. Nodes and kinds that have been served need not be
    * served again, except those of the `failed` call.
    */
-  restart(goal: StreakGoal, beginNs: number, failed?: Call): void {
+  restart(goal: StreakGoal, beginNs: number, failed?: ClientCall): void {
     this.#goal = goal;
     this.#beginNs = beginNs;
     this.served = 0;
@@ -72,7 +72,7 @@ export class Streak {
   }
 
   /** Counts a success or a normal refusal. */
-  addServed(call: Call, { isRead }: { readonly isRead: boolean }): void {
+  addServed(call: ClientCall, { isRead }: { readonly isRead: boolean }): void {
     this.served++;
     this.nodes.delete(call.node);
     if (call.outcome === 'succeeded') {
@@ -92,7 +92,7 @@ export class Streak {
    * 503. With `dependsOnOthers`, other clients may have caused it, for example by holding a lock.
    * It then counts only against its kind, not against its node or keys.
    */
-  addTolerated(call: Call, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
+  addTolerated(call: ClientCall, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
     if (!this.#goal.kinds.includes(call.f)) {
       return;
     }
@@ -106,7 +106,7 @@ export class Streak {
    * Returns the failed calls of the routes that seem broken. Such a route was never served, and has
    * had at least `minFailedAttempts` tolerated errors, the last of them recently.
    */
-  unservedCalls(nowNs: number): Call[] {
+  unservedCalls(nowNs: number): ClientCall[] {
     const recentNs = nowNs - this.#goal.maxDurationNs / 4;
     const unserved = [...this.#errorsByRoute.values()].filter(
       (errors) => errors.length >= minFailedAttempts && errors.at(-1)!.beginNs > recentNs,
@@ -138,6 +138,6 @@ export class Streak {
   }
 }
 
-function routesOf({ f, node, keys }: Call): string[] {
+function routesOf({ f, node, keys }: ClientCall): string[] {
   return [f, `${f} on ${node}`, ...keys.map((key) => `${f} of ${key}`)];
 }

@@ -1,5 +1,6 @@
 // How long a cluster without faults may take to settle, beyond `--recovery-timeout`.
 
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { longWaitMs } from '../../system/dependencies.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
 
@@ -17,7 +18,8 @@ const shortWaitMs = 120_000;
  * abandoned jobs, because virtual time is cheap.
  */
 export function backgroundTimeoutMsOf({ backend, system, recoveryTimeoutMs }: RunSpec): number {
-  const defaultMs = backend === 'sim' && system.dependencies.length > 0 ? longWaitMs : shortWaitMs;
+  const defaultMs =
+    capabilitiesOf({ backend }).hasVirtualTime && system.dependencies.length > 0 ? longWaitMs : shortWaitMs;
   return system.convergenceMs ?? Math.max(defaultMs, recoveryTimeoutMs);
 }
 

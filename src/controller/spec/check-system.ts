@@ -2,7 +2,9 @@ import { closestMatch, didYouMean, UsageError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { seededRandom } from '../../base/random.ts';
 import { foundText, isRecord } from '../../base/value-checks.ts';
-import { createNemesis, fitsClusterSize, getNemesisKind, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { createNemesis, fitsClusterSize, getNemesisKind, parseNemesis } from '../../nemesis/spec.ts';
 import { clusterChangeNames } from '../../system/actions.ts';
 import { canBeSimulated } from '../../system/backends.ts';
 import type { ScenarioDefinition, SystemDefinition } from '../../system/definition.ts';
@@ -80,7 +82,7 @@ export function checkSystem(system: SystemDefinition, run: RunContext): void {
  * `system.nodes` equals their number, not counting dependencies.
  */
 function checkNodeCount(system: SystemDefinition, run: RunContext): void {
-  if (run.backend !== 'docker' || existingNodesOf(system) === null || system.nodes === undefined) {
+  if (!capabilitiesOf(run).runsProcesses || existingNodesOf(system) === null || system.nodes === undefined) {
     return;
   }
   const count = run.nodes.length - dependenciesOf(system).size;

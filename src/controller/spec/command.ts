@@ -1,30 +1,33 @@
 // Converts a run's spec back to the options and the command line that reproduce it.
 
+import { existsSync } from 'node:fs';
 import { inspect } from 'node:util';
 import { unknownNameError } from '../../base/errors.ts';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
-import { argsOf, flagOf, formatOptions, type OptionTable, optionNames, type ValuesOf } from '../../base/options.ts';
+import {
+  argsOf,
+  configFiles,
+  envNameOf,
+  flagOf,
+  formatOptions,
+  optionNames,
+  type ValuesOf,
+} from '../../base/options.ts';
+import { type Fields, isRecord } from '../../base/value-checks.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { type Definitions, systemOf } from './definitions.ts';
 import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
+import { redactSpec } from './secret-options.ts';
 
-/** Converts a run spec back to parsed option values that would produce the same spec. */
-export function valuesOfSpec({
-  system,
-  workload,
-  latencyUs,
-  bug,
-  timeLimitMs,
-  ...others
-}: RunSpec): ValuesOf<typeof runOptions> {
-  // A planted bug has a flag of its own, and is not repeated among the system's options.
-  const isSet = (name: string): boolean => system.overridden.includes(name) && (name !== 'bug' || bug === null);
+type Values = ValuesOf<typeof runOptions>;
+
+/** Returns all options of a run as parsed values, including defaults and those that were drawn. */
+export function valuesOfSpec({ system, workload, latencyUs, bug, ...others }: RunSpec): Values {
   return {
     ...others,
-    // `finishesCases` means that nobody chose a time limit, so the run went on until its hard cases
-    // were done. An explicit limit would cut them short.
-    ...(!others.finishesCases && { timeLimitMs }),
     system: system.module ?? system.name,
-    systemOptions: Object.fromEntries(Object.entries(system.options).filter(([name]) => isSet(name))),
+    systemOptions: system.options,
     workload: { workload: workload.module ?? workload.name, options: workload.options },
     nodeCount: others.nodes.length,
     concurrency: { count: others.concurrency },
@@ -34,8 +37,22 @@ export function valuesOfSpec({
   };
 }
 
-/** Converts a run spec back to API options that would produce the same spec. */
-export function optionsOfSpec(spec: RunSpec, values = valuesOfSpec(spec)): RunOptions {
+/** Returns the options that reproduce a run: the user's own, the scenario and the seed. */
+function givenValuesOf(spec: RunSpec): Values {
+  const { given, system, latencyUs, backend, scenario, seed } = spec;
+  const pick = (values: object | null, keys: readonly string[]) =>
+    Object.fromEntries(Object.entries(values ?? {}).filter(([key]) => keys.includes(key)));
+  const values = {
+    ...valuesOfSpec(spec),
+    nemeses: given.nemeses,
+    systemOptions: pick(system.options, given.systemOptions),
+    latencyUs: pick(latencyUs, given.latencies),
+  };
+  return { ...pick(values, given.options), backend, scenario, seed };
+}
+
+/** Converts parsed values to the options of the API. */
+export function optionsOfValues(values: Values): RunOptions {
   const { systemOptions: option, ...others } = values;
   return { ...formatOptions(runOptions, others), ...(option && { option }) };
 }
@@ -43,37 +60,47 @@ export function optionsOfSpec(spec: RunSpec, values = valuesOfSpec(spec)): RunOp
 const noConfig = ' --config none';
 
 /**
- * Returns the command that repeats a run, by default with all its options. If some of the run's
- * code was defined inline in a test, returns a `runChaos(...)` call instead.
+ * Returns the command that reproduces a run. If some of its code was defined inline in a test,
+ * returns a `runChaos(...)` call instead.
  */
-export function commandOf(spec: RunSpec, values = valuesOfSpec(spec), { ignoresConfig = false } = {}): string {
+export function commandOf(spec: RunSpec, { ignoresConfig = false } = {}): string {
+  const values = givenValuesOf(spec);
   if (hasInlineCode(spec)) {
-    return `runChaos(${inspect(optionsOfSpec(spec, values), { breakLength: Infinity, compact: true })})`;
+    return `runChaos(${inspect(optionsOfValues(values), { breakLength: Infinity, compact: true })})`;
   }
   return `raft-chaos run ${argsOf(runOptions, values).map(shellQuote).join(' ')}${ignoresConfig ? noConfig : ''}`;
 }
 
 /**
- * Returns a safe version of the command that is stored with a run. The stored text may be
- * untrusted, so the command is rebuilt with the values in the run's spec. The text only decides
- * which options appear: the spec cannot tell which values are defaults without the system's module.
- * If the rebuilt command differs from the text, returns a command with all options instead.
+ * Like `commandOf`, for the current folder, and without secrets. `configured` has the options that
+ * the folder's configuration file gives to `run`. If it is omitted, or if those options might
+ * change the run, the command gets a flag to ignore that file.
  */
+export function commandHere(spec: RunSpec, definitions: Definitions, configured?: Fields): string {
+  const hasConfig = Boolean(process.env[envNameOf('config')]) || configFiles.some((file) => existsSync(file));
+  const ignoresConfig = hasConfig && (configured === undefined || changesRun(configured, spec));
+  return commandOf(redactSpec(spec, systemOf(spec, definitions)), { ignoresConfig });
+}
+
+function changesRun(configured: Fields, spec: RunSpec): boolean {
+  const given: Fields = formatOptions(runOptions, givenValuesOf(spec));
+  return Object.entries(configured).some(([name, value]) => {
+    // The system's options are merged with those of the command line.
+    if (name === 'option' && isRecord(value)) {
+      return Object.keys(value).some((key) => !spec.given.systemOptions.includes(key));
+    }
+    // A simulation cannot leave containers in place.
+    const isUnusable = name === 'keep' && value === true && !capabilitiesOf(spec).runsProcesses;
+    const isSeries = name === 'seeds' && Number(value) > 1;
+    return (
+      isUnusable || isSeries || (value !== undefined && optionNames(runOptions).includes(name) && !(name in given))
+    );
+  });
+}
+
+/** A stored command may be untrusted, so this rebuilds it from the run's validated spec. */
 export function restoreCommand(spec: RunSpec, stored: string): string {
-  const words = shellSplit(stored);
-  const all = valuesOfSpec(spec);
-  const items = [...words, ...words.flatMap((word) => word.split(','))];
-
-  // Of an option that takes NAME=VALUE pairs, keep the pairs that the stored command names.
-  const isNamed = (name: string): boolean => items.some((item) => item.startsWith(`${name}=`));
-  const namedPairs = (pairs: object = {}) =>
-    Object.fromEntries(Object.entries(pairs).filter(([name]) => isNamed(name)));
-  const values = { ...all, systemOptions: namedPairs(all.systemOptions), latencyUs: namedPairs(all.latencyUs) };
-
-  const table: OptionTable = runOptions;
-  const selected = Object.entries(values).filter(([key]) => words.includes(flagOf(table[key]?.name ?? key)));
-  const command = commandOf(spec, Object.fromEntries(selected), { ignoresConfig: stored.endsWith(noConfig) });
-  return command === stored ? command : commandOf(spec);
+  return commandOf(spec, { ignoresConfig: stored.endsWith(noConfig) });
 }
 
 /** Replaces the time limit in a command that has one, unless `timeLimitMs` is undefined. */
@@ -82,8 +109,8 @@ export function withTimeLimit(command: string, timeLimitMs: number | undefined):
   return command.replace(/--time-limit \S+/, replacement);
 }
 
-export function hasInlineCode({ system, workload, nemeses }: RunSpec): boolean {
-  return [system.module, workload.module, ...nemeses.map(({ name }) => name)].some(isInline);
+export function hasInlineCode({ system, workload, given }: RunSpec): boolean {
+  return [system.module, workload.module, ...given.nemeses.map(({ name }) => name)].some(isInline);
 }
 
 /** The inverse of `commandOf`. Throws a UsageError for an unknown flag. */

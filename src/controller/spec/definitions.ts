@@ -3,6 +3,7 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { UserNemeses } from '../../nemesis/nemesis.ts';
 import { raft } from '../../node/raft.ts';
 import { completeTraceObserver, raftTraceObserver } from '../../raft-rules/raft-traces.ts';
@@ -88,5 +89,5 @@ export function traceObserverOf(spec: RunSpec, loaded: SystemObserver | undefine
   if (observer?.traceFile !== undefined) {
     return observer.traces ?? (observer.traceFile.isComplete ? completeTraceObserver() : raftTraceObserver);
   }
-  return observer?.traces ?? (spec.backend === 'sim' ? trafficObserver : undefined);
+  return observer?.traces ?? (capabilitiesOf(spec).seesEvents ? trafficObserver : undefined);
 }

@@ -1,5 +1,5 @@
 // Turns what the user asked for (a `RunRequest`) into everything that determines a run (a
-// `RunSpec`). An option that the user omitted comes from the planted bug's preset or the seed's
+// `RunSpec`). An option that the user omitted comes from the planted bug's preset or the run's
 // scenario, then from the system's tuning, and last from the harness's defaults.
 //
 // A *planted bug* is a deliberate bug that `--bug` turns on, and its *preset* holds the settings
@@ -9,10 +9,12 @@
 
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { nodeNames } from '../../base/node-names.ts';
-import { flagOf, givenTwice, type OptionTable, type ValuesOf, withDefaults } from '../../base/options.ts';
+import { flagOf, givenTwice, type OptionTable, withDefaults } from '../../base/options.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { MissingFeature } from '../../cluster/features.ts';
-import { nodeNemesisKinds, parseNemesis } from '../../nemesis/spec.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { nodeNemesisKinds } from '../../nemesis/spec.ts';
 import { finalPowerCutOf, survivesFullRestart } from '../../planning/allowed-faults.ts';
 import type { ClientCount, ScenarioContext } from '../../planning/scenario.ts';
 import { canBeSimulated, canRunInDocker, suggestBackend } from '../../system/backends.ts';
@@ -29,30 +31,17 @@ import { append, rwRegister } from '../../workload/catalog/transactions.ts';
 import type { Workload } from '../../workload/workload.ts';
 import { defaultWorkload, getWorkload } from '../../workload/workloads.ts';
 import { rulesOf } from '../kinds.ts';
-import { chooseFallback, chooseScenario, planAvailable, scenarioQueue } from '../scenarios/choice.ts';
-import { openEndOf } from '../scenarios/pace.ts';
-import { defaultFailoverMs } from '../scenarios/single-runs.ts';
-import { noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
+import { contextFor, type NamedPlan, planRun, rotationOf, scenarioOf, turnOf } from '../scenarios/choice.ts';
+import { injectsFaults, noteMissingBreakpoints } from '../scenarios/unavailable-faults.ts';
 import { checkSystem } from './check-system.ts';
-import { defaultLatencyUs, type derivedOptions, plainOptions, runOptions } from './run-options.ts';
+import { drawSpec } from './draw.ts';
+import { defaultLatencyUs, plainOptions, runOptions } from './run-options.ts';
+import type { RunRequest } from './run-request.ts';
 import type { RunSpec, SystemSpec } from './run-spec.ts';
 import { revealOptions } from './secret-options.ts';
 import { chooseServers } from './servers.ts';
-import { definitionsOf, type LoadedCode, type LoadedSystem } from './user-module.ts';
-import { validateSpec } from './validate-spec.ts';
-
-/**
- * A run's parsed options, with its system, workload and nemeses loaded. Omitted options get their
- * defaults, or random values in a swarm.
- */
-export interface RunRequest extends LoadedCode, ValuesOf<typeof plainOptions & typeof derivedOptions> {
-  readonly backend: RunSpec['backend'];
-  /**
-   * Whether the run is one of several in Docker, whose seeds select their scenarios. Otherwise it
-   * gets the `standard` scenario.
-   */
-  readonly isSeries?: boolean;
-}
+import { definitionsOf, type LoadedSystem } from './user-module.ts';
+import { validateNemeses, validateSpec } from './validate-spec.ts';
 
 /**
  * Many systems leave requests hanging while the leader is dead. If the timeout were close to the 5
@@ -66,6 +55,8 @@ const defaultOpTimeoutMs = 2000;
 const minDefaultClients = 10;
 const minDefaultRecoveryMs = 30_000;
 const defaultNodeCount = 5;
+/** Databases commonly take up to 10 seconds to detect a dead leader and elect a new one. */
+const defaultFailoverMs = 15_000;
 
 /**
  * Returns a random seed that selects the first scenario. Consecutive seeds cycle through `period`
@@ -80,34 +71,82 @@ export function randomSeed(period = 1): number {
  * and faults that need one are left out of the defaults. Throws a UsageError if options conflict.
  */
 export function resolveSpec(request: RunRequest, seed: number, missing: readonly MissingFeature[] = []): RunSpec {
+  requireBackend(request.backend, request.system.definition, runOptions, request);
+  const context = scenarioContext(request);
+  const scenario = scenarioOf(context);
+  const { isRandomized, given } = contextFor(scenario, context);
+  const choice = { seed, turn: turnOf(scenario, context, seed), missing };
+
+  // The plan sees a drawn number of nodes, but not as one that the user has given.
+  const plan = (drawn: RunRequest) => planRun(scenario, { ...scenarioContext(drawn), given: request }, choice);
+  const complete = (drawn: RunRequest, planned: NamedPlan): RunSpec => {
+    const spec = { ...completeSpec(drawn, planned, seed, given.nemeses), ...givenOf(request) };
+    const definitions = definitionsOf(request);
+    // A scenario may use only some of the user's nemeses, and fewer nodes, but all must be valid.
+    validateNemeses({ ...spec, nodes: nodesOf(drawn), nemeses: given.nemeses ?? [] }, definitions);
+    validateSpec(spec, definitions);
+    return noteMissingBreakpoints(spec, context.system, missing);
+  };
+  return isRandomized
+    ? drawSpec(request, scenario, seed, { contextOf: scenarioContext, plan, complete })
+    : complete(request, plan(request));
+}
+
+/**
+ * Like `resolveSpec`, for one of a series of seeds, which selects the scenario unless the user has.
+ * If this machine can inject none of that scenario's faults, the run has the default one.
+ */
+export function resolveInRotation(request: RunRequest, seed: number, missing: readonly MissingFeature[] = []): RunSpec {
+  const rotation = rotationOf(scenarioContext(request));
+  const spec = resolveSpec({ ...request, scenario: rotation.at((seed - 1) % rotation.length)! }, seed, missing);
+  return spec.unavailableFaults && !injectsFaults(spec.nemeses) ? resolveSpec(request, seed, missing) : spec;
+}
+
+function givenOf(request: RunRequest): Pick<RunSpec, 'given'> {
+  const { system, nemeses, systemOptions = {}, latencyUs = {} } = request;
+  const isGiven = (key: string) => (key === 'system' ? system.module !== null : Object.hasOwn(request, key));
+  return {
+    given: {
+      options: Object.keys(runOptions)
+        .filter(isGiven)
+        .filter((key) => !['scenario', 'seed'].includes(key)),
+      systemOptions: Object.keys(systemOptions),
+      latencies: Object.keys(latencyUs),
+      nemeses: nemeses?.map(({ name, options }) => ({ name, options })) ?? [],
+    },
+  };
+}
+
+function completeSpec(
+  request: RunRequest,
+  plan: NamedPlan,
+  seed: number,
+  chosenNemeses: readonly NemesisSpec[] | undefined,
+): Omit<RunSpec, 'given'> {
   const { backend, system: loaded } = request;
   const system = loaded.definition;
-  requireBackend(backend, system, runOptions, request);
+  const { controlsHardware, seesEvents, runsProcesses } = capabilitiesOf(request);
 
   // What is tested: the system with its options, on these nodes, under this workload.
-  const context = scenarioContext(request, 'single');
+  const context = scenarioContext(request);
   const { bug, options } = context;
   const workload = request.workload?.definition ?? (bug ? getWorkload(bug.workload) : defaultWorkload(system));
   const machines = [...nodesOf(request), ...dependenciesOf(system).keys()];
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
 
   // How it is tested: the faults and the load.
-  const chosenNemeses = chosenNemesesOf(request, bug);
-  const choose = request.isSeries ? chooseScenario : chooseFallback;
-  const plan = chosenNemeses === undefined ? planAvailable(choose(context, seed), context, missing) : undefined;
-  const nemeses = chosenNemeses ?? plan?.nemeses ?? [];
-  const { maxEpisodeMs } = rulesOf(kindOf(system));
-  const values = { ...(request.episodes && { timeLimitMs: request.episodes * maxEpisodeMs }), ...plan, ...request };
-  const nodes = plan?.nodeCount === undefined ? nodesOf(request) : nodeNames(plan.nodeCount);
+  const { nemeses, scenario, source, episodes, allowsOvertime } = plan;
+  const values = { ...plan, ...request };
+  const nodes = nodesOf(values);
   const plain = withDefaults(plainOptions, values);
   const opTimeoutMs = defaultOpTimeoutMsOf(context);
   const hasTransactions = [append.name, rwRegister.name].includes(workload.name);
 
-  const spec: RunSpec = {
+  return {
     backend,
     system: {
       ...systemSpec(loaded, options, workload),
-      ...(backend === 'sim' && chooseServers(system, nemeses)),
+      ...(!runsProcesses && chooseServers(system, nemeses)),
       overridden: overriddenOptions(system, options, bug),
     },
     nodes,
@@ -115,34 +154,30 @@ export function resolveSpec(request: RunRequest, seed: number, missing: readonly
       name: workload.name,
       module: request.workload?.module ?? null,
       options: {
-        ...(hasTransactions && plan?.transactions),
+        ...(hasTransactions && plan.transactions),
         ...request.workload?.options,
       },
     },
     nemeses,
-    ...(plan && { scenario: plan.scenario }),
-    ...(plan?.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
+    scenario,
+    source,
+    ...(plan.unavailableFaults && { unavailableFaults: plan.unavailableFaults }),
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...finalPowerCutOf(context, nemeses),
     ...plain,
-    ...openEndOf({ system, nodeCount: nodes.length }, nemeses, values.timeLimitMs),
+    ...(request.timeLimitMs === undefined && {
+      ...(episodes && { episodes }),
+      ...(allowsOvertime && { allowsOvertime }),
+    }),
     ...clientCounts(values, nodes.length, workload),
     opTimeoutMs: values.opTimeoutMs ?? [opTimeoutMs, opTimeoutMs],
     recoveryTimeoutMs: values.recoveryTimeoutMs ?? defaultRecoveryTimeoutMs(request),
     seed,
     bug: bug?.name ?? null,
-    latencyUs: backend === 'sim' ? { ...defaultLatencyUs, ...plan?.latencyUs, ...request.latencyUs } : null,
+    latencyUs: controlsHardware ? { ...defaultLatencyUs, ...plan.latencyUs, ...request.latencyUs } : null,
     // Whether the system's observer checks the nodes after each step.
-    watched: backend === 'sim' && observerHooksOf(system).createMonitor !== undefined,
-    script: null,
+    watched: seesEvents && observerHooksOf(system).createMonitor !== undefined,
   };
-  validateSpec(spec, definitionsOf(request));
-  return noteMissingBreakpoints(spec, system, missing);
-}
-
-/** The faults of a planted bug have targets and times, which episodes choose by themselves. */
-function chosenNemesesOf({ nemeses, episodes }: RunRequest, bug: BugPreset | undefined) {
-  return nemeses ?? (episodes === undefined ? bug?.nemeses.map(parseNemesis) : undefined);
 }
 
 /** The names of the options that differ from their defaults, or that the planted bug presets. */
@@ -169,10 +204,10 @@ function clientCounts(
  * Collects the facts that determine which scenarios apply to a request, and what they plan. Throws
  * a UsageError for an invalid system option.
  */
-export function scenarioContext(request: RunRequest, mode: ScenarioContext['mode']): ScenarioContext {
+export function scenarioContext(request: RunRequest): ScenarioContext {
   const { bug, overrides } = systemOverrides(request);
   return {
-    mode,
+    isRandomized: false,
     backend: request.backend,
     system: request.system.definition,
     options: resolveSystemOptions(request.system, overrides),
@@ -183,25 +218,16 @@ export function scenarioContext(request: RunRequest, mode: ScenarioContext['mode
   };
 }
 
-/**
- * Returns how many consecutive seeds cover all scenarios of a request. Returns 1 if the user has
- * chosen the faults or a planted bug, so that `randomSeed` may return any seed.
- */
-export function scenarioPeriodOf(request: RunRequest, mode: ScenarioContext['mode']): number {
-  const context = scenarioContext(request, mode);
-  return request.nemeses === undefined && context.bug === undefined ? scenarioQueue(context).length : 1;
+/** Returns how many consecutive seeds cover all scenarios of a request. */
+export function scenarioPeriodOf(request: RunRequest): number {
+  return rotationOf(scenarioContext(request)).length;
 }
 
-/** The scenarios that a swarm lacks only because the user has set its rate or time limit. */
+/** The scenarios that a series of seeds lacks only because the user has set the rate or time. */
 export function scenariosNeedingOwnLoad(request: RunRequest): readonly string[] {
-  if (request.nemeses !== undefined) {
-    return [];
-  }
-  const context = scenarioContext(request, 'swarm');
-  const { rate: _rate, timeLimitMs: _timeLimitMs, ...given } = request;
-  const kept = scenarioQueue(context).map(({ name }) => name);
-  const skipped = scenarioQueue({ ...context, given }).filter(({ name }) => !kept.includes(name));
-  return [...new Set(skipped.map(({ name }) => name))];
+  const { rate: _rate, timeLimitMs: _timeLimitMs, ...others } = request;
+  const kept = rotationOf(scenarioContext(request));
+  return [...new Set(rotationOf(scenarioContext(others)))].filter((name) => !kept.includes(name));
 }
 
 /**
@@ -268,11 +294,12 @@ export function requireBackend(
   const usageError = (message: string, remedy: string) =>
     new UsageError('wrong-backend', message, { remedy: `${remedy}${suggestBackend(other, system)}` });
 
-  if (backend === 'docker' && !canRunInDocker(system)) {
+  const { runsProcesses } = capabilitiesOf({ backend });
+  if (runsProcesses && !canRunInDocker(system)) {
     const message = `the system ${system.name} cannot run in Docker: ${describeMissing(system, 'image', 'program')}`;
     throw usageError(message, 'Add it, as docs/tutorials/your-own-system.md describes.');
   }
-  if (backend === 'sim' && !canBeSimulated(system)) {
+  if (!runsProcesses && !canBeSimulated(system)) {
     const message = `the system ${system.name} cannot be simulated: ${describeMissing(system, 'program', 'simulate')}`;
     throw usageError(message, 'docs/tutorials/node-service.md says which programs can be simulated.');
   }
@@ -303,7 +330,9 @@ function describeMissing(system: SystemDefinition, ...fields: readonly ('image' 
  * nodes start instantly.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
-  const restartMs = backend === 'sim' ? 0 : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
+  const restartMs = capabilitiesOf({ backend }).startsInstantly
+    ? 0
+    : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
   return system.definition.tuning?.defaults?.recoveryTimeoutMs ?? Math.max(minDefaultRecoveryMs, restartMs);
 }
 
@@ -369,7 +398,7 @@ function unlistedNemesesOf(system: SystemDefinition, options: SystemOptions): Pi
  */
 function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequest): readonly string[] {
   const existing = existingNodesOf(system);
-  if (backend === 'sim' || existing === null) {
+  if (!capabilitiesOf({ backend }).runsProcesses || existing === null) {
     const count = nodeCount ?? system.nodes ?? defaultNodeCount;
     if (count < (system.minNodes ?? 1)) {
       const remedy = `Use --nodes ${system.minNodes} or more.`;
@@ -397,6 +426,8 @@ function nodesOf({ backend, nodeCount, system: { definition: system } }: RunRequ
  * a request to a node without power hangs for this long, and delays the end of the run.
  */
 function defaultOpTimeoutMsOf({ system: { tuning }, backend, options }: ScenarioContext): number {
-  const scale = backend === 'sim' ? timeScaleOf(tuning?.timing?.(options).electionTimeoutMs[0]) : 1;
+  const scale = capabilitiesOf({ backend }).hasVirtualTime
+    ? timeScaleOf(tuning?.timing?.(options).electionTimeoutMs[0])
+    : 1;
   return Math.round((tuning?.defaults?.opTimeoutMs ?? defaultOpTimeoutMs) * scale);
 }

@@ -28,7 +28,8 @@ import {
 import { type Fields, isRecord } from '../../base/value-checks.ts';
 import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
 import { type FaultInput, parseFault } from '../../nemesis/fault-input.ts';
-import { formatNemeses, type NemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { formatNemeses, parseNemesis } from '../../nemesis/spec.ts';
 import type { ClientCount, Latencies } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -199,7 +200,7 @@ export const codeOptions = {
     group: 'Faults and checks',
     type: nemesisType,
     description:
-      'the faults to inject, or none: names of nemeses or paths of their modules, separated by commas; options follow colons, as in kill:target=leader',
+      'the kinds of faults that may occur, or none: names of nemeses or paths of their modules, separated by commas; options follow colons, as in kill:target=leader',
     defaultDescription: 'the faults that the system is expected to survive',
   },
 } as const satisfies OptionTable;
@@ -215,6 +216,14 @@ export const derivedOptions = {
     type: choiceType(['auto', 'docker', 'sim']),
     description: 'where the nodes run; auto uses Docker if an engine responds',
     defaultDescription: 'auto',
+  },
+  scenario: {
+    name: 'scenario',
+    group: 'Faults and checks',
+    type: stringType('name'),
+    description: 'how the faults are arranged; see `raft-chaos list scenarios`',
+    defaultDescription:
+      'standard, or with --seeds above 1 each in turn; every=, for= or at= select timed, and case= hard-cases',
   },
   systemOptions: {
     name: 'option',
@@ -292,8 +301,9 @@ export const plainOptions = {
     name: 'timeLimit',
     group: 'Load',
     type: durationType(1),
-    description:
-      'how long clients and nemeses run; if omitted, a replicated system is tested until its hard cases are played, for five minutes at most',
+    description: 'how long clients and faults run',
+    defaultDescription:
+      'the scenario decides: 20 to 240 s for standard, 30 s for timed, a number of episodes for random',
     default: 30_000,
   },
   rate: {
@@ -310,14 +320,6 @@ export const plainOptions = {
     description:
       'start operations in bursts: between 2 and this many start at once on the same key, if enough clients are idle',
     defaultDescription: 'operations start one at a time',
-  },
-  episodes: {
-    name: 'episodes',
-    group: 'Faults and checks',
-    type: integerType(1, 10_000),
-    description:
-      'inject the faults as this many random episodes, in which a node or a dependency leaves and returns; the run ends after the last one, and clients use the full rate only in bursts',
-    defaultDescription: 'only in swarms',
   },
   keepGoing: {
     name: 'keepGoing',

@@ -2,13 +2,14 @@ import * as v from 'valibot';
 import { plural } from '../../base/format.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import { type OptionDefinition, rangeSchema, type WithDefaults } from '../../base/options.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { features } from '../../cluster/features.ts';
 import { type Episode, episodeSchema } from '../../history/episode.ts';
-import { eventsOf } from '../../history/events.ts';
+import { episodesOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { RunFacts } from '../../nemesis/schedule.ts';
+import { sourceNames } from '../../nemesis/sources/source.ts';
 import { systemKinds } from '../../system/kind.ts';
-import { endingSchema, scriptSchema } from '../script.ts';
+import { endingSchema, plannedOperationSchema } from '../shrunk-run.ts';
 import { derivedOptions, maxClients, maxNodes, plainOptions } from './run-options.ts';
 
 /**
@@ -28,51 +29,37 @@ export function machinesOf({ nodes, system }: Pick<RunSpec, 'nodes' | 'system'>)
   return [...nodes, ...system.dependencies];
 }
 
-/** Returns what the nemeses need to know about a run to schedule their faults. */
-export function runFactsOf({ timeLimitMs, nodes, system }: RunSpec): RunFacts {
-  return { timeLimitMs, hasSpareReplica: system.kind === 'replicated' && nodes.length > 2 };
+/** The limit on a load with overtime, so that a run fits into five minutes. */
+const maxOvertimeLoadMs = 240_000;
+const typicalEpisodeMs = { random: 10_000, other: 2000 };
+
+/** Returns the longest time for which clients and faults may run. */
+export function maxLoadMs({ timeLimitMs, allowsOvertime }: RunSpec): number {
+  return allowsOvertime ? Math.max(timeLimitMs, maxOvertimeLoadMs) : timeLimitMs;
 }
 
-/** The limit on a load that is extended for hard cases, so that a run fits into five minutes. */
-const maxExtendedLoadMs = 240_000;
-
-/** Returns the longest time for which clients and nemeses may run. */
-export function maxLoadMs({ timeLimitMs, finishesCases, script }: RunSpec): number {
-  return finishesCases && script === null ? Math.max(timeLimitMs, maxExtendedLoadMs) : timeLimitMs;
-}
-
-export const typicalEpisodeMs = 10_000;
-
-/** Estimates how long the load lasts. For episodes, the time limit is only a generous bound. */
-export function expectedLoadMs({ timeLimitMs, episodes }: RunSpec): number {
-  return episodes === undefined ? timeLimitMs : Math.min(timeLimitMs, episodes * typicalEpisodeMs);
+/** Estimates how long the load lasts. With a number of episodes, the time limit is only a bound. */
+export function expectedLoadMs({ timeLimitMs, episodes, source }: RunSpec): number {
+  const episodeMs = typicalEpisodeMs[source === 'random' ? source : 'other'];
+  return episodes === undefined ? timeLimitMs : Math.min(timeLimitMs, episodes * episodeMs);
 }
 
 /** A shrunk run only serves to show one failure, so it owes no coverage. */
-export function isShrunk({ script, ending }: RunSpec): boolean {
-  return script !== null || ending !== undefined;
+export function isShrunk({ ending }: RunSpec): boolean {
+  return ending !== undefined;
 }
 
-/** Whether flags cannot express the run, so that only `raft-chaos replay` repeats it. */
-export function needsReplay(spec: RunSpec): boolean {
-  return isShrunk(spec) || spec.plannedEpisodes !== undefined;
-}
-
-/** Returns a spec that plays the episodes of its history again, if it consists of episodes. */
+/** Returns a spec that plays the episodes of its history again. */
 export function withPlayedEpisodes(spec: RunSpec, history: readonly Operation[]): RunSpec {
-  const plannedEpisodes = eventsOf(history, 'episode').map(({ value }) => value.episode);
-  return spec.episodes === undefined || plannedEpisodes.length === 0
-    ? spec
-    : { ...spec, episodes: plannedEpisodes.length, plannedEpisodes };
+  return { ...spec, plannedEpisodes: episodesOf(history).map(({ episode }) => episode) };
 }
 
-/** Says how long the load lasts, and how much longer its hard cases may take. */
+/** Says how long the load lasts. */
 export function describeDuration(spec: RunSpec): string {
   if (spec.episodes !== undefined) {
     return plural(spec.episodes, 'episode');
   }
-  const extension = maxLoadMs(spec) > spec.timeLimitMs ? ` (up to ${maxLoadMs(spec) / 1000} s for hard cases)` : '';
-  return `${spec.timeLimitMs / 1000} s${extension}`;
+  return `${spec.timeLimitMs / 1000}${spec.allowsOvertime ? ` to ${maxLoadMs(spec) / 1000}` : ''} s`;
 }
 
 /** Describes the cluster, as in `5 nodes in Docker`. */
@@ -104,6 +91,8 @@ const pattern = v.pipe(
 );
 
 const listOf = <Item extends v.GenericSchema>(item: Item) => v.pipe(v.array(item), v.readonly());
+
+const nemesisSpecs = listOf(v.object({ name: v.string(), options: strings }));
 
 const systemSpecSchema = v.object({
   name: v.string(),
@@ -177,18 +166,29 @@ const resolvedSchema = v.object({
     /** The workload options that the user set explicitly. */
     options: v.record(v.string(), count),
   }),
-  nemeses: listOf(v.object({ name: v.string(), options: strings })),
-  /** The name of the scenario that chose the faults and load. Absent if the user chose them. */
-  scenario: v.exactOptional(v.string()),
+  /** The nemeses that the scenario has chosen. */
+  nemeses: nemesisSpecs,
+  scenario: v.string(),
+  /** What yields the episodes, unless there are `plannedEpisodes`. */
+  source: v.picklist(sourceNames),
+  /** If set, the run ends after this many episodes, and its time limit is only a bound. */
+  episodes: v.exactOptional(count),
+  /**
+   * What the user has specified: the keys of options, the names among `--option` and `--latency`,
+   * and the nemeses. With the scenario and the seed, these reproduce the run.
+   */
+  given: v.object({
+    options: listOf(v.string()),
+    systemOptions: listOf(v.string()),
+    latencies: listOf(v.string()),
+    nemeses: nemesisSpecs,
+  }),
   /** The scenario's faults that the host could not inject. They are not among `nemeses`. */
   unavailableFaults: v.exactOptional(
     listOf(v.object({ feature: v.picklist(features), reason: v.string(), faults: listOf(v.string()) })),
   ),
-  /**
-   * Set if `timeLimitMs` is only the default. Clients and nemeses then continue beyond it until the
-   * run's hard cases are done (see `maxLoadMs`).
-   */
-  finishesCases: v.exactOptional(v.literal(true)),
+  /** Set if the load may go on beyond `timeLimitMs`, until each fault has had its turn. */
+  allowsOvertime: v.exactOptional(v.literal(true)),
   /**
    * If set, the restart of all nodes at the end of the run begins with a power cut instead of a
    * kill. The value says which files lose their unsynced writes: the nodes' data, or all files. It
@@ -211,14 +211,9 @@ const resolvedSchema = v.object({
    * simulations.
    */
   watched: v.boolean(),
-  /**
-   * A fixed list of faults and operations, usually produced by shrinking. Null if the nemeses and
-   * clients choose at random.
-   */
-  script: v.nullable(scriptSchema),
-  /**
-   * The episodes to play instead of random ones, as in a shrunk run. `episodes` is their number.
-   */
+  /** The operations that clients send instead of random ones. Only a shrunk run may have them. */
+  plannedOperations: v.exactOptional(listOf(plannedOperationSchema)),
+  /** The episodes to play instead of those of the source, in a replay or a shrunk run. */
   plannedEpisodes: v.exactOptional(listOf<v.GenericSchema<unknown, Episode>>(episodeSchema)),
   /** Which final phases a shrunk run has. Absent in any other run, which has them all. */
   ending: v.exactOptional(endingSchema),
@@ -239,21 +234,21 @@ export const runSpecSchema: v.GenericSchema<unknown, RunSpec> = v.pipe(
     ...(Object.fromEntries(plainEntries) as { [Key in 'timeLimitMs' | 'rate']: v.GenericSchema<number> }),
     ...resolvedSchema.entries,
   }),
-  // Only a simulation has latencies or a script, and its nodes have the default names.
+  // Only a simulation has latencies or is shrunk, and its nodes have the default names.
   v.forward(
-    v.check(({ backend, nodes }) => backend === 'docker' || nodes.join() === nodeNames(nodes.length).join()),
+    v.check((spec) => capabilitiesOf(spec).runsProcesses || spec.nodes.join() === nodeNames(spec.nodes.length).join()),
     ['nodes'],
   ),
   v.forward(
-    v.check(({ backend, latencyUs }) => (backend === 'sim') === (latencyUs !== null)),
+    v.check((spec) => capabilitiesOf(spec).controlsHardware === (spec.latencyUs !== null)),
     ['latencyUs'],
   ),
   v.forward(
-    v.check(({ backend, script }) => backend === 'sim' || script === null),
-    ['script'],
+    v.check((spec) => spec.ending !== undefined || spec.plannedOperations === undefined),
+    ['plannedOperations'],
   ),
   v.forward(
-    v.check(({ backend, ending }) => backend === 'sim' || ending === undefined),
+    v.check((spec) => capabilitiesOf(spec).isDeterministic || spec.ending === undefined),
     ['ending'],
   ),
 );

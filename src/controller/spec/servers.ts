@@ -1,5 +1,5 @@
 import { refuseOnWindows } from '../../base/real/platform.ts';
-import type { NemesisSpec } from '../../nemesis/spec.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';

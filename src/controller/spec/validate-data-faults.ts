@@ -2,8 +2,10 @@
 // which even a correct system could fail the test.
 
 import { UsageError } from '../../base/errors.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { allowsOneTarget } from '../../nemesis/faults/membership.ts';
-import { damagesFiles, formatNemesis, type NemesisSpec } from '../../nemesis/spec.ts';
+import type { NemesisSpec } from '../../nemesis/nemesis.ts';
+import { damagesFiles, formatNemesis } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
@@ -62,7 +64,7 @@ function* damageProblems({ options }: NemesisSpec, spec: RunSpec, system: System
   if (system.observer !== undefined) {
     yield "cannot run with the system's observer, whose rules would blame a node for what it has lost";
   }
-  if (spec.backend === 'docker' && existingNodesOf(system) !== null) {
+  if (capabilitiesOf(spec).runsProcesses && existingNodesOf(system) !== null) {
     yield 'does lasting damage, so it needs containers that the run creates';
   }
 }

@@ -3,23 +3,24 @@
 import { UsageError } from '../../base/errors.ts';
 import { formatPairs } from '../../base/options.ts';
 import { seededRandom } from '../../base/random.ts';
-import { allowsAbsence, faultStepTable, isFaultStep, stepsByKind, stepsOf } from '../../nemesis/episodes/steps.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import type { Episode, EpisodeStep, FaultStepKind } from '../../history/episode.ts';
 import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
-import type { NemesisKind, Schedule } from '../../nemesis/nemesis.ts';
+import { casesOf, lendsFaults, plannedCases } from '../../nemesis/hard-cases/cases.ts';
+import type { NemesisKind, NemesisSpec } from '../../nemesis/nemesis.ts';
 import { parseChoice } from '../../nemesis/options.ts';
-import { hardCases } from '../../nemesis/paced/agenda.ts';
-import { periodOf } from '../../nemesis/schedule.ts';
-import { createNemesis, damagesFiles, formatNemesis, getNemesisKind, type NemesisSpec } from '../../nemesis/spec.ts';
+import { isFaultStep, stepsOf } from '../../nemesis/player/fault-steps.ts';
+import { createNemesis, damagesFiles, formatNemesis, getNemesisKind, isModule } from '../../nemesis/spec.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { suggestBackend } from '../../system/backends.ts';
 import { clientPrograms } from '../../system/client-program.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { clientOpener, supportedWorkloads, validateWorkloadOptions } from '../../workload/workloads.ts';
-import { commonRules, rulesOf } from '../kinds.ts';
+import { commonRules } from '../kinds.ts';
 import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
-import { machinesOf, type RunSpec, runFactsOf } from './run-spec.ts';
+import { machinesOf, maxLoadMs, type RunSpec } from './run-spec.ts';
 import { validateDataFault } from './validate-data-faults.ts';
 
 /**
@@ -41,7 +42,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
       `It has one for ${names.join(' and ')}.`,
     );
   }
-  if (backend === 'sim' && clientPrograms.has(openClient)) {
+  if (!capabilitiesOf(spec).runsProcesses && clientPrograms.has(openClient)) {
     const message = `${label} cannot be simulated with --workload ${workload.name}: its client is a clientProgram`;
     const remedy = `Name a --workload whose client is in JavaScript.${suggestBackend('docker', system)}`;
     throw new UsageError('wrong-backend', message, { remedy });
@@ -49,19 +50,21 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   if (concurrency > maxClients) {
     throw usageError(`--concurrency: ${concurrency} clients are too many`, `Use at most ${maxClients}.`);
   }
-  validateKubernetes(spec, system);
-  validateNemeses(spec, system, definitions);
-  validateEpisodes(spec, system);
-  validatePlannedEpisodes(spec, system);
+  validateNemeses(spec, definitions);
+  validatePlannedEpisodes(spec, system, definitions);
 
   const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
   const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
   system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name, nemeses: spec.nemeses });
 }
 
-function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
-  const { backend, kubernetes } = spec;
+export function validateNemeses(spec: RunSpec, definitions: Definitions): void {
+  const { kubernetes } = spec;
+  const { userNemeses } = definitions;
+  const system = systemOf(spec, definitions);
   const label = systemFlag(spec);
+  validateKubernetes(spec, system);
+
   const nodes = machinesOf(spec);
   // `hosts` groups the nodes by machine, and a partition with `shape=hosts` needs two groups. On
   // Kubernetes, the placement is not known yet, so add an empty group to let that option pass. The
@@ -69,14 +72,10 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   const hosts = kubernetes === undefined ? [nodes] : [nodes, []];
   const context = { random: seededRandom(spec.seed), nodes, hosts, userNemeses };
 
-  // Creating a nemesis validates its options. Skip this for a run with a `script`, such as a shrunk
-  // run, because the script already fixes the target and time of every fault.
-  if (spec.script === null) {
-    const schedules = spec.nemeses.map((nemesis) => createNemesis(nemesis, context, runFactsOf(spec)).schedule);
-    validatePace(schedules, spec);
-  }
-
   for (const nemesis of spec.nemeses) {
+    // Creating a nemesis validates its options. Planned episodes have their own times.
+    createNemesis(nemesis, context, spec.plannedEpisodes ? undefined : maxLoadMs(spec));
+    requireCaseNemeses(nemesis, spec);
     requireSimulator(nemesis, spec, system);
     requireLoneRollback(nemesis, spec);
     requireOptionalTargets(nemesis, spec);
@@ -86,7 +85,7 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
     const kind = getNemesisKind(nemesis.name, userNemeses);
     const { name } = kind;
     commonRules.validateNemesis(nemesis, system, label);
-    if (kind.needsSimulator && backend === 'docker') {
+    if (kind.needsSimulator && !capabilitiesOf(spec).controlsHardware) {
       const remedy = `Omit it.${suggestBackend('sim', system)}`;
       throw new UsageError('wrong-backend', `--nemesis ${name} requires --backend sim`, { remedy });
     }
@@ -98,89 +97,67 @@ function validateNemeses(spec: RunSpec, system: SystemDefinition, { userNemeses 
   }
 }
 
-/** Episodes choose their own nodes and times, so they refuse most options of a nemesis. */
-function validateEpisodes(spec: RunSpec, system: SystemDefinition): void {
-  if (spec.episodes === undefined) {
+/** Stored episodes may come from anyone, and must not get a correct system blamed. */
+function validatePlannedEpisodes(spec: RunSpec, system: SystemDefinition, { userNemeses }: Definitions): void {
+  const { nemeses, plannedEpisodes = [] } = spec;
+  const isAllowed = (step: EpisodeStep, { focus }: Episode): boolean => {
+    switch (step.kind) {
+      case 'nemesis':
+        return step.nemesis < nemeses.length;
+      case 'fault':
+        return nemeses.some(({ name }) => getNemesisKind(name, userNemeses).name === step.nemesis);
+      case 'hard-case':
+        return (
+          spec.nodes.length > 2 &&
+          plannedCases(nemeses).some(({ hardCase, nemesis }) => hardCase.name === step.name && nemesis === step.nemesis)
+        );
+      default: {
+        // A correct system can lose data if several nodes are wiped.
+        const { kind, target } = step;
+        const hasNemesis = (kind: FaultStepKind) => nemeses.some((each) => stepsOf(each, system).includes(kind));
+        const hasFocus = focus !== undefined && (spec.nodes.length > 2 || !['leader', 'follower'].includes(focus.role));
+        return !isFaultStep(kind) || (hasFocus && hasNemesis(kind) && (kind !== 'replace' || target === 'focus'));
+      }
+    }
+  };
+
+  for (const [index, episode] of plannedEpisodes.entries()) {
+    const position = episode.steps.findIndex((step) => !isAllowed(step, episode));
+    if (position >= 0) {
+      const where = `step ${position + 1} of episode ${index + 1}`;
+      throw new UsageError('bad-run', `${where} is ${episode.steps[position]!.kind}, which this run does not allow`, {
+        remedy: 'Restore the stored run, or run the test again.',
+      });
+    }
+  }
+}
+
+/** Throws a UsageError if `case=` names a case that the run's other nemeses do not allow. */
+function requireCaseNemeses(nemesis: NemesisSpec, { nemeses }: RunSpec): void {
+  if (!('case' in nemesis.options) || isModule(nemesis.name)) {
     return;
   }
-  if (!runFactsOf(spec).hasSpareReplica && rulesOf(spec.system.kind).episodeScenario === undefined) {
-    throw usageError('--episodes requires at least 3 nodes in a replicated system', 'Add nodes, or omit --episodes.');
-  }
-  const unfit = spec.nemeses.find((nemesis) => stepsOf(nemesis, system).length === 0);
+  const unfit = nemeses.find((other) => casesOf(other).length === 0);
   if (unfit !== undefined) {
-    const names = new Set(stepsByKind[spec.system.kind].map((kind) => faultStepTable[kind].nemesis));
-    throw usageError(
-      `--episodes has no step for --nemesis ${formatNemesis(unfit)}`,
-      `Episodes choose their own nodes and times. Name some of ${[...names].join(', ')}, without such options.`,
-    );
+    const message = `--nemesis ${formatNemesis(unfit)} plays no hard case, so it cannot run beside case=`;
+    throw usageError(message, 'Omit one of them.');
   }
-  if (!spec.nemeses.some((nemesis) => allowsAbsence(nemesis, system))) {
-    throw usageError(
-      '--episodes needs a fault by which a node can leave',
-      'Add partition, kill, power or pause to --nemesis.',
-    );
-  }
-}
-
-/** Stored episodes may come from anyone, and must not get a correct system blamed. */
-function validatePlannedEpisodes(
-  { plannedEpisodes, episodes, nemeses, script }: RunSpec,
-  system: SystemDefinition,
-): void {
-  const badRun = (message: string) =>
-    new UsageError('bad-run', message, { remedy: 'Restore the stored run, or run the test again.' });
-  if (plannedEpisodes !== undefined && (plannedEpisodes.length !== episodes || script !== null)) {
-    throw badRun('a run with `plannedEpisodes` must have their number in `episodes`, and no `script`');
-  }
-  for (const [index, { steps }] of plannedEpisodes?.entries() ?? []) {
-    for (const [position, { kind, target }] of steps.entries()) {
-      const where = `step ${position + 1} of episode ${index + 1}`;
-      if (kind === 'replace' && target !== 'focus') {
-        throw badRun(`${where} may replace only the focus: a correct system can lose data if several nodes are wiped`);
-      }
-      if (isFaultStep(kind) && !nemeses.some((nemesis) => stepsOf(nemesis, system).includes(kind))) {
-        throw badRun(`${where} is ${kind}, which the run's nemeses or its system do not allow`);
-      }
+  for (const { name, needs } of casesOf(nemesis)) {
+    if (needs !== undefined && !lendsFaults(nemeses, needs)) {
+      throw usageError(
+        `--nemesis: the hard case ${name} needs the faults of another nemesis`,
+        `Add \`${needs}\` to --nemesis.`,
+      );
     }
-  }
-}
-
-/** Throws a UsageError if a hard case named by `case=` needs a nemesis that the run lacks. */
-function requireCaseNemeses(schedules: readonly Schedule[], spec: RunSpec): void {
-  const paced = schedules.flatMap((schedule, index) =>
-    schedule.kind === 'paced' && schedule.cases.length > 0 ? { ...schedule, nemesis: spec.nemeses[index]!.name } : [],
-  );
-  for (const { cases, fromMs = 0 } of paced.filter(({ playsOnlyCases }) => playsOnlyCases)) {
-    const others = paced.filter((other) => (other.fromMs ?? 0) === fromMs);
-    for (const { name, needs } of hardCases.filter((each) => cases.includes(each.name))) {
-      if (needs !== undefined && !others.some(({ nemesis }) => nemesis === needs)) {
-        const remedy = `Add \`${needs}\` to --nemesis, for the same period.`;
-        throw usageError(`--nemesis: the hard case ${name} needs the faults of another nemesis`, remedy);
-      }
-    }
-  }
-}
-
-/** Checks that the paced nemeses can work together. A *period* is a [from, until] pair. */
-function validatePace(schedules: readonly Schedule[], spec: RunSpec): void {
-  const paced = schedules.filter((schedule) => schedule.kind === 'paced');
-  requireCaseNemeses(schedules, spec);
-
-  const periods = paced.map((schedule) => periodOf(schedule, spec.timeLimitMs));
-  if (periods.some((a) => periods.some((b) => a[0] < b[1] && b[0] < a[1] && a.join() !== b.join()))) {
-    throw usageError(
-      "--nemesis: nemeses at the cluster's pace take turns, so their periods must be equal or must not overlap",
-      'Change from= and until= beside case=, or give the other nemeses an interval with every=.',
-    );
   }
 }
 
 /** Throws a UsageError if a real cluster is given an option that only the simulator can honor. */
-function requireSimulator({ name, options }: NemesisSpec, { backend }: RunSpec, system: SystemDefinition): void {
+function requireSimulator({ name, options }: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {
   // A disk fault that targets particular files (`files=`) also works in containers.
   const simulated = damagesFiles({ name, options }) ? [] : ['power:call=tear', 'disk:fault=rollback'];
-  const option = formatPairs(options).find((pair) => pair === 'every=dense' || simulated.includes(`${name}:${pair}`));
-  if (option !== undefined && backend !== 'sim') {
+  const option = formatPairs(options).find((pair) => simulated.includes(`${name}:${pair}`));
+  if (option !== undefined && !capabilitiesOf(spec).controlsHardware) {
     const remedy = `Omit ${option}.${suggestBackend('sim', system)}`;
     throw new UsageError('wrong-backend', `--nemesis ${name}:${option} requires --backend sim`, { remedy });
   }
@@ -190,7 +167,7 @@ function validateThreadPause(nemesis: NemesisSpec, { backend, nemeses }: RunSpec
   if (!pausesThread(nemesis)) {
     return;
   }
-  if (backend === 'sim') {
+  if (!capabilitiesOf({ backend }).runsProcesses) {
     throw new UsageError('wrong-backend', '--nemesis pause:method=thread requires --backend docker', {
       remedy: 'Use that backend, or omit method=thread. Simulated nodes have no threads.',
     });
@@ -234,7 +211,7 @@ function requireOptionalTargets({ name, options }: NemesisSpec, { system }: RunS
 function requireFields(spec: RunSpec, system: SystemDefinition, { name, missingField }: NemesisKind): void {
   // An upgrade to the same image is a rolling restart, which can be simulated.
   const keepsImage = system.image !== undefined && system.upgradeTo === system.image;
-  if (name === 'upgrade' && spec.backend === 'sim' && !keepsImage) {
+  if (name === 'upgrade' && !capabilitiesOf(spec).runsProcesses && !keepsImage) {
     const message = `${systemFlag(spec)} cannot be simulated with the nemesis upgrade: upgradeTo is an image`;
     throw new UsageError('wrong-backend', message, { remedy: 'Choose other faults, or use --backend docker.' });
   }

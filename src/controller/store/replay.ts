@@ -1,6 +1,6 @@
 // Reads what a replay needs from the original run's folder or report, and compares the replay with
-// the original. A simulation needs only its options. A Docker run also needs its faults, which come
-// from its history.
+// the original. A simulation needs only its options. A Docker run also needs its episodes, which
+// come from its history.
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { UsageError } from '../../base/errors.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
-import { extractFaultPlan, type PlannedFault } from '../../nemesis/plan.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { checkRun } from '../check/check-run.ts';
 import { type AnalyzedRun, recurrenceIn, type TargetFailure, targetFailureOf } from '../recurrence.ts';
 import type { Definitions } from '../spec/definitions.ts';
@@ -23,8 +23,6 @@ export interface OriginalRun {
   /** The failure that a replay should reproduce. Null unless the verdict was invalid. */
   readonly failure: TargetFailure | null;
   readonly historySha256: string;
-  /** The run's faults, with their targets and times. */
-  readonly faults: readonly PlannedFault[];
 }
 
 /**
@@ -49,7 +47,7 @@ export function readOriginal(folder: string, { workload }: Definitions = {}): Or
   const { operations } = readRunHistory(folder);
   const results = readResults(folder) ?? checkRun(test.options, operations, { workload });
   const failure = storedFailureOf({ test, results, operations });
-  return { test, results, failure, historySha256, faults: extractFaultPlan(operations) };
+  return { test, results, failure, historySha256 };
 }
 
 /** Returns the failure to reproduce. For a shrunk run, it is the one that shrinking preserved. */
@@ -60,13 +58,15 @@ export function storedFailureOf(run: Pick<StoredRun, 'test' | 'results' | 'opera
 
 /** In Docker, the episodes that a seed draws depend on measured times, so a replay needs them. */
 export function testToReplay({ test, operations }: Pick<StoredRun, 'test' | 'operations'>): TestRecord {
-  return test.options.backend === 'sim' ? test : { ...test, options: withPlayedEpisodes(test.options, operations) };
+  return capabilitiesOf(test.options).isDeterministic
+    ? test
+    : { ...test, options: withPlayedEpisodes(test.options, operations) };
 }
 
 function remedyWithoutHistory({ command, options }: TestRecord): string {
   // A Docker run that was itself a replay has no command line that can repeat it. Its faults were
   // recorded only in its history file, which is now missing or damaged.
-  const isUnrepeatable = options.backend !== 'sim' && command.startsWith('raft-chaos replay ');
+  const isUnrepeatable = !capabilitiesOf(options).isDeterministic && command.startsWith('raft-chaos replay ');
   return isUnrepeatable
     ? 'The run cannot be replayed, because its faults were recorded only in this file. Restore the file.'
     : `If you trust its command, run the test again: ${command}`;
@@ -74,8 +74,8 @@ function remedyWithoutHistory({ command, options }: TestRecord): string {
 
 type OriginalResults = EmbeddedRun['results'];
 
-/** A Docker run to replay, with the same episodes, or else the same faults at the same times. */
-export interface DockerOriginal extends Pick<OriginalRun, 'test' | 'failure' | 'faults'> {
+/** A Docker run to replay, with the same episodes. */
+export interface DockerOriginal extends Pick<OriginalRun, 'test' | 'failure'> {
   readonly results: OriginalResults;
 }
 
@@ -111,11 +111,9 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
     return readReportToReplay(path);
   }
   const test = readTestRecord(path);
-  if (test.options.backend !== 'sim') {
+  if (!capabilitiesOf(test.options).isDeterministic) {
     const original = readOriginal(path, definitions);
-    return test.options.episodes === undefined
-      ? original
-      : { ...original, test: testToReplay({ test, ...readRunHistory(path) }) };
+    return { ...original, test: testToReplay({ test, ...readRunHistory(path) }) };
   }
 
   // A simulation can be replayed even if its history is lost or damaged.
@@ -131,16 +129,10 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
 }
 
 function readReportToReplay(path: string): DockerOriginal | SimulatedOriginal {
-  const { test, results, failure, faults } = readEmbeddedRun(path);
-  if (test.options.backend === 'sim') {
-    return { test, results, failure, historySha256: test.ending?.historySha256 ?? null, history: 'absent' };
-  }
-  if (faults !== null) {
-    return { test, results, failure, faults };
-  }
-  throw new UsageError('no-replay', `${path} does not describe the run's faults`, {
-    remedy: remedyWithoutHistory(test),
-  });
+  const { test, results, failure } = readEmbeddedRun(path);
+  return capabilitiesOf(test.options).isDeterministic
+    ? { test, results, failure, historySha256: test.ending?.historySha256 ?? null, history: 'absent' }
+    : { test, results, failure };
 }
 
 type Original = Pick<DockerOriginal, 'results' | 'failure'>;

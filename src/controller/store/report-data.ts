@@ -1,22 +1,17 @@
 import { statSync } from 'node:fs';
 import { UsageError } from '../../base/errors.ts';
 import type { Results } from '../../checker/verdict.ts';
-import type { PlannedFault } from '../../nemesis/plan.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { parseDocument, readRunFile, type TestRecord, withSafeCommand } from './run-folder.ts';
 import { embeddedRunSchema } from './schemas.ts';
 
 /** The data that a run's report embeds, so that the file alone reproduces the run. */
 export interface EmbeddedRun {
+  /** Unless the run was simulated, its options have the episodes that it played. */
   readonly test: TestRecord;
   readonly results: Pick<Results, 'valid'>;
   /** A replay looks for this failure. It is null unless the run was invalid. */
   readonly failure: TargetFailure | null;
-  /**
-   * The faults of a Docker run. Null if the run was simulated, or if its history does not describe
-   * them fully.
-   */
-  readonly faults: readonly PlannedFault[] | null;
   /** Describes the event that caused the first reported anomaly. Null if it is not known. */
   readonly cause: string | null;
 }

@@ -16,7 +16,7 @@ import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { formatNemesis, isModule } from '../../nemesis/spec.ts';
 import type { TargetFailure } from '../recurrence.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
-import { needsReplay, type RunSpec } from '../spec/run-spec.ts';
+import type { RunSpec } from '../spec/run-spec.ts';
 import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
 import type { RunSize } from './shrink-record.ts';
 
@@ -158,7 +158,7 @@ export function readTestRecord(folder: string): TestRecord {
 export function withSafeCommand(test: TestRecord, path: string): TestRecord {
   // A replayed or shrunk run follows a fixed list of faults, which flags cannot express. So it is
   // repeated with `raft-chaos replay`.
-  const isReplay = needsReplay(test.options) || test.command.startsWith('raft-chaos replay ');
+  const isReplay = test.options.plannedEpisodes !== undefined || test.command.startsWith('raft-chaos replay ');
   const command = isReplay ? replayCommandOf(path, test.options) : restoreCommand(specToRepeat(test), test.command);
   // Also convert the trace offsets to numbers. If a trace counts nanoseconds since 1970, its offset
   // is so large that `parseJson` has returned a bigint.

@@ -4,8 +4,8 @@
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { hardCase } from '../../history/event-values.ts';
-import { faultPlanSchema } from '../script.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
 const maxListedFields = 10;
@@ -64,7 +64,7 @@ export const testRecordSchema = v.object({
       }),
       options: v.pipe(
         runSpecSchema,
-        v.check(({ backend }) => backend === 'sim'),
+        v.check((spec) => capabilitiesOf(spec).isDeterministic),
       ),
       failure: targetFailure,
     }),
@@ -89,7 +89,6 @@ export const embeddedRunSchema = v.object({
   test: testRecordSchema,
   results: v.object({ valid: validity }),
   failure: v.nullable(targetFailure),
-  faults: v.nullable(faultPlanSchema),
   cause: v.nullable(v.string()),
 });
 

@@ -4,8 +4,6 @@ import { formatDuration, plural } from '../../base/format.ts';
 
 /** The size of a run, as counts of the things that a person debugging it has to keep track of. */
 export interface RunSize {
-  /** For each episode of the run, the number of steps that were taken. Absent without episodes. */
-  readonly steps?: readonly number[] | undefined;
   readonly faults: number;
   /**
    * The number of client operations, including the final reads. An operation that the harness
@@ -18,14 +16,7 @@ export interface RunSize {
   readonly seconds: number;
 }
 
-export function countSteps({ steps = [] }: Pick<RunSize, 'steps'>): number {
-  return steps.reduce((sum, count) => sum + count, 0);
-}
-
-export function describeSize({ steps, faults, operations, nodes, seconds }: RunSize): string {
-  const plan = steps
-    ? `${plural(steps.length, 'episode')} with ${plural(countSteps({ steps }), 'step')}`
-    : plural(faults, 'fault');
-  const parts = [plan, plural(operations, 'operation'), plural(nodes, 'node')];
+export function describeSize({ faults, operations, nodes, seconds }: RunSize): string {
+  const parts = [plural(faults, 'fault'), plural(operations, 'operation'), plural(nodes, 'node')];
   return `${parts.join(', ')} and ${formatDuration(seconds * 1e9)}`;
 }

@@ -16,6 +16,7 @@ import { redact, redactData } from '../../base/secrets/secrets.ts';
 import { type LiveAnomaly, liveAnomalyOf } from '../../checker/health/live-anomalies.ts';
 import { stalledFraction } from '../../checker/health/machine.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Cluster, DetachedNode } from '../../cluster/cluster.ts';
 import { missingFeatureOf } from '../../cluster/features.ts';
 import type { DriverErrorValue } from '../../history/event-values.ts';
@@ -23,7 +24,6 @@ import { beginEvent, endEvent, isEventEnd, recordEvent } from '../../history/eve
 import { FileSink } from '../../history/file-sink.ts';
 import type { Operation, RecordOperation } from '../../history/operation.ts';
 import { HistoryWriter } from '../../history/writer.ts';
-import type { PlannedFault } from '../../nemesis/plan.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
 import { withDriverErrors } from '../../system/driver-errors.ts';
 import { describeKind } from '../../system/kind.ts';
@@ -44,7 +44,7 @@ import type { Phase, RunStart } from '../run-context.ts';
 import { type OperationCounts, RunCounters } from '../run-counters.ts';
 import { withTimeLimit } from '../spec/command.ts';
 import { type Definitions, systemOf } from '../spec/definitions.ts';
-import { describeDuration, describeNodes, needsReplay, type RunSpec } from '../spec/run-spec.ts';
+import { describeDuration, describeNodes, type RunSpec } from '../spec/run-spec.ts';
 import { redactSpec } from '../spec/secret-options.ts';
 import { validateSpec } from '../spec/validate-spec.ts';
 import { versions } from '../versions.ts';
@@ -64,8 +64,6 @@ import { compressTraces } from './trace-files.ts';
 
 export interface StoredRunRequest extends Definitions {
   readonly options: RunSpec;
-  /** A fixed list of faults to inject. If absent, the nemeses choose the faults. */
-  readonly scriptedFaults?: readonly PlannedFault[];
   /**
    * The larger failing run from which shrinking derived this run. The path of its report is
    * absolute here, and is made relative for `test.json`.
@@ -106,8 +104,8 @@ export interface RunProgress {
   readonly lastError: string;
   /**
    * The faults, hard cases and episodes that have ended since the last update. If a nemesis injects
-   * faults in quick succession (`every=dense`), they are all reported at the end of the run
-   * instead.
+   * faults in quick succession (the scenario `overlap`), they are all reported at the end of the
+   * run instead.
    */
   readonly incidents: readonly EndedIncident[];
   /** An anomaly that has just been found. Only the first of each kind is reported. */
@@ -148,8 +146,9 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const system = systemOf(options, request);
   // Record the error events of the database drivers that the clients use. The callback is not
   // called before the run has begun, and by then `recorder` exists.
-  const instrumented =
-    options.backend === 'sim' ? system : withDriverErrors(system, (error) => recorder.recordDriverError(error));
+  const instrumented = capabilitiesOf(options).seesEvents
+    ? system
+    : withDriverErrors(system, (error) => recorder.recordDriverError(error));
   const cluster = await createCluster(options, { ...request, system: instrumented }, runId, request.log);
   const recorder = new Recorder(cluster, folder, request, runId);
 
@@ -225,7 +224,7 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
   const copiesData = !isRunning && collectFailure === undefined;
   const dataFailure = copiesData ? await cluster.collectData(join(collected, runFiles.nodes)).catch(asFailure) : null;
   // The output and traces of simulated nodes have already been checked during the run.
-  const isSearched = collectFailure === undefined && cluster.backend !== 'sim';
+  const isSearched = collectFailure === undefined && capabilitiesOf(cluster).runsProcesses;
   const [searchFailure, stopFailure] = await Promise.all([
     isSearched ? searchNodeFiles(cluster, recorder, collected).catch(asFailure) : null,
     isRunning ? null : catchError(cluster.stop()),
@@ -245,7 +244,12 @@ async function collectAndStop(request: StoredRunRequest, cluster: Cluster, recor
  */
 function shorterTimeLimit(request: StoredRunRequest, [first]: readonly LiveAnomaly[]): { timeLimitMs?: number } {
   const { options } = request;
-  if (first === undefined || options.backend === 'sim' || options.keepGoing || options.episodes !== undefined) {
+  if (
+    first === undefined ||
+    capabilitiesOf(options).isDeterministic ||
+    options.keepGoing ||
+    options.episodes !== undefined
+  ) {
     return {};
   }
   const timeLimitMs = longRunMs * Math.max(1, Math.ceil((2 * first.timeNs) / 1e6 / longRunMs));
@@ -260,11 +264,10 @@ function shorterTimeLimit(request: StoredRunRequest, [first]: readonly LiveAnoma
 
 /** Executes the run itself. A forced stop rejects at once. */
 async function recordRun(request: StoredRunRequest, cluster: Cluster, recorder: Recorder): Promise<void> {
-  const { options, scriptedFaults, interrupt } = request;
+  const { options, interrupt } = request;
   const execution = executeRun({
     options,
     definitions: request,
-    scriptedFaults,
     cluster,
     interrupt,
     record: recorder.record,
@@ -422,7 +425,9 @@ function environmentOf({ backend, system }: RunSpec): Pick<TestRecord, 'environm
   // A secret variable is recorded with `true` in place of its value. A simulation stores all the
   // variables. A run in Docker stores only the secret ones, because the values of the others may be
   // specific to this machine.
-  const entries = Object.entries(recordedEnvironment()).filter(([, value]) => backend === 'sim' || value === true);
+  const entries = Object.entries(recordedEnvironment()).filter(
+    ([, value]) => capabilitiesOf({ backend }).isDeterministic || value === true,
+  );
   return { environment: Object.fromEntries(entries) };
 }
 
@@ -466,7 +471,10 @@ class Recorder {
 
     const { options, shrunkFrom } = request;
     const stored = redactSpec(options, systemOf(options, request));
-    const command = needsReplay(options) ? replayCommandOf(relative(process.cwd(), folder), stored) : request.command;
+    const command =
+      options.plannedEpisodes !== undefined
+        ? replayCommandOf(relative(process.cwd(), folder), stored)
+        : request.command;
     const startedAt = new Date().toISOString();
     this.test = {
       name: testName(request),
@@ -514,7 +522,7 @@ class Recorder {
   begin({ metadata, originNs, traceOffsetsNs }: RunStart): void {
     // Update the start time, because containers take a while to start. A simulation keeps the
     // earlier time: it starts at once, and `Date` may return virtual time at this point.
-    const startedAt = this.#cluster.backend === 'sim' ? this.test.startedAt : new Date().toISOString();
+    const startedAt = capabilitiesOf(this.#cluster).hasVirtualTime ? this.test.startedAt : new Date().toISOString();
     this.test = {
       ...this.test,
       ...environmentOf(this.#request.options),
@@ -537,7 +545,7 @@ class Recorder {
       close: () => file.close(),
     };
     this.#writer = new HistoryWriter(sink, this.#cluster.clock, originNs, operationRedactor(this.#request.options));
-    if (this.#cluster.backend !== 'sim') {
+    if (!capabilitiesOf(this.#cluster).hasVirtualTime) {
       const run = { record: this.record, test: this.test, damagedNodes: () => this.damagedNodes };
       this.traceCheck = new LiveTraceCheck(this.#cluster, run);
     }
@@ -629,12 +637,13 @@ class Recorder {
     this.#requireHistory();
     const { options } = this.#request;
     const isComplete = this.#phase === 'collecting logs';
-    const reportsIncidents = isComplete || options.nemeses.every((nemesis) => nemesis.options['every'] !== 'dense');
+    const reportsIncidents = isComplete || options.source !== 'overlap';
     const { system, workload, seed, bug } = options;
     const facts = [
       bug === null ? system.name : `${system.name} with the planted bug ${bug}`,
       describeNodes(options),
       `${workload.name} workload`,
+      `scenario ${options.scenario}`,
       describeDuration(options),
       `seed ${seed}`,
     ];

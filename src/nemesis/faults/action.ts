@@ -13,7 +13,6 @@ import { existingNodesOf } from '../../system/image.ts';
 import { listedFaults } from '../../system/scenarios.ts';
 import { type ActionTarget, createActionFault, innerFaults } from '../actions/action-fault.ts';
 import { pointsOf } from '../actions/action-points.ts';
-import { queryLeader } from '../inject.ts';
 import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { moveFirst, parseNodesOption } from '../targets.ts';
@@ -134,7 +133,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
 }
 
 async function currentLeader(cluster: Cluster, { knownLeader }: NemesisContext): Promise<string | null> {
-  return knownLeader === undefined ? ((await queryLeader({ cluster })) ?? null) : knownLeader();
+  return knownLeader === undefined ? ((await cluster.view.leaderIfKnown()) ?? null) : knownLeader();
 }
 
 /** Whether the system survives a fault inside an action, at least with some of its options. */

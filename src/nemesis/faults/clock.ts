@@ -9,6 +9,7 @@ import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { ClockChange } from '../../base/ports/conditions.ts';
 import { recordOf } from '../../base/value-checks.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ClockFaults, Cluster } from '../../cluster/cluster.ts';
 import { isComposeProject } from '../../system/image.ts';
 import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
@@ -162,7 +163,7 @@ async function changeAndMeasure(cluster: Cluster, changes: NodeChanges): Promise
   const before = await readAll();
   await Promise.all(changes.map(({ node, change }) => clocks.set(node, change)));
   const start = await readAll();
-  if (cluster.backend !== 'sim') {
+  if (!capabilitiesOf(cluster).hasVirtualTime) {
     await sleep(cluster.clock, measureMs);
   }
   const end = await readAll();
@@ -221,7 +222,7 @@ async function readClocks(
   clocks: ClockFaults,
   node: string,
 ): Promise<Omit<Reading, 'trueNs'> | null> {
-  if (cluster.backend === 'sim') {
+  if (capabilitiesOf(cluster).hasVirtualTime) {
     const { state } = await cluster.observe(node);
     return state === 'dead' ? null : clocks.read(node);
   }

@@ -3,6 +3,7 @@ import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
 import { formatList } from '../../checker/verdict.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
@@ -100,7 +101,7 @@ export const network: NemesisKind = {
     ...(fault === undefined ? defaultFaults : [fault]).flatMap((type) => extraFeatures[type] ?? []),
   ],
   isInjectable: (cluster, options) =>
-    cluster.network !== null && (cluster.backend === 'sim' || options.get('fault') !== 'drop-commits'),
+    cluster.network !== null && (capabilitiesOf(cluster).controlsHardware || options.get('fault') !== 'drop-commits'),
   createFault: (target, cluster) => {
     const fault = parseChoice(target['fault'], faultTypes, 'fault');
     const { delayMs, percent, kilobytes } = target;
@@ -290,7 +291,10 @@ function toLinkCondition({ fault, delayMs, percent, kilobytes }: LinkFaultSettin
  */
 function commitDetector({ backend, system }: Cluster): NonNullable<LinkCondition['acknowledgesCommit']> {
   const dependencies = dependenciesOf(system);
-  if (backend === 'sim' && [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit)) {
+  if (
+    capabilitiesOf({ backend }).controlsHardware &&
+    [...dependencies.values()].some(({ acknowledgesCommit }) => acknowledgesCommit)
+  ) {
     return (host, response) => dependencies.get(host)?.acknowledgesCommit?.(response) ?? false;
   }
   throw new UsageError('bad-nemesis', 'nemesis network: fault=drop-commits cannot recognize the commits of this run', {

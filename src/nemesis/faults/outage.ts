@@ -1,3 +1,4 @@
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type NodeObservation, servingNodes } from '../../cluster/cluster.ts';
 import type { Evidence, Fault } from '../nemesis.ts';
 import { leavesQuorum } from '../targets.ts';
@@ -94,7 +95,7 @@ function checkStop({ restartsNodes }: Cluster, node: string, before: NodeObserva
  * request.
  */
 export function isProbed(cluster: Cluster, node: string): boolean {
-  return cluster.backend !== 'sim' && servingNodes(cluster).includes(node);
+  return !capabilitiesOf(cluster).startsInstantly && servingNodes(cluster).includes(node);
 }
 
 async function describeResponse(cluster: Cluster, node: string, { connection }: NodeObservation): Promise<string> {

@@ -48,9 +48,8 @@ export const transfer: NemesisKind = {
 
 /**
  * Chooses random nodes to transfer leadership to, never the same node twice in a row. If the leader
- * reports its membership, only voters are chosen. If faults come in rapid succession
- * (`every=dense`), there is no time to query the leader, so `knownLeader` supplies the last known
- * one.
+ * reports its membership, only voters are chosen. If faults come in rapid succession, there is no
+ * time to query the leader, so `knownLeader` supplies the last known one.
  */
 async function chooseTransferees(
   hops: number,

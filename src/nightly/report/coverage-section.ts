@@ -1,6 +1,6 @@
 import { formatCount, plural } from '../../base/format.ts';
 import { describeScenario } from '../../controller/scenarios/table.ts';
-import { hardCases } from '../../nemesis/paced/agenda.ts';
+import { hardCases } from '../../nemesis/hard-cases/cases.ts';
 import { type Content, type Html, html } from '../../report/html.ts';
 import { situationKinds, situationNouns } from '../../search/swarm/situations.ts';
 import { coverageWindow, isReached } from '../coverage.ts';

@@ -30,7 +30,8 @@ export function checkLine(outcome: CheckOutcome, name: string, text: Content): H
 export function runLimits({ test, results }: RunData, digest: RunDigest): Content {
   const { notTried = [] } = results;
   const kinds = untestedFaults(test.options, results);
-  const condition = test.options.episodes === undefined ? '' : ' without --episodes';
+  const condition =
+    test.options.scenario === 'standard' || test.options.scenario === 'timed' ? '' : ' without --scenario';
   return [
     // The kind of server that simulated each dependency, such as `db: installed`.
     noteList('Servers', results.servers ?? []),

@@ -1,8 +1,8 @@
-import { formatBytes, formatCount, plural, truncateText } from '../../base/format.ts';
+import { formatBytes, formatCount, truncateText } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { describeScenario } from '../../controller/scenarios/table.ts';
 import { signaturesOf } from '../../controller/signature.ts';
-import { optionsOfSpec } from '../../controller/spec/command.ts';
+import { optionsOfValues, valuesOfSpec } from '../../controller/spec/command.ts';
 import { replayCommandOf, runFiles } from '../../controller/store/run-folder.ts';
 import { copyableCommand } from '../command.ts';
 import { formatTimestamp, isBlank, previewValue } from '../format.ts';
@@ -24,7 +24,7 @@ export function settingsSection(input: ReportInput): Html {
     name,
     id: runId,
     started: formatTimestamp(startedAt),
-    scenario: options.scenario && describeScenario(options.scenario),
+    scenario: describeScenario(options.scenario),
     signatures:
       input.live === undefined
         ? signaturesOf(options, input.results, input.operations)
@@ -55,18 +55,10 @@ ${files}</details></section>`;
 
 /**
  * Returns the run's options for display. They include the system's options that were left at their
- * defaults. A shrunk run's script is replaced by its numbers of faults and operations.
+ * defaults.
  */
 function readableOptions({ test }: ReportInput): Readonly<Record<string, unknown>> {
-  const { system, script } = test.options;
-  const options: Record<string, unknown> = { ...optionsOfSpec(test.options) };
-  if (Object.keys(system.options).length > 0) {
-    options['option'] = system.options;
-  }
-  if (script != null) {
-    options['script'] = `${plural(script.faults.length, 'fault')}, ${plural(script.operations.length, 'operation')}`;
-  }
-  return options;
+  return optionsOfValues(valuesOfSpec(test.options));
 }
 
 /** Renders an object as a list of names and values, with nested lists for nested objects. */

@@ -2,7 +2,8 @@
 // that it injects at the end. Without them, the gaps that it causes would look like the system's.
 
 import type { FaultRecord } from '../../checker/verdict.ts';
-import { type EventName, eventsOf, isEventEnd, isEventName, isEventStart } from '../../history/events.ts';
+import type { EpisodeStep } from '../../history/episode.ts';
+import { type EventName, episodesOf, eventsOf, isEventEnd, isEventName, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { TimeRange } from './lane-segments.ts';
 
@@ -31,7 +32,6 @@ export interface Phase extends TimeRange {
 const phasesAround: { readonly [Name in EventName]?: readonly [during: PhaseKind, after: PhaseKind] } = {
   'operation-traits': ['load', 'load'],
   'first-operations': ['start-up', 'load'],
-  episode: ['episode', 'load'],
   recovery: ['recovery', 'final reads'],
   convergence: ['final reads', 'final reads'],
   closing: ['closing load', 'final reads'],
@@ -43,16 +43,23 @@ const phasesAround: { readonly [Name in EventName]?: readonly [during: PhaseKind
 /** Each phase lasts until the next one begins. Another tool's history has none. */
 export function findPhases(events: readonly Operation[], lastNs: number): Phase[] {
   const starts: Omit<Phase, 'toNs'>[] = [];
+  let steps: readonly EpisodeStep[] = [];
   for (const event of events) {
     const current = starts.at(-1);
-    if (current?.kind === 'episode' && isEventEnd(event, 'episode')) {
-      const { number, taken, episode } = event.value;
+    // Other episodes are part of the load, and are shown by their faults.
+    const [begun] = episodesOf([event]);
+    if (begun?.episode.focus !== undefined) {
+      steps = begun.episode.steps;
+      starts.push({ kind: 'episode', fromNs: event.time ?? 0 });
+    } else if (current?.kind === 'episode' && isEventEnd(event, 'episode')) {
+      const { number, taken } = event.value;
       starts[starts.length - 1] = { ...current, number };
       for (const [at, { index, elapsedNs }] of taken.entries()) {
-        const isSettling = episode.steps[index]?.kind === 'settle' || at === taken.length - 1;
+        const isSettling = steps[index]?.kind === 'settle' || at === taken.length - 1;
         const fromNs = current.fromNs + elapsedNs;
         starts.push(isSettling ? { kind: 'settling', fromNs } : { kind: 'episode', number, fromNs });
       }
+      starts.push({ kind: 'load', fromNs: event.time ?? 0 });
     }
     const kind = isEventName(event.f) ? phasesAround[event.f]?.[event.type === 'invoke' ? 0 : 1] : undefined;
     // The final restart includes its recovery, because in a simulation it takes no time itself.

@@ -1,44 +1,70 @@
-// The ways to make a scripted run smaller. These functions only build candidates, and never change
-// their input. shrink-script.ts decides which to try, and whether they still fail.
-//
-// A run's script lists its faults and client operations, each with its time since the start. Its
-// ending says what follows the time limit: nothing (`cut-off`), only recovery (`recovery`), only
-// the final reads (`reads`), or the later phases too.
+// The ways to make a run smaller. These functions only build candidates, and never change their
+// input. shrink.ts decides which to try, and whether they still fail. Lists begin at the end of the
+// run, because a change there leaves all before it as it was.
 
 import { nodeNames } from '../../base/node-names.ts';
-import { fullEnding, type Script, type ScriptedOperation } from '../../controller/script.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { nemesisSpec } from '../../nemesis/spec.ts';
+import { fullEnding, type PlannedOperation } from '../../controller/shrunk-run.ts';
+import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
+import { type Episode, type EpisodeStep, type FaultStep, isRoleStep, type RoleStep } from '../../history/episode.ts';
+import { settleAfter } from '../../nemesis/sources/source.ts';
+import { isModule } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
-import { hasEffect, type NodeRenaming, renameFaultNodes, smallerTargets } from './fault-targets.ts';
+import type { FailingTrial } from './trial.ts';
 
-const nsPerMs = 1_000_000;
-
-export interface ScriptedRun extends RunSpec {
-  readonly script: Script;
+export interface PlannedRun extends RunSpec {
+  readonly plannedEpisodes: readonly Episode[];
 }
 
-/** Derives the options for a run that replays the faults and operations in `script`. */
-export function toScriptedRun(options: RunSpec, script: Script): ScriptedRun {
-  const { faults, operations } = script;
-  const clientCount = operations.reduce((max, { client }) => Math.max(max, client), 0) + 1;
-  // Preserve the split between ordinary and read-only clients. The closing phase is not scripted,
-  // and would otherwise let read-only clients write.
-  const concurrency = options.readers === 0 ? clientCount : Math.min(clientCount, options.concurrency);
-  return {
-    ...options,
-    nemeses: [...new Set(faults.map(({ nemesis }) => nemesis))].map((name) => nemesisSpec(name)),
-    concurrency,
-    readers: clientCount - concurrency,
-    script,
-  };
+/** The run then ends with its last episode. */
+export function withEpisodes(run: PlannedRun, plannedEpisodes: readonly Episode[]): PlannedRun {
+  const { allowsOvertime: _, ...others } = run;
+  return { ...others, timeLimitMs: maxLoadMs(run), episodes: plannedEpisodes.length, plannedEpisodes };
 }
 
-export function withScript(run: ScriptedRun, change: Partial<Script>): ScriptedRun {
-  return toScriptedRun(run, { ...run.script, ...change });
+export function withOneEpisode(run: PlannedRun): readonly PlannedRun[] {
+  const { plannedEpisodes: episodes } = run;
+  return episodes.length > 1 ? episodes.map((episode) => withEpisodes(run, [episode])).reverse() : [];
 }
 
-export function withSystemOptions<Run extends RunSpec>(run: Run, change: SystemOptions): Run {
+export function stepsOfRun({ plannedEpisodes }: PlannedRun): readonly EpisodeStep[] {
+  return plannedEpisodes.flatMap(({ steps }) => steps);
+}
+
+/** Keeps only these of the run's own steps. */
+export function withSteps(run: PlannedRun, kept: readonly EpisodeStep[]): PlannedRun {
+  const isKept = new Set(kept);
+  return withEpisodes(
+    run,
+    run.plannedEpisodes.map((episode) => ({ ...episode, steps: episode.steps.filter((step) => isKept.has(step)) })),
+  );
+}
+
+/** Variants of a run in which one step that names a role gives way to one of its `replacements`. */
+export function withChangedStep(run: PlannedRun, replacements: (step: RoleStep) => readonly RoleStep[][]) {
+  const variants = run.plannedEpisodes.flatMap((episode, index) =>
+    episode.steps
+      .flatMap((step, position) =>
+        (isRoleStep(step) && episode.focus ? replacements(step) : []).map((steps) =>
+          episode.steps.toSpliced(position, 1, ...steps),
+        ),
+      )
+      .map((steps) => withEpisodes(run, run.plannedEpisodes.with(index, { ...episode, steps }))),
+  );
+  return variants.reverse();
+}
+
+export function simplerSteps(step: RoleStep): readonly RoleStep[][] {
+  const { wait, ...immediate } = step;
+  return [...(wait ? [[immediate]] : []), ...(step.kind === 'write' && step.size > 0 ? [[{ ...step, size: 0 }]] : [])];
+}
+
+/** A fault that needs more nodes makes its candidate invalid, so that it is not tried. */
+export function withFewerNodes(run: PlannedRun, minNodes: number): readonly PlannedRun[] {
+  const counts = oneTo(run.nodes.length - 1).filter((count) => count >= minNodes);
+  return counts.map((count) => ({ ...run, nodes: nodeNames(count) }));
+}
+
+export function withSystemOptions(run: PlannedRun, change: SystemOptions): PlannedRun {
   return { ...run, system: { ...run.system, options: { ...run.system.options, ...change } } };
 }
 
@@ -46,54 +72,85 @@ export function withSystemOptions<Run extends RunSpec>(run: Run, change: SystemO
  * Variants of a run that heal its faults, with ever more final phases. Some anomalies need those.
  * For example, a write counts as lost only if no later read returns it.
  */
-export function withHealedEndings<Run extends RunSpec>(run: Run): readonly Run[] {
-  const restarts: readonly Run[] = run.finalRestart === 'all' ? [{ ...run, finalRestart: 'none' }, run] : [run];
+export function withHealedEndings(run: PlannedRun): readonly PlannedRun[] {
+  const restarts: readonly PlannedRun[] = run.finalRestart === 'all' ? [{ ...run, finalRestart: 'none' }, run] : [run];
   return [
     { ...run, ending: { kind: 'recovery' } },
     { ...run, ending: { kind: 'reads', readIndexes: null } },
-    ...restarts.map((each) => ({ ...each, ending: { kind: 'without-closing' } })),
-    ...restarts.map((each) => ({ ...each, ending: run.ending ?? fullEnding })),
+    ...restarts.map((each): PlannedRun => ({ ...each, ending: { kind: 'without-closing' } })),
+    ...restarts.map((each): PlannedRun => ({ ...each, ending: run.ending ?? fullEnding })),
   ];
 }
 
-/**
- * Truncates a run just after `detectedMs`, the time at which its failure became visible. A run
- * that ends with recovery or final reads is returned unchanged.
- */
-export function truncateRun(run: ScriptedRun, detectedMs: number): ScriptedRun {
-  const { faults, operations } = run.script;
-  if (run.ending?.kind !== 'cut-off') {
-    return run;
+/** Removes what follows the failure. Returns `run` itself if there is nothing to remove. */
+export function truncateRun(run: PlannedRun, { stepsUntilFailure, detectedMs }: FailingTrial): PlannedRun {
+  if (run.plannedOperations !== undefined) {
+    const timeLimitMs = Math.ceil(detectedMs) + 1;
+    const isCut = run.ending?.kind === 'cut-off' && timeLimitMs < run.timeLimitMs;
+    return isCut ? { ...within(run, 0, timeLimitMs), timeLimitMs } : run;
   }
-
-  const timeLimitMs = Math.min(run.timeLimitMs, Math.ceil(detectedMs) + 1);
-  const isBefore = (atNs: number): boolean => atNs <= timeLimitMs * nsPerMs;
-  const kept = {
-    faults: faults.filter(({ startNs }) => isBefore(startNs)),
-    operations: operations.filter(({ atNs }) => isBefore(atNs)),
-    calls: run.script.calls?.filter(({ atNs }) => isBefore(atNs)),
-  };
-  const isUnchanged = kept.faults.length === faults.length && kept.operations.length === operations.length;
-  return isUnchanged && timeLimitMs === run.timeLimitMs ? run : { ...withScript(run, kept), timeLimitMs };
+  const episodes = run.plannedEpisodes
+    .slice(0, Math.max(1, stepsUntilFailure.length))
+    .map((episode, index) => ({ ...episode, steps: episode.steps.slice(0, stepsUntilFailure[index] ?? 0) }));
+  const isSame = run.plannedEpisodes.every(({ steps }, index) => steps.length === episodes[index]?.steps.length);
+  return isSame ? run : withEpisodes(run, episodes);
 }
 
-/**
- * Keeps only the last `durationMs` of a run. Earlier faults are kept if they are still active in
- * that window.
- */
-export function tailOf(run: ScriptedRun, durationMs: number): ScriptedRun {
-  const fromMs = run.timeLimitMs - durationMs;
-  if (fromMs <= 0) {
-    return run;
+/** `withFewerReads` considers only this many of the final reads. */
+const maxSingleReads = 20;
+
+/** Variants of a run with no final read, or with a single one. */
+export function withFewerReads(run: PlannedRun): readonly PlannedRun[] {
+  const { ending } = run;
+  // Null stands for all of the final reads.
+  const hasSeveralReads = ending?.kind === 'reads' && (ending.readIndexes === null || ending.readIndexes.length > 1);
+  if (!hasSeveralReads) {
+    return [];
   }
-  const { faults, operations } = run.script;
-  const late = withScript(run, {
-    faults: faults.filter(({ stopNs }) => stopNs > fromMs * nsPerMs),
-    operations: operations.filter(({ atNs }) => atNs >= fromMs * nsPerMs),
-    // A wait to settle may have begun long before it failed.
-    calls: run.script.calls?.filter(({ kind, atNs }) => kind === 'settle' || atNs >= fromMs * nsPerMs),
-  });
-  return removeInterval(late, 0, fromMs);
+  const singleReads = Array.from({ length: maxSingleReads }, (_, index) => [index]);
+  return [[], ...singleReads].map((readIndexes) => ({ ...run, ending: { kind: 'reads', readIndexes } }));
+}
+
+// The rest applies to a pinned run (pin.ts), whose faults and operations have times.
+
+export type TimedFault = FaultStep & { readonly atMs: number; readonly forMs: number };
+
+export function faultsOf(run: PlannedRun): readonly TimedFault[] {
+  return stepsOfRun(run).filter((step): step is TimedFault => step.kind === 'fault');
+}
+
+export function operationsOf({ plannedOperations = [] }: PlannedRun): readonly PlannedOperation[] {
+  return plannedOperations;
+}
+
+export function withFaults(run: PlannedRun, faults: readonly TimedFault[]): PlannedRun {
+  const steps = [...faults, settleAfter({ for: 'end' })];
+  return {
+    ...run,
+    nemeses: run.nemeses.filter(({ name }) => isModule(name) || faults.some(({ nemesis }) => nemesis === name)),
+    plannedEpisodes: run.plannedEpisodes.map((episode) => ({ ...episode, steps })),
+  };
+}
+
+export function withOperations(run: PlannedRun, plannedOperations: readonly PlannedOperation[]): PlannedRun {
+  const clientCount = plannedOperations.reduce((max, { client }) => Math.max(max, client), 0) + 1;
+  // Preserve the split between ordinary and read-only clients, or the latter would write in the
+  // closing phase.
+  const concurrency = run.readers === 0 ? clientCount : Math.min(clientCount, run.concurrency);
+  return { ...run, concurrency, readers: clientCount - concurrency, plannedOperations };
+}
+
+/** Keeps the operations in a period, and the faults that are active in it. */
+function within(run: PlannedRun, fromMs: number, toMs: number): PlannedRun {
+  const faults = faultsOf(run).filter(({ atMs, forMs }) => atMs + forMs >= fromMs && atMs <= toMs);
+  const operations = operationsOf(run).filter(({ atNs }) => atNs >= fromMs * 1e6 && atNs <= toMs * 1e6);
+  return withOperations(withFaults(run, faults), operations);
+}
+
+/** Variants of a run that have only its last seconds. */
+export function withLaterStart(run: PlannedRun): readonly PlannedRun[] {
+  const startsMs = [2000, 6000].map((durationMs) => run.timeLimitMs - durationMs).filter((fromMs) => fromMs > 0);
+  return startsMs.map((fromMs) => removeInterval(within(run, fromMs, run.timeLimitMs), 0, fromMs));
 }
 
 const maxFocusedOperations = 6;
@@ -108,129 +165,46 @@ const maxFocusedOperations = 6;
  *
  * All events keep their times, so that they still line up with the system's periodic timers.
  */
-export function focusedRuns(run: ScriptedRun, suspectTimesNs: readonly number[]): readonly ScriptedRun[] {
+export function focusedRuns(run: PlannedRun, suspectTimesNs: readonly number[]): readonly PlannedRun[] {
   // Any operation that may write counts as a write here.
-  const writes = run.script.operations.filter(({ isReadOnly }) => !isReadOnly);
+  const writes = operationsOf(run).filter(({ isReadOnly }) => !isReadOnly);
   const suspects = writes.filter(({ atNs }) => suspectTimesNs.includes(atNs));
-
-  const faults = run.script.faults.filter(({ stopNs }) => stopNs >= Math.min(...suspectTimesNs));
-  const [firstFault] = faults;
-  const writesBeforeFault = firstFault === undefined ? [] : writes.filter(({ atNs }) => atNs < firstFault.startNs);
+  const faults = faultsOf(run).filter(({ atMs, forMs }) => (atMs + forMs) * 1e6 >= Math.min(...suspectTimesNs));
+  const writesBeforeFault = writes.filter(({ atNs }) => atNs < (faults[0]?.atMs ?? 0) * 1e6);
 
   return [suspects, writesBeforeFault.slice(-maxFocusedOperations)]
     .filter((operations) => operations.length > 0)
     .map((operations) => ({
-      ...withScript(run, { faults, operations }),
+      ...withOperations(withFaults(run, faults), operations),
       ending: { kind: 'reads', readIndexes: null },
     }));
 }
 
-/** Keeps an evenly spaced fraction of the operations. */
-export function sampleOperations(run: ScriptedRun, fraction: number): ScriptedRun {
-  const { operations } = run.script;
-  const count = Math.floor(fraction * operations.length);
-  const indexes = new Set(Array.from({ length: count }, (_, index) => Math.floor((index * operations.length) / count)));
-  return withScript(run, { operations: operations.filter((_, index) => indexes.has(index)) });
-}
-
-/**
- * Cuts a time interval out of a run. Events inside the interval move to its start, and later events
- * shift earlier.
- */
-export function removeInterval(run: ScriptedRun, fromMs: number, toMs: number): ScriptedRun {
-  const shift = (atNs: number): number => {
-    const removedMs = Math.max(0, Math.min(atNs / nsPerMs, toMs) - fromMs);
-    return atNs - Math.round(nsPerMs * removedMs);
-  };
-  const { faults, operations } = run.script;
-  const shifted = withScript(run, {
-    faults: faults.map((fault) => ({ ...fault, startNs: shift(fault.startNs), stopNs: shift(fault.stopNs) })),
-    operations: operations.map((operation) => ({ ...operation, atNs: shift(operation.atNs) })),
-    calls: run.script.calls?.map((call) => ({ ...call, atNs: shift(call.atNs) })),
-  });
-  return { ...shifted, timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs * nsPerMs) / nsPerMs)) };
-}
-
-/** Variants of a run that keep only consecutive nodes, such as n2 and n3, the smallest first. */
-export function withFewerNodes(run: ScriptedRun): readonly ScriptedRun[] {
-  const { nodes } = run;
-  // The list is doubled so that a slice can wrap around from the last node to the first.
-  const ring = [...nodes, ...nodes];
-  return oneTo(nodes.length - 1).flatMap((count) =>
-    nodes.map((_, from) => withNodes(run, ring.slice(from, from + count))),
+/** Variants with an evenly spaced share of the operations. Most failures need only some load. */
+export function withSampledOperations(run: PlannedRun): readonly PlannedRun[] {
+  const operations = operationsOf(run);
+  const strides = [64, 16, 4, 2].filter((stride) => stride <= operations.length);
+  return strides.map((stride) =>
+    withOperations(
+      run,
+      operations.filter((_, index) => index % stride === 0),
+    ),
   );
 }
 
-/**
- * Removes all nodes except `remaining` from a run. Clients of removed nodes are reassigned to the
- * remaining nodes. Faults that affected only removed nodes are dropped.
- */
-export function withNodes(run: ScriptedRun, remaining: readonly string[]): ScriptedRun {
-  // Nodes are numbered without gaps: if n2 and n4 remain, they become n1 and n2.
-  const nodes = nodeNames(remaining.length);
-  const renaming: NodeRenaming = new Map(
-    run.nodes.map((node) => {
-      const newName = remaining.includes(node) ? nodes[remaining.indexOf(node)]! : null;
-      return [node, newName];
-    }),
-  );
-
-  const faults = run.script.faults
-    .map((fault) => renameFaultNodes(fault, renaming))
-    .filter(({ target }) => hasEffect(target, nodes));
-  const operations = run.script.operations.map((operation): ScriptedOperation => {
-    const substitute = nodes[operation.client % nodes.length] ?? operation.node;
-    return { ...operation, node: renaming.get(operation.node) ?? substitute };
-  });
-  const calls = run.script.calls?.filter(({ kind }) => kind !== 'status');
-  return { ...withScript(run, { faults, operations, calls }), nodes };
-}
-
-/** Variants of a run in which one of the faults targets one fewer node. */
-export function withSmallerTargets(run: ScriptedRun): readonly ScriptedRun[] {
-  const { faults } = run.script;
-  return faults.flatMap((fault, index) =>
-    smallerTargets(fault.target).map((target) => withScript(run, { faults: faults.with(index, { ...fault, target }) })),
-  );
-}
-
-/** Variants of a run without one kind of the harness's calls, such as its status requests. */
-export function withFewerCalls(run: ScriptedRun): readonly ScriptedRun[] {
-  const { calls = [] } = run.script;
-  const kinds = new Set(calls.map(({ kind }) => kind));
-  return [...kinds].map((kind) => withScript(run, { calls: calls.filter((call) => call.kind !== kind) }));
-}
-
-const maxClients = 4;
-
-/** Variants of a run with up to `maxClients` clients, or with only those that have operations. */
-export function withFewerClients(run: ScriptedRun): readonly ScriptedRun[] {
-  const activeCount = Math.max(1, new Set(run.script.operations.map(({ client }) => client)).size);
-  const counts = [...oneTo(Math.min(activeCount, maxClients)), activeCount];
-  return counts.filter((count) => count < run.concurrency).map((count) => withClients(run, count));
-}
-
-/** Redistributes the operations of the run's clients among `count` clients. */
-function withClients(run: ScriptedRun, count: number): ScriptedRun {
-  const activeClients = [...new Set(run.script.operations.map(({ client }) => client))].sort((a, b) => a - b);
-  const operations = run.script.operations.map((operation) => ({
-    ...operation,
-    client: activeClients.indexOf(operation.client) % count,
+/** Events inside the interval move to its start, and later events shift earlier. */
+function removeInterval(run: PlannedRun, fromMs: number, toMs: number): PlannedRun {
+  const shift = (atMs: number): number => atMs - Math.max(0, Math.min(atMs, toMs) - fromMs);
+  const faults = faultsOf(run).map(({ atMs, forMs, ...fault }) => ({
+    atMs: shift(atMs),
+    forMs: Math.max(0, shift(atMs + forMs) - shift(atMs)),
+    ...fault,
   }));
-  return withScript(run, { operations });
-}
-
-interface Interval {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
-/** The intervals between consecutive events. */
-function idleIntervals({ script, timeLimitMs }: ScriptedRun): readonly Interval[] {
-  const faultTimesNs = script.faults.flatMap(({ startNs, stopNs }) => [startNs, stopNs]);
-  const timesMs = [...faultTimesNs, ...script.operations.map(({ atNs }) => atNs)].map((atNs) => atNs / nsPerMs);
-  const sorted = [0, ...timesMs.filter((atMs) => atMs < timeLimitMs), timeLimitMs].sort((a, b) => a - b);
-  return sorted.slice(1).map((toMs, index) => ({ fromMs: sorted[index]!, toMs }));
+  const operations = operationsOf(run).map((each) => ({ ...each, atNs: Math.round(shift(each.atNs / 1e6) * 1e6) }));
+  return {
+    ...withOperations(withFaults(run, faults), operations),
+    timeLimitMs: Math.max(1, Math.ceil(shift(run.timeLimitMs))),
+  };
 }
 
 /** Shorter idle periods are not worth removing. */
@@ -240,26 +214,34 @@ const minGapMs = 50;
  * Variants of a run without all, half or a quarter of one idle period. The smaller cuts are tried
  * because the failure may need some idle time, for example for an election.
  */
-export function withLessIdleTime(run: ScriptedRun): readonly ScriptedRun[] {
-  const gaps = idleIntervals(run).filter(({ fromMs, toMs }) => toMs - fromMs > minGapMs);
+export function withLessIdleTime(run: PlannedRun): readonly PlannedRun[] {
+  const faultTimesMs = faultsOf(run).flatMap(({ atMs, forMs }) => [atMs, atMs + forMs]);
+  const timesMs = [...faultTimesMs, ...operationsOf(run).map(({ atNs }) => atNs / 1e6)];
+  const sorted = [0, ...timesMs.filter((atMs) => atMs < run.timeLimitMs), run.timeLimitMs].sort((a, b) => a - b);
+  const gaps = sorted
+    .slice(1)
+    .map((toMs, index) => ({ fromMs: sorted[index]!, toMs }))
+    .filter(({ fromMs, toMs }) => toMs - fromMs > minGapMs);
   return [1, 1 / 2, 1 / 4].flatMap((fraction) =>
     gaps.map(({ fromMs, toMs }) => removeInterval(run, fromMs, fromMs + fraction * (toMs - fromMs))),
   );
 }
 
-/** `withFewerReads` considers only this many of the final reads. */
-const maxSingleReads = 20;
+const maxClients = 4;
 
-/** Variants of a run with no final read, or with a single one. */
-export function withFewerReads(run: ScriptedRun): readonly ScriptedRun[] {
-  const { ending } = run;
-  // Null stands for all of the final reads.
-  const hasSeveralReads = ending?.kind === 'reads' && (ending.readIndexes === null || ending.readIndexes.length > 1);
-  if (!hasSeveralReads) {
-    return [];
-  }
-  const singleReads = Array.from({ length: maxSingleReads }, (_, index) => [index]);
-  return [[], ...singleReads].map((readIndexes) => ({ ...run, ending: { kind: 'reads', readIndexes } }));
+/** Variants of a run with up to `maxClients` clients, or with only those that have operations. */
+export function withFewerClients(run: PlannedRun): readonly PlannedRun[] {
+  const operations = operationsOf(run);
+  const active = [...new Set(operations.map(({ client }) => client))].sort((a, b) => a - b);
+  const counts = [...oneTo(Math.min(active.length, maxClients)), Math.max(1, active.length)];
+  return counts
+    .filter((count) => count < run.concurrency)
+    .map((count) =>
+      withOperations(
+        run,
+        operations.map((each) => ({ ...each, client: active.indexOf(each.client) % count })),
+      ),
+    );
 }
 
 function oneTo(max: number): readonly number[] {

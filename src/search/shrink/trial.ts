@@ -12,9 +12,10 @@ import { convergenceTimeoutMsOf } from '../../controller/settle/timeouts.ts';
 import { failuresOf } from '../../controller/signature.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import type { Definitions } from '../../controller/spec/definitions.ts';
-import type { RunSpec } from '../../controller/spec/run-spec.ts';
+import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
+import { validateSpec } from '../../controller/spec/validate-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
-import { eventsOf, isEventStart, waitsFor } from '../../history/events.ts';
+import { episodesOf, eventsOf, isEventStart, waitsFor } from '../../history/events.ts';
 import { clientPairs, type Operation, pairOperations } from '../../history/operation.ts';
 import type { SimulationPool } from '../pool.ts';
 
@@ -45,6 +46,8 @@ export interface Trial {
   readonly size: RunSize;
 }
 
+export type FailingTrial = Trial & { readonly detectedMs: number };
+
 /**
  * A shortened recovery or convergence timeout that saves CPU time, in milliseconds. Nearly all
  * clusters that recover do so within this time.
@@ -53,12 +56,13 @@ const shortTimeoutMs = 5000;
 
 /** Executes `runTrial` in a process of the pool. */
 export function runTrialIn(pool: SimulationPool, task: TrialTask): Promise<Trial> {
-  return pool.run(new URL('./trial.js', import.meta.url), task, { timeLimitMs: task.options.timeLimitMs });
+  return pool.run(new URL('./trial.js', import.meta.url), task, { timeLimitMs: maxLoadMs(task.options) });
 }
 
 /** Executes one run and reports whether it reproduced the failure. */
 export default async function runTrial(task: TrialTask, definitions: Definitions): Promise<Trial> {
   const { options } = task;
+  validateSpec(options, definitions);
   const simulate = (spec: RunSpec) => simulateRun(spec, definitions);
 
   const quick = task.skipConfirmation ? await simulate(withShortTimeouts(task)) : null;
@@ -71,13 +75,15 @@ export default async function runTrial(task: TrialTask, definitions: Definitions
 export function trialOf<Time extends number | null>({ options, results, operations }: AnalyzedRun, detectedMs: Time) {
   const detectedNs = Math.round((detectedMs ?? 0) * 1e6);
   const played = eventsOf(operations, 'episode');
-  const stepsUntilFailure = operations
-    .filter((operation) => isEventStart(operation, 'episode') && (operation.time ?? 0) <= detectedNs)
-    .map(({ time = 0 }, index) => {
-      const { taken = [], episode } = played[index]?.value ?? {};
+  const stepsUntilFailure = episodesOf(operations)
+    .filter(({ time = 0 }) => time <= detectedNs)
+    .map(({ time = 0, episode }, index) => {
+      const taken = played[index]?.value.taken ?? [];
       // The failure may have shown during the wait before the next step, so that one counts too.
-      const next = taken.find(({ elapsedNs }) => time + elapsedNs > detectedNs);
-      return next === undefined ? (episode?.steps.length ?? 0) : next.index + 1;
+      const next = taken.findIndex(({ elapsedNs }) => time + elapsedNs > detectedNs);
+      return next < 0
+        ? episode.steps.length
+        : 1 + taken.slice(0, next + 1).reduce((max, step) => Math.max(max, step.index), 0);
     });
   return { detectedMs, stepsUntilFailure, size: sizeOf(options, results, operations) };
 }
@@ -112,7 +118,7 @@ function needsFullTimeouts(task: TrialTask, results: Results, history: readonly 
   return shortensRecovery(task) && hasSameKind && findTarget(task, results, history) === undefined;
 }
 
-function findTarget(
+export function findTarget(
   { options, failure }: TrialTask,
   results: Results,
   history: readonly Operation[],
@@ -139,7 +145,7 @@ export function detectionTimeMs(anomaly: Anomaly, history: readonly Operation[])
 
 /** Measures a run, so that shrinking can tell which of two runs is smaller. */
 export function sizeOf(
-  { nodes, concurrency, readers, episodes }: RunSpec,
+  { nodes, concurrency, readers }: RunSpec,
   { faults }: Results,
   history: readonly Operation[],
 ): RunSize {
@@ -158,9 +164,7 @@ export function sizeOf(
   // reads count once for each node and key, and operations during recovery once for each node.
   const distinct = new Set(operations.map(({ final, node, key, index }) => (final ? `${node} ${key}` : index)));
   const recovering = new Set(all.filter(isDuringRecovery).map(({ node }) => node));
-  const steps = eventsOf(history, 'episode').map(({ value }) => value.taken.length);
   return {
-    ...(episodes !== undefined && steps.length > 0 && { steps }),
     faults: faults.length,
     operations: distinct.size + recovering.size,
     clients: concurrency + readers,

@@ -1,11 +1,11 @@
-// A swarm simulates many runs with consecutive seeds, each with random options (draw.ts).
+// A swarm simulates many runs with consecutive seeds, which take the scenarios in turn.
 // A seed alone determines its run, whatever the number of processes or the swarm's first seed.
 
 import type { Interrupt } from '../../base/interrupt.ts';
-import type { RunRequest } from '../../controller/spec/resolve.ts';
+import { resolveInRotation } from '../../controller/spec/resolve.ts';
+import type { RunRequest } from '../../controller/spec/run-request.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { SimulationPool } from '../pool.ts';
-import { drawSpec } from './draw.ts';
 import { failedRun, runOfError, type SwarmRun, type SwarmTask } from './worker.ts';
 
 export interface SwarmRequest {
@@ -84,7 +84,7 @@ class Swarm {
     const { runRequest, firstSeed, count, interrupt, onRun } = this.#request;
     while (this.#startedCount < count && !this.#shouldStop()) {
       const index = this.#startedCount++;
-      const options = drawSpec(runRequest, (firstSeed + index) % 2 ** 32);
+      const options = resolveInRotation(runRequest, (firstSeed + index) % 2 ** 32);
       const run = index % verifyInterval === 0 ? await this.#executeTwice(options) : await this.#execute({ options });
       // A forced stop closes the pool, which makes the runs in progress fail.
       if (interrupt.forced) {

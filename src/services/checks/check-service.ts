@@ -3,6 +3,7 @@
 
 import { isExpected } from '../../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../../checker/health/recorded-run.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { ServiceSpec } from '../inputs.ts';
 import { disruptionsOf, recoveryNsOf } from './disruptions.ts';
 import { checkErrors, type ServiceRun } from './errors.ts';
@@ -23,6 +24,6 @@ export function checkService(spec: ServiceSpec, { history, machine, requests, fa
   const { result, warnings } = checkErrors(run);
   return {
     results: { errors: result, shutdowns: checkShutdowns(run) },
-    warnings: [...warnings, ...shutdownWarnings(run, { isSimulated: spec.backend === 'sim' })],
+    warnings: [...warnings, ...shutdownWarnings(run, { isSimulated: capabilitiesOf(spec).seesEvents })],
   };
 }

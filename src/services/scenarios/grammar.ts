@@ -11,8 +11,8 @@
 
 import type { Random } from '../../base/random.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { Episode, FaultStepKind, Step, StepWait } from '../../history/episode.ts';
-import { StepDrawer, type Vocabulary } from '../../nemesis/episodes/step-drawer.ts';
+import type { Episode, FaultStepKind, RoleStep, StepWait } from '../../history/episode.ts';
+import { StepDrawer, type Vocabulary } from '../../nemesis/sources/step-drawer.ts';
 import type { Dependency } from '../../system/definition.ts';
 import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts';
 
@@ -21,8 +21,8 @@ import { dependenciesOf, isWorker, survives } from '../../system/dependencies.ts
  * virtual. The time before an outage lets enough operations succeed for a verdict.
  */
 const durationsMs = {
-  sim: { before: [15_000], short: [3000, 8000, 20_000], long: [70_000, 120_000] },
-  docker: { before: [6000], short: [5000, 8000], long: [20_000] },
+  virtual: { before: [15_000], short: [3000, 8000, 20_000], long: [70_000, 120_000] },
+  real: { before: [6000], short: [5000, 8000], long: [20_000] },
 };
 
 /** The fault that a dependency must survive for each step that stops it. */
@@ -49,15 +49,15 @@ export function drawLongOutage(random: Random, vocabulary: Vocabulary, cluster: 
 function outage(
   random: Random,
   vocabulary: Vocabulary,
-  { system, backend }: Cluster,
+  { system }: Cluster,
   { hasRestarts }: { hasRestarts: boolean },
 ): Episode {
   // The load goes on between the strikes, and `failoverMs` must not expire before the backoff has.
   const electionMs = Math.min(vocabulary.electionMs, system.failoverMs ?? Infinity);
   const draw = new StepDrawer(random, { ...vocabulary, electionMs });
-  const time = (part: keyof typeof durationsMs.sim): StepWait => ({
+  const time = (part: keyof typeof durationsMs.real): StepWait => ({
     for: 'time',
-    delayMs: draw.pick(durationsMs[backend][part]),
+    delayMs: draw.pick(durationsMs[vocabulary.isRealTime ? 'real' : 'virtual'][part]),
   });
 
   const dependencies = [...dependenciesOf(system).values()];
@@ -70,9 +70,12 @@ function outage(
   const strike = () => draw.step([...absences, 'reset-connections', 'slow-links'], ['focus'], draw.moment());
 
   return {
-    focus: focus === undefined ? 'instance' : 'dependency',
-    choice: focus === undefined ? draw.fraction() : (focus.index + 0.5) / dependencies.length,
+    focus:
+      focus === undefined
+        ? { role: 'instance', choice: draw.fraction() }
+        : { role: 'dependency', choice: (focus.index + 0.5) / dependencies.length },
     electionMs,
+    settlesSilently: true,
     steps: [
       ...draw.step(absences, ['focus'], time('before')),
       ...restarts,
@@ -94,7 +97,7 @@ function tolerates(dependency: Dependency, kind: FaultStepKind): boolean {
   return claim === undefined || survives(dependency, claim);
 }
 
-function restart(draw: StepDrawer, workers: readonly Dependency[]): Step[] {
+function restart(draw: StepDrawer, workers: readonly Dependency[]): RoleStep[] {
   const ofWorkers = crashes.filter((kind) => workers.length > 0 && workers.every((each) => tolerates(each, kind)));
   const restarts = draw.briefly([
     ...draw.step([...crashes, 'deploy'], ['one', 'all'], draw.moment()),

@@ -1,20 +1,17 @@
 // Plans the load and the faults with which a swarm (many randomized, simulated runs) tests a
 // service. These scenarios provoke race conditions, and test database drivers and connection pools.
-// One run with the right fault shows most such bugs. Each time that a scenario recurs, its
-// `repetition` selects another strength or target.
-//
-// A plan is made from a `ScenarioRun`. Its `repetition` counts how often the seeds have cycled
-// through all scenarios, and `given` holds the user's own settings. The nemesis options `at`,
-// `every` and `for` are in seconds.
+// One run with the right fault shows most such bugs. Each time that a scenario recurs, its `turn`
+// selects another strength or target. The nemesis options `at`, `every` and `for` are in seconds.
 
 import { present } from '../../base/assert.ts';
 import { type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
-import { allowsAbsence, stepsOf } from '../../nemesis/episodes/steps.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { httpErrors } from '../../nemesis/faults/http-errors.ts';
 import { databasesWithLateWrites, lateWrites } from '../../nemesis/faults/late-writes.ts';
+import { allowsAbsence, stepsOf } from '../../nemesis/player/fault-steps.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
 import { allowedFaults, allows } from '../../planning/allowed-faults.ts';
-import { overlappingFaults } from '../../planning/random-faults.ts';
+import { overlappingFaults } from '../../planning/mixed.ts';
 import {
   hasDependencies,
   type Plan,
@@ -37,7 +34,7 @@ const resetPercents = [20, 50, 10];
 /**
  * The default time limit of a run, for each episode. It covers the longest outage and its backoff.
  */
-export const maxEpisodeMs = 600_000;
+const maxEpisodeMs = 600_000;
 /** The nemeses of outages in which a dependency does not respond, and in which it refuses. */
 const silentNemeses = ['partition', 'pause', 'restart'];
 const refusingNemeses = ['kill', 'network', 'restart'];
@@ -63,7 +60,7 @@ function hasCommits({ system }: SystemConfig): boolean {
  */
 export function mayRace(context: ScenarioContext): boolean {
   const hasDatabase = [...dependenciesOf(context.system).values()].some(({ program }) => !program);
-  return hasDatabase && (context.given.nemeses === undefined || allows(context, lateWrites.name));
+  return hasDatabase && (!context.given.nemeses?.length || allows(context, lateWrites.name));
 }
 
 /**
@@ -72,10 +69,11 @@ export function mayRace(context: ScenarioContext): boolean {
  */
 export function races(run: ScenarioRun): Plan {
   const { timeLimitMs = 3000 } = run.given;
-  const isAllowed = maySurvive(run.system, run.options, lateWrites.name) || allows(run, lateWrites.name);
-  const hasLateWrites = isAllowed && databasesWithLateWrites(run.system).length > 0;
+  const isAllowed = run.given.nemeses?.length ?? maySurvive(run.system, run.options, lateWrites.name);
+  const hasLateWrites =
+    isAllowed && capabilitiesOf(run).controlsHardware && databasesWithLateWrites(run.system).length > 0;
   const nemeses = hasLateWrites ? [nemesisSpec(lateWrites.name, { at: 0, for: timeLimitMs / 1000 })] : [];
-  return { nemeses, timeLimitMs, burst: 4, rate: 30, concurrency: { count: 12 } };
+  return { source: 'timed', nemeses, timeLimitMs, burst: 4, rate: 30, concurrency: { count: 12 } };
 }
 
 /** The resets take turns. `mixed` stands for several of them, together with other random faults. */
@@ -99,7 +97,9 @@ export function resets(run: ScenarioRun): Plan {
   return { ...plan, nemeses: [...plan.nemeses, ...others] };
 }
 
-function resetPlan({ system, given, random, repetition }: ScenarioRun, faults: readonly ResetFault[]): Plan {
+function resetPlan(run: ScenarioRun, faults: readonly ResetFault[]): Plan {
+  const { system, given, random } = run;
+  const repetition = Math.floor(run.turn / resetTurns(run).length);
   const { timeLimitMs = resetRunMs } = given;
   const names = [...dependenciesOf(system).keys()];
   // Odd repetitions hit only one dependency, so that requests get past their calls to the others.
@@ -113,6 +113,7 @@ function resetPlan({ system, given, random, repetition }: ScenarioRun, faults: r
     for: timeLimitMs / 4000,
   };
   return {
+    source: 'timed',
     nemeses: faults.map((fault) => nemesisSpec('network', { fault, ...options })),
     rate: random.pick([30, 60]),
     timeLimitMs,
@@ -124,7 +125,7 @@ export function stubErrors({ random, given: { timeLimitMs = 15_000 } }: Scenario
   // SDKs retry for a second or two. Only errors that outlast those retries reach the service's own
   // code.
   const options = { percent: random.pick([70, 100]), every: timeLimitMs / 3000, for: timeLimitMs / 6000 };
-  return { nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
+  return { source: 'timed', nemeses: [nemesisSpec(httpErrors.name, options)], rate: 30, timeLimitMs };
 }
 
 /**
@@ -132,27 +133,25 @@ export function stubErrors({ random, given: { timeLimitMs = 15_000 } }: Scenario
  * would cure a connection that hangs after a silent one.
  */
 export function outages(run: ScenarioRun): Plan {
-  const {
-    system,
-    backend,
-    given: { episodes = hasDependencies(run) ? 2 : 1 },
-  } = run;
+  const { system } = run;
+  const episodes = hasDependencies(run) ? 2 : 1;
   const all = allowedFaults(run).filter((spec) => stepsOf(spec, system).length > 0);
   const names = run.turn % 2 === 0 && hasDependencies(run) ? refusingNemeses : silentNemeses;
   const some = all.filter(({ name }) => names.includes(name));
-  const takesTurns = run.mode === 'swarm' && run.given.nemeses === undefined;
+  const takesTurns = run.isRandomized && run.given.nemeses === undefined;
   return {
+    source: 'random',
     nemeses: takesTurns && some.some((spec) => allowsAbsence(spec, system)) ? some : all,
     episodes,
     timeLimitMs: episodes * maxEpisodeMs,
     // With a low rate and low latencies, an outage finds connections idle. Resets hit busy ones.
-    ...(backend === 'sim' && { rate: 16, latencyUs: { link: [50, 500], sync: [50, 200] } }),
+    ...(capabilitiesOf(run).controlsHardware && { rate: 16, latencyUs: { link: [50, 500], sync: [50, 200] } }),
   };
 }
 
 /**
  * Plans rolling restarts with SIGTERM. Slow links keep requests in flight when the signal arrives.
- * Odd repetitions also restart the service's background workers.
+ * Odd turns also restart the service's background workers.
  */
 export function deployment(run: ScenarioRun): Plan {
   const { timeLimitMs = 6000 } = run.given;
@@ -160,8 +159,9 @@ export function deployment(run: ScenarioRun): Plan {
   const workers = [...dependenciesOf(run.system)]
     .filter(([, dependency]) => isWorker(dependency) && survives(dependency, 'restart'))
     .map(([name]) => name);
-  const stopsWorkers = workers.length > 0 && run.repetition % 2 === 1 && allows(run, 'kill');
+  const stopsWorkers = workers.length > 0 && run.turn % 2 === 1 && allows(run, 'kill');
   return {
+    source: 'timed',
     nemeses: [
       nemesisSpec('restart', { addresses: 'same', ...schedule }),
       ...(stopsWorkers ? [nemesisSpec('kill', { nodes: workers.join('+'), ...schedule })] : []),
@@ -178,7 +178,7 @@ export function deployment(run: ScenarioRun): Plan {
  * must last. The clients may all be waiting for an excused timeout when the time to fall back ends,
  * so it covers that timeout and the next one.
  */
-export function optionalOutageTiming({ system, given }: ScenarioRun) {
+function optionalOutageTiming({ system, given }: ScenarioRun) {
   const defaultMs = Math.max(minFallbackOpTimeoutMs, system.tuning?.defaults?.opTimeoutMs ?? 0);
   const opTimeoutMs = given.opTimeoutMs ?? ([defaultMs, defaultMs] as const);
   const waitMs = Math.max(minFallbackOpTimeoutMs, opTimeoutMs[0]);
@@ -189,9 +189,9 @@ export function optionalOutageTiming({ system, given }: ScenarioRun) {
  * Plans two outages of an optional dependency, such as a cache. First it is stopped and restarted
  * without its data, and later it is cut off by a partition.
  */
-export function optionalOutage(run: ScenarioRun): Plan | null {
-  const { system, repetition } = run;
-  const nodes = wrappedAt(optionalDependenciesOf(system), repetition);
+export function optionalOutage(run: ScenarioRun): Plan {
+  const { system, turn } = run;
+  const nodes = wrappedAt(optionalDependenciesOf(system), turn);
   // A dependency with `chooseServer` is backed by a server outside the simulation, so it has no
   // simulated disk to erase.
   const data = dependenciesOf(system).get(nodes)?.chooseServer === undefined ? 'erase' : 'keep';
@@ -202,7 +202,20 @@ export function optionalOutage(run: ScenarioRun): Plan | null {
     nemesisSpec('partition', { nodes, at: 3 + 2 * forS, for: forS }),
   ].filter(({ name }) => allows(run, name));
   const timeLimitMs = Math.ceil(5 + 3 * forS) * 1000;
-  return nemeses.length === 0 ? null : { nemeses, rate: 10, opTimeoutMs, latencyUs: { link: [50, 500] }, timeLimitMs };
+  return { source: 'timed', nemeses, rate: 10, opTimeoutMs, latencyUs: { link: [50, 500] }, timeLimitMs };
+}
+
+/**
+ * Returns the first fault of a default run: it cuts off the optional dependencies, until a request
+ * that waits for them must have timed out. There is none if it would take most of the time limit.
+ */
+export function firstOptionalOutage(run: ScenarioRun): Pick<Plan, 'nemeses' | 'opTimeoutMs'> {
+  const nodes = optionalDependenciesOf(run.system).join('+');
+  const { opTimeoutMs, forMs } = optionalOutageTiming(run);
+  const fits = (run.given.timeLimitMs ?? Number.POSITIVE_INFINITY) >= forMs + 6000;
+  return nodes !== '' && run.given.nemeses === undefined && allows(run, 'partition') && fits
+    ? { nemeses: [nemesisSpec('partition', { nodes, at: 3, for: forMs / 1000 })], opTimeoutMs }
+    : { nemeses: [] };
 }
 
 function wrappedAt<Item>(items: readonly Item[], index: number): Item {

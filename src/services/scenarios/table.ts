@@ -1,9 +1,9 @@
-// The scenarios that services add to swarms. Most need only dependencies or connections, so a
+// The scenarios that services add. Most need only dependencies or connections, so a
 // replicated system that has those gets them too.
 
-import { allowsAbsence } from '../../nemesis/episodes/steps.ts';
-import { allowedFaults, mayUse } from '../../planning/allowed-faults.ts';
-import { hasDependencies, type Scenario, type ScenarioContext } from '../../planning/scenario.ts';
+import { allowsAbsence } from '../../nemesis/player/fault-steps.ts';
+import { allowedFaults, allows, mayUse } from '../../planning/allowed-faults.ts';
+import { hasDependencies, need, needsSimulator, type Scenario, type ScenarioContext } from '../../planning/scenario.ts';
 import { optionalDependenciesOf } from '../../system/dependencies.ts';
 import { kindOf } from '../../system/kind.ts';
 import { stubsOf } from '../../system/stubs.ts';
@@ -19,54 +19,60 @@ import {
   stubErrors,
 } from './plans.ts';
 
-/** This is the only scenario of a service's run with `--episodes`. */
-export const episodeScenario: Scenario = {
-  name: 'outages',
-  summary: 'a dependency, or else a node, leaves and returns, and nodes may restart meanwhile',
-  weight: (context) => (hasDependencies(context) ? 2 : 1),
+/** What the scenario `random` is for a service. */
+export const randomScenario: Pick<Scenario, 'needs' | 'weights' | 'plan'> = {
+  needs: [need('partition, kill, power or pause', mayLeave)],
+  weights: {
+    virtual: (context) => (hasConnections(context) && maySetLoad(context) ? 1 + Number(hasDependencies(context)) : 0),
+  },
   plan: outages,
 };
 
-/** Races come first: they are the most common bugs of services, and the cheapest to find. */
 export const scenarios: readonly Scenario[] = [
   {
     name: 'races',
-    summary: 'bursts of requests, and no faults except late writes in a simulated PostgreSQL',
-    needs: [mayRace],
-    weight: 2,
+    summary: 'bursts of requests; no faults but late writes in a simulated PostgreSQL',
+    needs: [need('a database, and no --nemesis but late-writes', mayRace)],
+    weights: { virtual: 2 },
     plan: races,
   },
   {
     name: 'resets',
-    summary: 'connections are reset, in each way in turn, and then among other faults',
-    needs: [hasConnections, mayUse('network')],
-    weight: (context) => resetTurns(context).length,
+    summary: 'connections are reset in one way, or in two among other faults',
+    needs: [needsSimulator, need('dependencies, or several Node.js programs', hasConnections), mayUse('network')],
+    weights: { virtual: (context) => resetTurns(context).length },
     plan: resets,
   },
   {
     name: 'http-errors',
     summary: 'stubs of outside services respond with errors',
-    needs: [({ system }) => stubsOf(system).length > 0, mayUse('http-errors')],
-    weight: 2,
+    needs: [need('a stub', ({ system }) => stubsOf(system).length > 0), needsSimulator, mayUse('http-errors')],
+    weights: { virtual: 2 },
     plan: stubErrors,
   },
   {
     name: 'optional-outage',
-    summary: 'an optional dependency is down, returns empty, and is cut off, while the nodes must keep serving',
-    needs: [({ system }) => optionalDependenciesOf(system).length > 0, maySetLoad],
+    summary: 'an optional dependency is stopped, returns empty, and is then cut off',
+    needs: [
+      need('an optional dependency', ({ system }) => optionalDependenciesOf(system).length > 0),
+      needsSimulator,
+      need('kill or partition', (context) => allows(context, 'kill') || allows(context, 'partition')),
+      need('its own --rate and --time-limit', maySetLoad),
+    ],
+    weights: { virtual: 1 },
     plan: optionalOutage,
   },
   {
     name: 'deployment',
     summary: 'rolling restarts with SIGTERM, while requests are in flight',
-    needs: [isService, ({ system }) => system.program !== undefined, mayUse('restart')],
+    needs: [need('a Node.js service', isProgram), needsSimulator, mayUse('restart')],
+    weights: { virtual: 1 },
     plan: deployment,
   },
-  { ...episodeScenario, needs: [isService, hasConnections, maySetLoad, mayLeave] },
 ];
 
-function isService({ system }: ScenarioContext): boolean {
-  return kindOf(system) === 'service';
+function isProgram({ system }: ScenarioContext): boolean {
+  return kindOf(system) === 'service' && system.program !== undefined;
 }
 
 function mayLeave(context: ScenarioContext): boolean {

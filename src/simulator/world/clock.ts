@@ -55,13 +55,6 @@ export interface VirtualClock extends Clock {
   hold(): () => void;
   /** The number of events that have happened. */
   eventCount(): number;
-  /** Lets a replay act between two simultaneous events. */
-  readonly events: {
-    /** How many events have begun at the current time, apart from this clock's own timers. */
-    countInInstant(): number;
-    /** Sets the function that is called once each event and its continuations have finished. */
-    afterEach(listener: () => void): void;
-  };
 }
 
 /**
@@ -95,11 +88,7 @@ export function virtualClock(): VirtualClock {
   return {
     nowNs,
     wallMs: () => trueTime.wallMs(loop.nowNs),
-    setTimer: (delayMs, callback) =>
-      setProcessTimer(null, trueTime, delayMs, () => {
-        loop.countInInstant -= 1;
-        callback();
-      }),
+    setTimer: (delayMs, callback) => setProcessTimer(null, trueTime, delayMs, callback),
     soon: (callback) => void queue.push(loop.nowNs, null, callback),
     promise,
     schedule,
@@ -122,7 +111,6 @@ export function virtualClock(): VirtualClock {
     drive: (work, untilNs = Number.POSITIVE_INFINITY) => loop.drive(work, untilNs),
     hold: () => loop.hold(),
     eventCount: () => loop.eventCount,
-    events: loop.events,
   };
 }
 
@@ -138,14 +126,6 @@ class VirtualEventLoop {
   readonly queue = new EventQueue();
   nowNs = 0;
   eventCount = 0;
-  countInInstant = 0;
-  readonly events: VirtualClock['events'] = {
-    countInInstant: () => this.countInInstant,
-    afterEach: (listener) => {
-      this.#afterEach = listener;
-    },
-  };
-  #afterEach: (() => void) | null = null;
   #hasPendingContinuations = true;
   readonly #pendingTurns: TurnEntry[] = [];
   #turnCleanup: (() => void) | null = null;
@@ -267,9 +247,6 @@ class VirtualEventLoop {
   #runTurn(untilNs: number, shouldStop: () => boolean): boolean {
     this.#endTurn();
     for (let count = 0; count < maxEventsPerTurn && this.#holdCount === 0; count++) {
-      if (!this.#hasPendingContinuations && this.#pendingTurns.length === 0) {
-        this.#afterEach?.();
-      }
       if (this.#hasPendingContinuations) {
         this.#hasPendingContinuations = false;
         return false;
@@ -289,7 +266,6 @@ class VirtualEventLoop {
       }
 
       this.queue.pop();
-      this.countInInstant = event.timeNs === this.nowNs ? this.countInInstant + 1 : 1;
       this.nowNs = event.timeNs;
       this.eventCount += 1;
       if (event.process === null) {

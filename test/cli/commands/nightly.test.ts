@@ -127,6 +127,9 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
       ),
     ).toContain('<b>Shrunk</b>');
     expect(readLedger(path('alone')).failures[0]?.retests[0]).toMatchObject({ backend: 'sim', nodes: '3' });
+    expect(readFileSync(path(`merged/${id}/summary.md`), 'utf8')).toMatch(
+      /raft-chaos run .*--scenario timed .*--seed \d+/,
+    );
   });
 
   it('resumes after SIGINT and SIGKILL, with the same findings as an uninterrupted run', { tags: 'slow' }, async () => {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { CheckedRun } from '../../../src/api/run-result.ts';
 import { readRunToReplay } from '../../../src/controller/store/replay.ts';
 import { readRunHistory, readTestRecord } from '../../../src/controller/store/run-folder.ts';
-import { extractFaultPlan } from '../../../src/nemesis/plan.ts';
+import { episodesOf } from '../../../src/history/events.ts';
 import { renderRunReport } from '../../../src/report/write-report.ts';
 import { runInProcess } from '../command-line.ts';
 
@@ -39,14 +39,17 @@ it('replays a simulated run from a copy of its report', async () => {
   expect(JSON.parse(stdout)).toMatchObject({ identical: 1, runs: [{ historySha256: original.historySha256 }] });
 });
 
-it('reads the faults of a Docker run from its report', async () => {
+it('reads the episodes of a Docker run from its report', async () => {
   const { operations } = readRunHistory(original.folder);
   const stored = readTestRecord(original.folder);
   const test = { ...stored, options: { ...stored.options, backend: 'docker', latencyUs: null } } as const;
   const path = save(await renderRunReport(directory, { test, operations, results: original }, null));
-  const faults = extractFaultPlan(operations);
-  expect(faults).toHaveLength(1);
-  expect(readRunToReplay(path, {})).toMatchObject({ faults, results: { valid: false } });
+  const plannedEpisodes = episodesOf(operations).map(({ episode }) => episode);
+  expect(plannedEpisodes).toMatchObject([{ steps: [{ kind: 'nemesis', forMs: 2000 }, { kind: 'settle' }] }]);
+  expect(readRunToReplay(path, {})).toMatchObject({
+    test: { options: { plannedEpisodes } },
+    results: { valid: false },
+  });
 });
 
 it.each([

@@ -42,7 +42,7 @@ it('clients and peers reach the intended node after nodes have swapped addresses
       },
     };
     const system = await prepareSystem(definition, definition.name, null);
-    const nemeses = ['restart:addresses=new:every=2:times=3'];
+    const nemeses = ['restart:addresses=new:every=6:for=1'];
     const options = specOf({ backend: 'sim', system, nemeses, timeLimitMs: 20_000, rate: 10 }, 1);
     const { results } = await simulateRun(options, { system: system.definition });
     expect(results.anomalies).toEqual([]);

@@ -29,7 +29,7 @@ describe('the final restart', () => {
     [undefined, undefined, true],
     [undefined, ['partition'], false],
     [undefined, [], false],
-    [undefined, ['kill:every=2:from=5'], true],
+    [undefined, ['kill:every=2:for=1'], true],
     [undefined, ['kill:at=2'], false],
     [['kill'], ['partition'], true],
     [['power'], undefined, true],

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { scenarioQueue } from '../../../src/controller/scenarios/choice.ts';
-import { seriesScenarios, swarmScenarios } from '../../../src/controller/scenarios/table.ts';
+import { rotationOf } from '../../../src/controller/scenarios/choice.ts';
+import { builtInScenarios } from '../../../src/controller/scenarios/table.ts';
 import { scenarioContext, scenariosNeedingOwnLoad } from '../../../src/controller/spec/resolve.ts';
 import { raft } from '../../../src/node/raft.ts';
-import { drawnSpecOf, nemesesIn, requestOf, type TestRequest } from '../../support/spec.ts';
+import { drawnSpecOf, nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
 
 const program = { simulate: async () => undefined, port: 80 };
 const clients = { 'unique-ids': () => ({ generate: async () => 1 }) };
@@ -13,20 +13,15 @@ const systemWith = (fields: object) => ({
   definition: { ...program, name: 'a', clients, ...fields },
 });
 
-/** Returns a run for each entry in the queue of scenarios. */
+/** Returns a run for each entry in the rotation. */
 function swarmOf(options: Partial<TestRequest>, firstSeed = 1) {
   const request = { ...options, backend: 'sim' as const };
-  return scenarioQueue(scenarioContext(requestOf(request), 'swarm')).map((_, index) =>
-    drawnSpecOf(request, firstSeed + index),
-  );
+  return rotationOf(scenarioContext(requestOf(request))).map((_, index) => drawnSpecOf(request, firstSeed + index));
 }
 
 const namesIn = (...args: Parameters<typeof swarmOf>) => swarmOf(...args).map(({ scenario }) => scenario);
 
-// Single runs and swarms may share a row, with different weights.
-const scenarios = [...seriesScenarios, ...swarmScenarios].filter(
-  (row, index, rows) => rows.findIndex(({ name, plan }) => name === row.name && plan === row.plan) === index,
-);
+const scenarios = builtInScenarios('replicated');
 
 it('has at most 30 scenarios, because a missed bug should widen the grammar of episodes instead', () => {
   expect(scenarios.length).toBeLessThanOrEqual(30);
@@ -39,10 +34,10 @@ it('documents every scenario, under a name of its own', () => {
   expect([...new Set(documented)]).toEqual(scenarios.map(({ name }) => name));
 });
 
-it.each([0, 1001, 2 ** 32 - 14])("has all of a service's scenarios in the 14 seeds from %i", (firstSeed) => {
+it.each([0, 1001, 2 ** 32 - 13])("has all of a service's scenarios in the 13 seeds from %i", (firstSeed) => {
   const system = systemWith({ dependencies: { db: program } });
   const names = namesIn({ system }, firstSeed);
-  expect([names.length, new Set(names).size]).toEqual([14, 5]);
+  expect([names.length, new Set(names).size]).toEqual([13, 4]);
   expect(names.slice(0, 8)).toContain('races');
 });
 
@@ -50,37 +45,36 @@ it('gives a replicated system the scenarios for its dependencies, but not those 
   const namesOf = (kind: string) =>
     namesIn({ system: systemWith({ kind, program: 'a.js', dependencies: { db: program } }) });
   const replicated = namesOf('replicated');
-  expect(namesOf('service').filter((name) => !replicated.includes(name))).toEqual(['outages', 'deployment', 'outages']);
+  expect(namesOf('service').filter((name) => !replicated.includes(name))).toEqual(['deployment']);
 });
 
-it('gives a replicated system the dense faults that it survives, and a lone node none', () => {
+it('gives a replicated system the overlapping faults that it survives, and a lone node none', () => {
   const system = systemWith({ kind: 'replicated', survives: ['pause:target=minority', 'kill:target=minority'] });
-  const dense = swarmOf({ system }).filter(({ scenario }) => scenario === 'dense');
-  expect(dense).not.toEqual([]);
-  for (const spec of dense) {
-    expect(spec.nemeses).toMatchObject([{ name: 'pause', options: { target: 'minority', every: 'dense' } }]);
+  const overlapping = swarmOf({ system }).filter(({ scenario }) => scenario === 'overlap');
+  expect(overlapping).not.toEqual([]);
+  for (const spec of overlapping) {
+    expect(spec.nemeses).toMatchObject([{ name: 'pause', options: { target: 'minority' } }]);
   }
-  expect(namesIn({ system })).not.toContain('disk-faults');
-  expect(namesIn({ system, nodeCount: 1 })).not.toContain('dense');
+  expect(namesIn({ system, nodeCount: 1 })).not.toContain('overlap');
 });
 
-it("adds the operator's actions to dense runs, unless --nemesis omits them", () => {
+it("adds the operator's actions to overlapping faults, unless --nemesis omits them", () => {
   const status = async () => ({ isLeader: true });
   const system = systemWith({ status, survives: ['pause'], actions: { compact: async () => undefined } });
-  const denseFaults = (options: Partial<TestRequest>) =>
+  const overlappingFaults = (options: Partial<TestRequest>) =>
     swarmOf({ system, ...options })
-      .filter(({ scenario }) => scenario === 'dense')
+      .filter(({ scenario }) => scenario === 'overlap')
       .flatMap(nemesesIn);
-  expect(denseFaults({})).toContain('action:fault=none:every=dense');
-  expect(denseFaults({ nemeses: ['pause'] }).join()).not.toContain('action');
+  expect(overlappingFaults({})).toContain('action:fault=none');
+  expect(overlappingFaults({ nemeses: ['pause'] }).join()).not.toContain('action');
 });
 
 it("runs the operator's actions before the first long fault, so that they are demanded afterwards", () => {
-  const system = systemWith({ survives: ['pause'], actions: { compact: async () => undefined } });
-  expect(swarmOf({ system }).find(({ scenario }) => scenario === 'calm')?.nemeses).toMatchObject([
-    { name: 'action', options: { fault: 'none', until: '3' } },
-    { name: 'pause', options: { from: '3' } },
-  ]);
+  const system = systemWith({ kind: 'replicated', survives: ['pause'], actions: { compact: async () => undefined } });
+  const [pause, action] = specOf({ backend: 'sim', system, scenario: 'long-outage' }, 1).nemeses;
+  expect([pause, action]).toMatchObject([{ name: 'pause' }, { name: 'action', options: { fault: 'none' } }]);
+  // A gap lasts up to one and a half times its mean.
+  expect(1.5 * Number(action?.options['every'])).toBeLessThan(Number(pause?.options['at']));
 });
 
 it("gives any system with the built-in node's capabilities its scenarios, in the same mix", {
@@ -90,7 +84,7 @@ it("gives any system with the built-in node's capabilities its scenarios, in the
   const { status, actions, options, survives } = raft;
   const names = namesIn({ system: systemWith({ status, actions, options, survives }) });
   expect(names).toEqual(namesIn({ system: systemWith(tuned) }));
-  expect(names).toEqual(expect.arrayContaining(['episodes', 'late-messages', 'long-outage', 'planned-changes']));
+  expect(names).toEqual(expect.arrayContaining(['random', 'overlap', 'long-outage', 'hard-cases']));
 });
 
 describe('a replicated program', () => {
@@ -117,29 +111,29 @@ describe("a system's own scenario", () => {
     const specs = swarmOf({ system, nodeCount: 2 }).filter(({ scenario }) => scenario === 'own');
     expect(specs).toHaveLength(2);
     expect(specs[0]).toMatchObject({ rate: 7, timeLimitMs: 3000, concurrency: 10, system: { options: { size: '4' } } });
-    expect(nemesesIn(specs[0]!)).toEqual(['kill:target=one:every=dense', 'pause:at=1:for=1']);
+    expect(nemesesIn(specs[0]!)).toEqual(['kill:target=one', 'pause:at=1:for=1']);
     expect(namesIn({ system, nemeses: ['kill'] })).not.toContain('own');
   });
 
   it('replaces the built-in one of its name', () => {
-    expect(namesIn({ system: systemOf({ name: 'calm', weight: 0, faults: [] }) })).not.toContain('calm');
+    expect(namesIn({ system: systemOf({ name: 'mixed', weight: 0, faults: [] }) })).not.toContain('mixed');
   });
 
   it('changes only the weight of the built-in one if it has no faults', () => {
-    const specs = swarmOf({ system: systemOf({ name: 'calm', weight: 7 }) });
-    const calm = specs.filter(({ scenario }) => scenario === 'calm');
-    expect(calm.map(({ nemeses }) => nemeses.length)).toEqual([1, 1, 1, 1, 1, 1, 1]);
+    const specs = swarmOf({ system: systemOf({ name: 'mixed', weight: 7 }) });
+    const mixed = specs.filter(({ scenario }) => scenario === 'mixed');
+    expect(mixed.map(({ nemeses }) => nemeses.length > 0)).toEqual(Array(7).fill(true));
   });
 
   it.each([
     { name: 'unknown', weight: 1 },
-    { name: 'calm', weight: 1, rate: 5 },
+    { name: 'mixed', weight: 1, rate: 5 },
   ])('is refused as %j, which is more than a new weight', (scenario) => {
     expect(() => namesIn({ system: systemOf(scenario) })).toThrow(`${scenario.name} has no faults`);
   });
 
   it.each([
-    [{ name: 'mixed' }, 'mixed cannot be replaced'],
+    [{ name: 'standard' }, 'standard cannot be replaced'],
     [{ faults: [['kil']] }, '"kil"'],
     [{ faults: [['transfer']] }, 'needs actions.transferLeadership'],
     [{ options: { sise: '1' } }, 'no option sise'],
@@ -156,17 +150,14 @@ describe('--nemesis in a swarm', () => {
     expect(new Set(faults)).toEqual(new Set(['partition', 'kill:target=leader']));
     expect(new Set(specs.map(({ scenario }) => scenario))).toEqual(
       new Set([
-        'dense',
+        'overlap',
         'log-repairs',
-        'episodes',
-        'late-messages',
+        'random',
         'long-outage',
         'slow-catch-up',
         'slow-backups',
         'hard-cases',
         'mixed',
-        'calm',
-        'heavy-load',
       ]),
     );
   });
@@ -177,13 +168,22 @@ describe('--nemesis in a swarm', () => {
     expect(new Set(targets)).toEqual(new Set(['one']));
   });
 
-  it.each([[], ['kill:every=3', 'pause'], ['kill:times=2'], ['partition:case=rival-logs']])(
-    'runs %s as it is',
-    (...nemeses) => {
-      const spec = drawnSpecOf({ backend: 'sim', nemeses }, 1);
-      expect([nemesesIn(spec), spec.scenario]).toEqual([nemeses, undefined]);
-    },
-  );
+  it('leaves a fault out of random episodes if `survives` limits it to a target', () => {
+    const system = { module: null, definition: { ...raft, survives: ['partition', 'kill:target=one'] } };
+    const request = { backend: 'sim', system, scenario: 'random' } as const;
+    expect(nemesesIn(drawnSpecOf({ ...request, nemeses: ['partition', 'kill'] }, 1))).toEqual(['partition']);
+    expect(() => drawnSpecOf({ ...request, nemeses: ['kill'] }, 1)).toThrow('or pause, without a target');
+  });
+
+  it.each([
+    [[], 'mixed'],
+    [['kill:every=3', 'pause'], 'timed'],
+    [['kill:for=2'], 'timed'],
+    [['partition:case=rival-logs'], 'hard-cases'],
+  ])('runs %j as it is, in the scenario %s', (nemeses, scenario) => {
+    const spec = drawnSpecOf({ backend: 'sim', nemeses }, 1);
+    expect([nemesesIn(spec), spec.scenario]).toEqual([nemeses, scenario]);
+  });
 
   it.each(['kil', 'clock:target=nobody', 'http-errors'])(
     'refuses %s, also in a run that would not use it',
@@ -197,5 +197,25 @@ it('names the scenarios that a fixed rate turns off', () => {
   const system = systemWith({ dependencies: { db: { ...program, survives: ['kill', 'restart'] } } });
   const skippedBy = (load: object) => scenariosNeedingOwnLoad(requestOf({ backend: 'sim', system, ...load }));
   expect(skippedBy({})).toEqual([]);
-  expect(skippedBy({ rate: 10 })).toEqual(['outages']);
+  expect(skippedBy({ rate: 10 })).toEqual(['random']);
+});
+
+it.each<[Partial<TestRequest>, string]>([
+  [{ scenario: 'overlap', backend: 'docker' }, 'it needs --backend sim'],
+  [{ scenario: 'pauses', nemeses: ['kill'] }, 'it needs the nemesis pause without options'],
+  [{ scenario: 'catch-up', timeLimitMs: 5000 }, 'it needs a --time-limit of at least 15'],
+  [{ scenario: 'http-errors' }, 'it needs a stub'],
+  [{ scenario: 'random', nemeses: ['kill:every=3'] }, 'kill:every=3 belongs to the scenario timed'],
+  [
+    { scenario: 'standard', nemeses: ['kill:case=rival-logs'] },
+    'kill:case=rival-logs belongs to the scenario hard-cases',
+  ],
+])('refuses %j, because %s', (options, reason) => {
+  for (const resolve of [specOf, drawnSpecOf]) {
+    expect(() => resolve({ backend: 'sim', ...options }, 1)).toThrow(`${options.scenario} does not apply: ${reason}`);
+  }
+});
+
+it('refuses an unknown scenario', () => {
+  expect(() => specOf({ backend: 'sim', scenario: 'overlapp' }, 1)).toThrow(/--scenario.*overlapp/);
 });

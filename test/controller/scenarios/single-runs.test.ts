@@ -11,7 +11,7 @@ import { scenarioSpecs } from '../../../src/nightly/queue.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';
-import { nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
+import { drawnSpecOf, nemesesIn, requestOf, specOf, type TestRequest } from '../../support/spec.ts';
 
 const database = defineSystem({
   name: 'database',
@@ -26,54 +26,29 @@ const system = { module: './database.ts', definition: database };
 /** The options of the runs with the seeds 1 to 5. */
 function series(overrides: Partial<TestRequest> = {}, changes: Partial<SystemDefinition> = {}) {
   const changed = { ...system, definition: { ...database, ...changes } };
-  return [1, 2, 3, 4, 5].map((seed) =>
-    specOf({ backend: 'docker', system: changed, isSeries: true, ...overrides }, seed),
-  );
+  return [1, 2, 3, 4, 5].map((seed) => drawnSpecOf({ backend: 'docker', system: changed, ...overrides }, seed));
 }
 
 const scenariosOf = (...args: Parameters<typeof series>) => series(...args).map(({ scenario }) => scenario);
 
 it('gives five seeds five scenarios, and a random seed the standard one', () => {
   expect(scenariosOf()).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'partitions']);
-  expect(series().map(({ timeLimitMs }) => timeLimitMs / 1000)).toEqual([30, 60, 90, 40, 60]);
+  expect(series().map(({ timeLimitMs }) => timeLimitMs / 1000)).toEqual([20, 60, 60, 40, 60]);
   const drawn = Array.from({ length: 20 }, () =>
-    specOf(
-      { backend: 'docker', system, isSeries: true },
-      randomSeed(scenarioPeriodOf(requestOf({ backend: 'docker', system }), 'single')),
-    ),
+    drawnSpecOf({ backend: 'docker', system }, randomSeed(scenarioPeriodOf(requestOf({ backend: 'docker', system })))),
   );
   expect(new Set(drawn.map(({ scenario }) => scenario))).toEqual(new Set(['standard']));
 });
 
 it('gives a single run the standard scenario with any seed', () => {
-  expect(new Set(scenariosOf({ isSeries: false }))).toEqual(new Set(['standard']));
+  const scenarios = [1, 2, 3, 4, 5].map((seed) => specOf({ backend: 'docker', system }, seed).scenario);
+  expect(new Set(scenarios)).toEqual(new Set(['standard']));
 });
 
-it('follows the pauses and partitions of a replicated system with faults that aim at its leaders', () => {
-  const led = { status: async () => ({ isLeader: true }), actions: { transferLeadership: async () => {} } };
-  const [, , pauses, , partitions] = series({}, led).map(nemesesIn);
-  expect(pauses).toEqual([
-    'pause:target=leader:every=8:for=6:until=60',
-    'partition:case=outdated-candidate+interrupted-catch-up+rival-logs:from=60',
-  ]);
-  expect(partitions).toEqual([
-    'partition:every=9:for=6:until=60',
-    'partition:shape=isolate-leader:every=election:for=3:from=60',
-    'transfer:every=1:for=0.5:from=60',
-  ]);
-  const onlyPartitions = series({}, { ...led, survives: ['partition'] }).map(nemesesIn);
-  expect(onlyPartitions[2]).toEqual(['partition:case=outdated-candidate+interrupted-catch-up+rival-logs:from=0']);
-  expect(onlyPartitions[4]).toHaveLength(2);
-  expect(series({ timeLimitMs: 240_000 }, led).map(nemesesIn)[2]?.[1]).toMatch(/from=120$/);
-  for (const overrides of [{ timeLimitMs: 60_000 }, { nodeCount: 2 }]) {
-    expect(series(overrides, led).map(nemesesIn)[2]).toEqual(['pause:target=leader:every=8:for=6']);
-  }
-});
-
-it('has no scenario if the user names the faults', () => {
-  for (const options of series({ nemeses: ['kill'] })) {
-    expect(options).toMatchObject({ rate: 100, opTimeoutMs: [2000, 2000] });
-  }
+it('has only the scenarios that can use the faults which the user names', () => {
+  const all = series({ nemeses: ['kill'] });
+  expect(all.map(({ scenario }) => scenario)).toEqual(['standard', 'crashes', 'random', 'standard', 'crashes']);
+  expect(new Set(all.flatMap(({ nemeses }) => nemeses.map(({ name }) => name)))).toEqual(new Set(['kill']));
 });
 
 it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its faults into %i ms', (timeLimitMs) => {
@@ -88,8 +63,8 @@ it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its fau
 
 it('has no fault that the system does not claim to survive', () => {
   const survives = ['kill:target=one', 'pause'];
-  expect(scenariosOf({}, { survives })).toEqual(['standard', 'full-speed', 'pauses', 'standard', 'standard']);
-  expect(series({}, { survives }).map(nemesesIn)[3]).toEqual(survives);
+  expect(scenariosOf({}, { survives })).toEqual(['standard', 'full-speed', 'pauses', 'random', 'standard']);
+  expect(series({}, { survives }).map(nemesesIn)[0]).toEqual(survives);
   expect(series({}, { survives: [] }).flatMap(({ nemeses }) => nemeses)).toEqual([]);
   expect(scenariosOf({ nodeCount: 1 })).toEqual(['standard', 'full-speed', 'pauses', 'crashes', 'standard']);
 });
@@ -97,14 +72,13 @@ it('has no fault that the system does not claim to survive', () => {
 it('injects disk, power and clock faults only if `survives` lists them', () => {
   const machineFaults = (options: RunSpec) => nemesesIn(options).filter((spec) => /^(disk|power|clock)/.test(spec));
   expect(series().flatMap(machineFaults)).toEqual([]);
-  const [standard, fullSpeed, , crashes] = series(
+  const [standard, fullSpeed, crashes] = series(
     {},
     { survives: ['kill', 'power', 'disk:fault=slow', 'clock:at=3'] },
   ).map(machineFaults);
   expect(standard).toEqual(['power', 'disk:fault=slow', 'clock:at=3']);
   expect([fullSpeed, crashes]).toEqual([[], ['power:target=all:at=28:for=1']]);
-  const builtInFaults = (overrides: TestRequest) =>
-    machineFaults(specOf(overrides, 1)).map((spec) => spec.replace(/:at.*/, ''));
+  const builtInFaults = (overrides: TestRequest) => machineFaults(specOf(overrides, 1));
   expect(builtInFaults({ backend: 'docker' })).toEqual(['power', 'disk', 'clock']);
   expect(builtInFaults({ backend: 'docker', systemOptions: { 'lease-clock-drift': '0.1' } })).toEqual([
     'power',
@@ -112,7 +86,6 @@ it('injects disk, power and clock faults only if `survives` lists them', () => {
     'clock:fault=jump',
   ]);
   expect(builtInFaults({ backend: 'sim' })).toEqual(['power', 'disk', 'clock']);
-  expect(builtInFaults({ backend: 'sim', timeLimitMs: 12_000 })).toEqual(['power']);
 });
 
 it('gives the built-in node the same series as others', () => {
@@ -126,18 +99,23 @@ it.each(['service', 'replicated'] as const)('gives a %s the same runs if it list
   expect(series({}, { kind, survives: ['partition', 'kill', 'pause'] })).toEqual(expected);
 });
 
-it.each([{}, { survives: ['network', 'kill'] }])('drops responses of dependencies in every scenario: %j', (claims) => {
-  const all = series({}, { ...claims, dependencies: { db: { image: 'db:1', port: 1 } } });
-  expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=drop-responses:nodes=db'));
-});
+it.each([{}, { survives: ['network', 'kill'] }])(
+  'drops responses of dependencies in every scenario without random steps: %j',
+  (claims) => {
+    const all = series({}, { ...claims, dependencies: { db: { image: 'db:1', port: 1 } } }).filter(
+      ({ scenario }) => scenario !== 'random',
+    );
+    expect(all.map((options) => nemesesIn(options)[0])).toEqual(all.map(() => 'network:fault=drop-responses:nodes=db'));
+  },
+);
 
-it('stores the options of a scenario, and prints a command that has them all', async () => {
+it('stores the options of a scenario, and prints a command that gives them again', async () => {
   for (const options of series()) {
     expect(v.parse(runSpecSchema, JSON.parse(JSON.stringify(options)))).toEqual(options);
     const { system: module, ...values } = parseOptions(runOptions, optionsOfCommand(commandOf(options)));
     expect([module, values.backend]).toEqual([system.module, 'docker']);
     const request = { ...(await loadRequest(values)), backend: 'docker', system } as const;
-    expect({ ...resolveSpec(request, values.seed ?? 0), scenario: options.scenario }).toEqual(options);
+    expect(resolveSpec(request, values.seed ?? 0)).toEqual(options);
   }
 });
 

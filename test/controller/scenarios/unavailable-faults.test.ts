@@ -3,10 +3,9 @@ import { loadRequest } from '../../../src/api/run.ts';
 import { parseOptions } from '../../../src/base/options.ts';
 import type { Feature } from '../../../src/cluster/features.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
-import { optionsOfCommand, restoreCommand } from '../../../src/controller/spec/command.ts';
-import { resolveSpec } from '../../../src/controller/spec/resolve.ts';
+import { commandOf, optionsOfCommand, restoreCommand } from '../../../src/controller/spec/command.ts';
+import { resolveInRotation, resolveSpec } from '../../../src/controller/spec/resolve.ts';
 import { runOptions } from '../../../src/controller/spec/run-options.ts';
-import { shortCommandOf } from '../../../src/controller/spec/short-command.ts';
 import { summarizeBatch } from '../../../src/nightly/batch-record.ts';
 import { scenarioSpecs } from '../../../src/nightly/queue.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
@@ -21,7 +20,7 @@ function planWithout(feature: Feature, fields: Partial<SystemDefinition>, scenar
     system: { module: 'system.ts', definition: { ...gossip, ...fields } },
   });
   const { seed } = scenarioSpecs(request).find((spec) => spec.scenario === scenario)!;
-  return resolveSpec({ ...request, isSeries: true }, seed, lacking(feature));
+  return resolveInRotation(request, seed, lacking(feature));
 }
 
 describe('default faults that the machine lacks', () => {
@@ -49,7 +48,7 @@ describe('default faults that the machine lacks', () => {
 
   it('leave episodes to crash nodes without breakpoints, even if the user names the fault', () => {
     const plan = (nemesis: string) =>
-      resolveSpec(requestOf({ backend: 'docker', episodes: 1, nemeses: [nemesis] }), 1, lacking('launcher'));
+      resolveSpec(requestOf({ backend: 'docker', scenario: 'random', nemeses: [nemesis] }), 1, lacking('launcher'));
     expect(plan('kill')).toMatchObject({ nemeses: [{ name: 'kill' }], unavailableFaults: [{ feature: 'launcher' }] });
     expect(plan('pause').unavailableFaults).toBeUndefined();
   });
@@ -57,13 +56,13 @@ describe('default faults that the machine lacks', () => {
   it('leave a run unknown if only actions remain', () => {
     const spec = planWithout('launcher', { survives: ['power'], actions: { compact: async () => undefined } });
     expect(nemesesIn(spec)).toEqual(['action:fault=none']);
-    expect(checkRun(spec, []).checkers['faults']?.reason).toContain('none of the default faults');
+    expect(checkRun(spec, []).checkers['faults']?.reason).toContain("none of the scenario's faults");
   });
 
-  it('make way for a substitute or the standard scenario, if a scenario has no others', () => {
-    expect(planWithout('launcher', { survives, minNodes: 1 }, 'smallest-cluster')).toMatchObject({
-      scenario: 'smallest-cluster',
-      nemeses: [{ name: 'kill' }],
+  it('make way for the standard scenario, if a scenario has no others', () => {
+    expect(planWithout('launcher', { survives, minNodes: 1 }, 'crash-points')).toMatchObject({
+      scenario: 'standard',
+      nemeses: expect.arrayContaining([{ name: 'kill', options: {} }]),
     });
     expect(planWithout('launcher', { survives: ['partition', 'power'] }, 'crashes')).toMatchObject({
       scenario: 'standard',
@@ -79,12 +78,11 @@ describe('default faults that the machine lacks', () => {
     expect(warnings).toEqual([expect.stringMatching(/power.*it is missing/)]);
   });
 
-  it('are also left out by the command that reproduces the run, on any machine', async () => {
+  it('are left out again by the command that reproduces the run', async () => {
     const spec = resolveSpec(requestOf({ backend: 'docker' }), 1, lacking('launcher'));
-    const command = shortCommandOf(spec, {});
+    const command = commandOf(spec);
     const request = await loadRequest(parseOptions(runOptions, optionsOfCommand(command)));
-    const { scenario: _scenario, unavailableFaults: _unavailable, ...expected } = spec;
-    expect(resolveSpec({ ...request, backend: 'docker' }, 1)).toEqual(expected);
+    expect(resolveSpec({ ...request, backend: 'docker' }, 1, lacking('launcher'))).toEqual(spec);
     expect(restoreCommand(spec, command)).toBe(command);
   });
 });

@@ -3,17 +3,24 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
+import type { RunSpec } from '../../../src/controller/spec/run-spec.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
+import type { Episode } from '../../../src/history/episode.ts';
 import { lastEvent, waitsFor } from '../../../src/history/events.ts';
 import { raft } from '../../../src/node/raft.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { Refused } from '../../../src/system/tested-node.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
-async function run(definition: SystemDefinition, request: Partial<TestRequest>) {
+type Request = Partial<TestRequest> & Pick<RunSpec, 'plannedEpisodes'>;
+
+async function run(definition: SystemDefinition, { plannedEpisodes, ...request }: Request) {
   const system = { module: '<other>', definition };
   const spec = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 6000, rate: 10, system, ...request }, 1);
-  const { results, operations } = await simulateRun(spec, { system: definition });
+  const { results, operations } = await simulateRun(
+    { ...spec, ...(plannedEpisodes && { plannedEpisodes }) },
+    { system: definition },
+  );
   const found = results.anomalies.map(({ kind, sentence }) => `${kind}: ${sentence}`).join('\n');
   const actions = waitsFor(operations, 'action').map(({ value }) => ({
     name: value.subject,
@@ -22,13 +29,13 @@ async function run(definition: SystemDefinition, request: Partial<TestRequest>) 
   return { ...results, operations, found, actions };
 }
 
-async function runStyle(style: string, request: Partial<TestRequest>, fields: Pick<SystemDefinition, 'tuning'> = {}) {
+async function runStyle(style: string, request: Request, fields: Partial<SystemDefinition> = {}) {
   const loaded = await loadSystem(join(import.meta.dirname, '../../verdicts/accuracy/systems/stuck.mjs'));
   const system = { ...loaded, definition: { ...loaded.definition, ...fields } };
   return run(system.definition, { system, workload: 'unique-ids', systemOptions: { style }, ...request });
 }
 
-describe('a state that the next paced fault would cure', () => {
+describe('a state that the next fault would cure', () => {
   it.each([
     ['bad-behind-once', /not-converged: n3 responded, but did not catch up/],
     ['bad-members-once', /membership-change: n3 and n\d still disagree/],
@@ -39,17 +46,13 @@ describe('a state that the next paced fault would cure', () => {
     expect(faults).toHaveLength(1);
   });
 
-  it('ends recurring faults too', { tags: 'slow' }, async () => {
-    const nemeses = ['pause:nodes=n3', 'action:fault=none:every=1:for=0.01:from=20'];
-    const { found, faults, operations } = await runStyle('bad-behind-once', { nemeses, timeLimitMs: 25_000 });
+  it('pauses the load, whose writes might cure it too', { tags: 'slow' }, async () => {
+    const { found, operations } = await runStyle('bad-behind-once', {
+      nemeses: ['pause:nodes=n3'],
+      timeLimitMs: 40_000,
+    });
     expect(found).toMatch(/not-converged/);
-    expect(faults).toHaveLength(1);
     expect(lastEvent(operations, 'load-pause')?.value.durationNs).toBeGreaterThan(10e9);
-  });
-
-  it('is not excused by a mild delay', { tags: 'slow' }, async () => {
-    const nemeses = ['pause:nodes=n3', 'network:fault=delay:target=all:delay=20ms:at=0:for=24'];
-    expect((await runStyle('bad-behind-once', { nemeses, timeLimitMs: 25_000 })).found).toMatch(/not-converged/);
   });
 
   it('only delays that fault if it passes', async () => {
@@ -59,22 +62,24 @@ describe('a state that the next paced fault would cure', () => {
   });
 });
 
-describe('a dense run', () => {
-  const nemeses = ['pause:nodes=n3:every=dense:for=0.5', 'action:fault=none:every=dense'];
-  const request = { nemeses, timeLimitMs: 13_000, rate: 5 };
+describe('overlapping faults', () => {
+  const request = { scenario: 'own', timeLimitMs: 13_000, rate: 5 };
   // With this timing, it first settles after 2 to 10 seconds.
   const tuning = { timing: () => ({ electionTimeoutMs: [200, 400] as const, heartbeatIntervalMs: 50 }) };
+  const scenarios = [{ name: 'own', weight: 1, faults: [['pause:nodes=n3:for=0.5'], ['action:fault=none']] }];
 
-  it('calls actions, and goes on after it has settled', async () => {
-    const { valid, summary, faults } = await runStyle('ok-plain', request, { tuning });
+  it('include actions, and go on after the cluster has settled', async () => {
+    const { valid, summary, faults } = await runStyle('ok-plain', request, { tuning, scenarios });
     expect(valid, summary).toBe(true);
     expect(new Set(faults.map(({ nemesis }) => nemesis))).toEqual(new Set(['pause', 'action']));
     expect(faults.at(-1)?.startTime).toBeGreaterThan(10e9);
   });
 
   it('notices a stuck node when it settles, before a later fault cures it', async () => {
-    const pauses = ['pause:nodes=n3:at=0.5:for=0.5', 'pause:nodes=n3:every=dense:for=0.5:from=11'];
-    const { found, faults } = await runStyle('bad-behind-once', { ...request, nemeses: pauses }, { tuning });
+    const pause = { atMs: 500, forMs: 500, kind: 'nemesis', nemesis: 0 } as const;
+    const episode: Episode = { electionMs: 400, settlesSilently: true, steps: [pause] };
+    const planned = { ...request, plannedEpisodes: [episode, episode] };
+    const { found, faults } = await runStyle('bad-behind-once', planned, { tuning, scenarios });
     expect(found).toMatch(/not-converged: n3/);
     expect(faults).toHaveLength(1);
   });
@@ -90,7 +95,7 @@ describe('members that differ', { tags: 'slow' }, () => {
 });
 
 describe('an action on a node', () => {
-  const nemeses = ['action:fault=none:every=0.3:for=0.01:until=4', 'pause:nodes=n3:at=4.5:for=1'];
+  const nemeses = ['action:fault=none:every=0.3:for=0.01', 'pause:nodes=n3:at=4.5:for=1'];
 
   it('must work again on each node', async () => {
     const { found } = await runStyle('bad-snapshot', { nemeses });
@@ -126,7 +131,9 @@ describe('on the Raft library', () => {
     let calls = 0;
     const action = (...args: unknown[]) =>
       ++calls > workingCalls ? Promise.reject(new Error('busy')) : Reflect.apply(raft.actions![name]!, null, args);
-    const { found } = await run({ ...opaque, actions: { ...raft.actions, [name]: action } }, request);
+    // A failure is excused unless a client writes between the attempts.
+    const busy = { ...request, rate: 40 };
+    const { found } = await run({ ...opaque, actions: { ...raft.actions, [name]: action } }, busy);
     expect(found).toMatch(new RegExp(`^no-recovery: .*the action ${name} still failed .*busy`));
   });
 
@@ -146,9 +153,9 @@ describe('on the Raft library', () => {
 
   it('plain faults replace the hard cases that prove impossible', async () => {
     const request = { nemeses: ['kill:case=interrupted-catch-up'], systemOptions: { 'snapshot-every': 'never' } };
-    const { hardCases, faults } = await run(opaque, { ...request, timeLimitMs: 35_000 });
-    expect(hardCases).toMatchObject([{ reached: false }]);
-    expect(faults.length).toBeGreaterThan(3);
+    const { hardCases = [], faults } = await run(opaque, { ...request, timeLimitMs: 35_000 });
+    expect(new Set(hardCases.map(({ reached }) => reached))).toEqual(new Set([false]));
+    expect(faults.length).toBeGreaterThan(hardCases.flatMap((each) => each.faults).length);
   });
 
   it('members are compared after the final restart', async () => {

@@ -63,16 +63,23 @@ describe('the unmodified library returns no error', { tags: 'slow' }, () => {
     expect(operations.filter(({ process, error }) => process !== 'nemesis' && error !== undefined)).toEqual([]);
   });
 
+  it('without cause, if leaders crash during a transfer', async () => {
+    const nemeses = ['transfer:hops=3', 'kill:target=leader'];
+    const latencyUs = { link: [100, 20_000] } as const;
+    const spec = specOf({ backend: 'sim', scenario: 'timed', nemeses, timeLimitMs: 20_000, rate: 200, latencyUs }, 1);
+    const trigger = { kind: 'candidacy', nth: 1, timeoutMs: 3000, delayMs: 0 } as const;
+    const steps = [
+      { kind: 'nemesis', nemesis: 0, atMs: 1500, forMs: 600 },
+      { kind: 'nemesis', nemesis: 1, trigger, forMs: 50 },
+    ] as const;
+    const plannedEpisodes = Array.from({ length: 6 }, () => ({ electionMs: 300, steps }));
+    const { results } = await simulateRun({ ...spec, plannedEpisodes });
+    expect(results.faults.filter(({ nemesis }) => nemesis === 'kill')).toHaveLength(6);
+    expect(results.valid, results.summary).not.toBe(false);
+  });
+
   it.each<[string, Partial<TestRequest>]>([
     ['while leaders are removed', { nemeses: [removals] }],
-    [
-      'without cause, if leaders crash during a transfer',
-      {
-        nemeses: ['kill:target=leader:every=candidacy:for=0.05', 'transfer:hops=3:every=3:for=0.6'],
-        timeLimitMs: 20_000,
-        latencyUs: { link: [100, 20_000] },
-      },
-    ],
     [
       'with the smallest log files',
       { nemeses: ['kill:target=one:every=0.5:for=0.1'], systemOptions: { limits: 'segmentBytes=1024' }, rate: 20 },

@@ -27,7 +27,7 @@ function unpacked({ packed }: Pick<RunRows, 'packed'>): DiagramRow[] {
 let runsDirectory = '';
 
 // Fast seeds, whose runs include power cuts, kills, membership changes and snapshots.
-const short = [14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
+const short = [7, 11, 14, 17, 21, 23, 26, 33, 34, 38, 54, 58].map((seed) => [seed, 2000] as const);
 const slow = [1, 5, 10, 13, 24].map((seed) => [seed, 15_000] as const);
 
 function testExplanations(cases: readonly (typeof short | typeof slow)[number][], options: TestOptions): void {

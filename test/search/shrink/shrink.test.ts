@@ -1,29 +1,27 @@
 import { join } from 'node:path';
-import * as v from 'valibot';
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { checkHistory } from '../../../src/controller/check/check-history.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
-import { fullEnding, type ScriptedOperation } from '../../../src/controller/script.ts';
+import { fullEnding, type PlannedOperation } from '../../../src/controller/shrunk-run.ts';
 import { simulateRun, simulateUnchecked } from '../../../src/controller/simulation.ts';
-import { type RunSpec, runSpecSchema, withPlayedEpisodes } from '../../../src/controller/spec/run-spec.ts';
+import { withPlayedEpisodes } from '../../../src/controller/spec/run-spec.ts';
 import { readOriginal } from '../../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { formatOperation } from '../../../src/history/writer.ts';
 import { withPool } from '../../../src/search/pool.ts';
 import { minimizeHistory } from '../../../src/search/shrink/minimize-history.ts';
-import recordScript, { simulateAndRecord } from '../../../src/search/shrink/record-script.ts';
+import record from '../../../src/search/shrink/record.ts';
 import {
-  removeInterval,
-  toScriptedRun,
+  faultsOf,
+  type PlannedRun,
   truncateRun,
-  withNodes,
-  withScript,
-  withSmallerTargets,
+  withFaults,
+  withLessIdleTime,
 } from '../../../src/search/shrink/reductions.ts';
-import { ScriptShrinker } from '../../../src/search/shrink/shrink-script.ts';
-import { scaled } from '../../support/scale.ts';
-import { drawnSpecOf, requestOf, specOf } from '../../support/spec.ts';
+import { Shrinker } from '../../../src/search/shrink/shrink.ts';
+import type { FailingTrial } from '../../../src/search/shrink/trial.ts';
+import { requestOf, specOf } from '../../support/spec.ts';
 
 const storedRun = (name: string): string => join(import.meta.dirname, '../../controller/stored-runs', name);
 
@@ -51,127 +49,60 @@ function testStoredFailures(cases: readonly (typeof storedFailures)[number][], o
 const brief = { backend: 'sim', nodeCount: 3, nemeses: [], timeLimitMs: 1000, rate: 50, workload: 'lock' } as const;
 const quick = specOf(brief, 4);
 
-describe('a run turned into a script', () => {
-  // A script does not repeat what the nemeses noted about their intentions and the leader.
-  const withoutNotes = (history: readonly Operation[]) =>
-    history
-      .filter(({ f }) => !['hard-case', 'episode', 'not-tried', 'anomaly'].includes(f))
-      .map((each) => formatOperation({ ...each, index: 0 }).replace(/"leader":("\w+"|null),/, ''));
-  const expectExactScript = async (spec: RunSpec) => {
-    const { history, run } = await simulateAndRecord(spec, {});
-    const stored = v.parse(runSpecSchema, JSON.parse(JSON.stringify(run)));
-    const { operations } = await simulateUnchecked(stored);
-    expect(withoutNotes(operations), `${spec.scenario}, seed ${spec.seed}`).toEqual(withoutNotes(history));
-    return new Set(run.script.calls?.map(({ kind }) => kind));
-  };
-
-  it('has the same history in any scenario', { tags: 'integration' }, async () => {
-    const specs = Array.from({ length: 150 }, (_, index) => drawnSpecOf({ backend: 'sim', rate: 30 }, index + 1));
-    const byScenario = new Map(specs.filter(({ episodes }) => !episodes).map((spec) => [spec.scenario, spec]));
-    for (const spec of [...byScenario.values()].slice(0, scaled(3))) {
-      await expectExactScript(spec);
-    }
-  });
-
-  it('has the same history if episodes follow the hard cases', { tags: 'integration' }, async () => {
-    const spec = specOf({ ...brief, workload: 'set', nemeses: ['pause'], timeLimitMs: 30_000, rate: 20 }, 1);
-    const { operations } = await simulateUnchecked(spec);
-    expect(operations.map(({ f }) => f)).toContain('episode');
-    expect(withPlayedEpisodes(spec, operations)).toBe(spec);
-    await expectExactScript(spec);
-  });
-
-  it('has the same history if paced nemeses ask the nodes for their status', { tags: 'integration' }, async () => {
-    const spec = specOf({ ...brief, nemeses: ['partition', 'kill'], timeLimitMs: 10_000, rate: 20 }, 1);
-    const calls = await expectExactScript({ ...spec, watched: false });
-    expect([...calls]).toEqual(expect.arrayContaining(['status', 'settle']));
-  });
-
-  it('has the same history if the run was decided early', { tags: 'integration' }, async () => {
-    const spec = specOf({ backend: 'sim', nodeCount: 3, bug: 'lost-ack', timeLimitMs: 3_600_000, rate: 20 }, 1);
-    expect(await expectExactScript({ ...spec, watched: false })).toContain('end-early');
-  });
-
-  it.each(['sessions', 'queue', 'lock', 'set'])(
-    'reports no false anomaly if operations of the workload %s are removed',
-    { tags: 'integration' },
-    async (workload) => {
-      const options = specOf({ ...brief, workload }, 4);
-      const recorded: ScriptedOperation[] = [];
-      await simulateUnchecked(options, { onNextOperation: (operation) => void recorded.push(operation) });
-      const operations = recorded.filter((_, index) => index % 3 !== 0);
-      const { results } = await simulateRun(toScriptedRun(options, { faults: [], operations }));
-      expect(results.valid, results.summary).toBe(true);
-    },
-  );
-});
+it.each(['sessions', 'queue', 'lock', 'set'])(
+  'reports no false anomaly if operations of the workload %s are removed',
+  { tags: 'integration' },
+  async (workload) => {
+    const options = specOf({ ...brief, workload }, 4);
+    const recorded: PlannedOperation[] = [];
+    await simulateUnchecked(options, { onOperation: (operation) => void recorded.push(operation) });
+    const plannedOperations = recorded.filter((_, index) => index % 3 !== 0);
+    expect(plannedOperations).not.toEqual([]);
+    const { results } = await simulateRun({ ...options, plannedOperations, ending: fullEnding });
+    expect(results.valid, results.summary).toBe(true);
+  },
+);
 
 describe('smaller runs', () => {
-  const operation = (atMs: number, node: string): ScriptedOperation => {
+  const operation = (atMs: number, node: string): PlannedOperation => {
     return { atNs: atMs * 1e6, client: 0, node, isReadOnly: false, random: [1, 2, 3, 4] };
   };
-  const groups = { shape: 'halves', groups: [['n3'], ['n1', 'n2']] };
-  const fault = { name: 'a', nemesis: 'partition', target: groups, startNs: 300e6, stopNs: 700e6 };
-  const run = toScriptedRun(
-    { ...quick, ending: { kind: 'cut-off' } },
+  const target = { shape: 'halves', groups: [['n3'], ['n1', 'n2']] };
+  const pinned = withFaults(
     {
-      faults: [fault],
-      operations: [operation(100, 'n1'), operation(600, 'n3')],
+      ...quick,
+      ending: { kind: 'cut-off' },
+      plannedEpisodes: [{ electionMs: 300, steps: [] }],
+      plannedOperations: [operation(100, 'n1'), operation(600, 'n3')],
     },
+    [{ kind: 'fault', nemesis: 'partition', target, atMs: 300, forMs: 400 }],
   );
+  const failingAt = (detectedMs: number, ...stepsUntilFailure: number[]): FailingTrial => {
+    const size = { faults: 1, operations: 2, clients: 1, keys: 1, nodes: 3, seconds: 1 };
+    return { detectedMs, stepsUntilFailure, size };
+  };
 
-  it('have a period removed, so that later events move forward', () => {
-    const { script, timeLimitMs } = removeInterval(run, 200, 500);
-    expect(script.operations.map(({ atNs }) => atNs / 1e6)).toEqual([100, 300]);
-    expect(script.faults).toMatchObject([{ startNs: 200e6, stopNs: 400e6 }]);
-    expect(timeLimitMs).toBe(700);
-  });
-
-  it('have fewer nodes, which are also renamed in the faults', () => {
-    const { script, nodes } = withNodes(run, ['n2', 'n3']);
-    expect(nodes).toEqual(['n1', 'n2']);
-    expect(script.faults[0]?.target).toEqual({ shape: 'halves', groups: [['n2'], ['n1']] });
-    expect(script.operations.map(({ node }) => node)).toEqual(['n1', 'n2']);
-  });
-
-  it.each<[string, Readonly<Record<string, unknown>>, boolean]>([
-    ['a partition with an empty side', { shape: 'halves', groups: [['n3'], ['n1', 'n2']] }, false],
-    ['a partition in one direction, to nobody', { shape: 'one-way', groups: [['n1'], ['n3']] }, false],
-    ['a partition that still cuts a link', { shape: 'halves', groups: [['n1'], ['n2', 'n3']] }, true],
-    ['a fault of no node', { nodes: ['n3'] }, false],
-    ['a fault of a node that stays', { nodes: ['n1', 'n3'] }, true],
-    ['a membership with all nodes', { stages: [{ voters: ['n1', 'n2'], learners: [] }] }, false],
-    ['a membership without voters', { stages: [{ voters: ['n3'], learners: [] }] }, false],
-    ['a membership without a node that stays', { stages: [{ voters: ['n2', 'n3'], learners: [] }] }, true],
-  ])('without a node, %s: %j stays only if it has an effect: %j', (_what, target, stays) => {
-    const { script } = withNodes(withScript(run, { faults: [{ ...fault, target }] }), ['n1', 'n2']);
-    expect(script.faults).toHaveLength(stays ? 1 : 0);
-  });
-
-  it('have faults that target one node fewer', () => {
-    const targetsFor = (target: Readonly<Record<string, unknown>>) =>
-      withSmallerTargets(withScript(run, { faults: [{ ...fault, target }] })).map(
-        ({ script }) => script.faults[0]?.target,
-      );
-    expect(targetsFor({ nodes: ['n1', 'n3'], changes: [{ rate: 2 }, { rate: 3 }] })).toEqual([
-      { nodes: ['n3'], changes: [{ rate: 3 }] },
-      { nodes: ['n1'], changes: [{ rate: 2 }] },
-    ]);
-    expect(targetsFor({ nodes: ['n1'] })).toEqual([]);
-    expect(targetsFor({ shape: 'halves', groups: [['n3'], ['n1', 'n2']] })).toEqual([
-      { shape: 'halves', groups: [['n3'], ['n2']] },
-      { shape: 'halves', groups: [['n3'], ['n1']] },
-    ]);
-    expect(targetsFor({ shape: 'bridge', groups: [['n1'], ['n2', 'n3'], ['n4']] })).toEqual([]);
-    expect(targetsFor({ shape: 'remove', stages: [{ voters: ['n1', 'n2'] }] })).toEqual([]);
+  it('have an idle period removed, so that later events move forward', () => {
+    // The third period lasts from the start of the fault to the second operation.
+    const shorter = withLessIdleTime(pinned)[2]!;
+    expect(shorter.plannedOperations?.map(({ atNs }) => atNs / 1e6)).toEqual([100, 300]);
+    expect(faultsOf(shorter)).toMatchObject([{ atMs: 300, forMs: 100 }]);
+    expect(shorter.timeLimitMs).toBe(700);
   });
 
   it('end at the failure if the run is cut off at its time limit', () => {
-    expect(truncateRun(run, 250)).toMatchObject({
-      timeLimitMs: 251,
-      script: { faults: [], operations: [{ node: 'n1' }] },
-    });
-    expect(truncateRun({ ...run, ending: fullEnding }, 250)).toMatchObject({ timeLimitMs: 1000 });
+    const truncated = truncateRun(pinned, failingAt(250));
+    expect(truncated).toMatchObject({ timeLimitMs: 251, plannedOperations: [{ node: 'n1' }] });
+    expect(faultsOf(truncated)).toEqual([]);
+    expect(truncateRun({ ...pinned, ending: fullEnding }, failingAt(250))).toMatchObject({ timeLimitMs: 1000 });
+  });
+
+  it('lose the steps and episodes that follow the failure', () => {
+    const step = { kind: 'nemesis', nemesis: 0 } as const;
+    const episode = { electionMs: 300, steps: [step, step, step] };
+    const run: PlannedRun = { ...quick, plannedEpisodes: [episode, episode, episode] };
+    expect(truncateRun(run, failingAt(250, 3, 1)).plannedEpisodes.map(({ steps }) => steps.length)).toEqual([3, 1]);
+    expect(truncateRun(run, failingAt(250, 3, 3, 3))).toBe(run);
   });
 });
 
@@ -221,20 +152,21 @@ describe('shrinking a history', () => {
 describe('shrinking', { tags: 'slow' }, () => {
   it('finds a run of one fault and a few operations, the same with any number of threads', async () => {
     const { test, results } = readOriginal(storedRun('stale-read'));
-    const lines = readRunHistory(storedRun('stale-read')).operations.map(formatOperation);
-    const original = await recordScript({ options: test.options, results, lines }, {});
-    if (original === null || 'trial' in original) {
+    const { operations } = readRunHistory(storedRun('stale-read'));
+    const options = withPlayedEpisodes(test.options, operations);
+    const original = await record({ options, results, lines: operations.map(formatOperation) }, {});
+    if (original === null) {
       throw new Error('the stored run is not the same again');
     }
     const request = { ...original, shouldStop: () => false, onProgress: () => {} };
     const shrinkWith = (threads: number) =>
-      withPool(requestOf({ backend: 'sim' }), (pool) => new ScriptShrinker({ ...request, pool }).run(), threads);
+      withPool(requestOf({ backend: 'sim' }), (pool) => new Shrinker({ ...request, pool }).run(), threads);
     const { smallest, isMinimal } = await shrinkWith(4);
     expect(isMinimal).toBe(true);
-    expect(smallest?.size).toMatchObject({ faults: 1, nodes: 3 });
-    expect(smallest?.size.operations).toBeLessThanOrEqual(10);
-    const rerun = smallest === null ? null : await simulateRun(smallest.run);
-    expect(rerun?.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
+    expect(smallest.size).toMatchObject({ faults: 1, nodes: 3 });
+    expect(smallest.size.operations).toBeLessThanOrEqual(10);
+    const rerun = await simulateRun(smallest.run);
+    expect(rerun.results.anomalies.map(({ kind }) => kind)).toContain('stale-read');
     expect((await shrinkWith(1)).smallest).toEqual(smallest);
   });
 });

@@ -4,15 +4,15 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import type { Episode, Step } from '../../../src/history/episode.ts';
-import { stepsByKind } from '../../../src/nemesis/episodes/steps.ts';
+import { isRoleStep, type RoleStep } from '../../../src/history/episode.ts';
+import { stepsByKind } from '../../../src/nemesis/player/fault-steps.ts';
 import { drawOutage } from '../../../src/services/scenarios/grammar.ts';
 import { needsSimulatedRedis } from '../../support/needs.ts';
 import { root } from '../../support/pages.ts';
-import { drawnSpecOf } from '../../support/spec.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
 
 /** The kinds of steps that the nth episodes of many runs aim at a target. */
-function kindsAt(target: Step['target'], nth: number, dependencies: object) {
+function kindsAt(target: RoleStep['target'], nth: number, dependencies: object) {
   const vocabulary = {
     kinds: stepsByKind.service,
     electionMs: 1000,
@@ -25,7 +25,12 @@ function kindsAt(target: Step['target'], nth: number, dependencies: object) {
     { length: 200 },
     (_, seed) => drawOutage(seededRandom(seed), vocabulary, nth, cluster).steps,
   );
-  return new Set(steps.flat().flatMap((step) => (step.target === target ? step.kind : [])));
+  return new Set(
+    steps
+      .flat()
+      .filter(isRoleStep)
+      .flatMap((step) => (step.target === target ? step.kind : [])),
+  );
 }
 
 it.each([
@@ -47,19 +52,24 @@ it('restarts workers by what they survive, and nothing in even episodes', () => 
 });
 
 describe('an outage', { tags: 'integration' }, () => {
-  function step(delayMs: number, kind: Step['kind'], target: Step['target']): Step {
+  function step(delayMs: number, kind: RoleStep['kind'], target: RoleStep['target']): RoleStep {
     return { wait: { for: 'time', delayMs }, kind, target, choice: 0, size: 0 };
   }
 
-  async function resultsOf(name: string, style: string, outageMs: number, ...meanwhile: Step[]) {
+  function outageSpecOf(request: Omit<TestRequest, 'backend'>, steps: readonly RoleStep[]) {
+    const episode = { focus: { role: 'dependency', choice: 0 }, electionMs: 1000, steps } as const;
+    return {
+      ...specOf({ backend: 'sim', scenario: 'random', ...request }, 1),
+      episodes: 1,
+      plannedEpisodes: [episode],
+    };
+  }
+
+  async function resultsOf(name: string, style: string, outageMs: number, ...meanwhile: RoleStep[]) {
     const system = await loadSystem(join(root, `test/verdicts/accuracy/systems/${name}.mjs`));
-    const spec = drawnSpecOf(
-      { backend: 'sim', system, systemOptions: { style }, episodes: 1, rate: 8, recoveryTimeoutMs: 5000 },
-      1,
-    );
     const steps = [step(60_000, 'terminate', 'focus'), ...meanwhile, step(outageMs, 'return', 'focus')];
-    const plannedEpisodes: Episode[] = [{ focus: 'dependency', choice: 0, electionMs: 1000, steps }];
-    const { results } = await simulateRun({ ...spec, plannedEpisodes }, { system: system.definition });
+    const spec = outageSpecOf({ system, systemOptions: { style }, rate: 8, recoveryTimeoutMs: 5000 }, steps);
+    const { results } = await simulateRun(spec, { system: system.definition });
     const { valid, findings, checkers } = results;
     return { valid, kinds: findings.map(({ kind }) => kind), hasRestarts: 'stats' in checkers['crashes']! };
   }
@@ -76,18 +86,14 @@ describe('an outage', { tags: 'integration' }, () => {
 
   it('is followed by the time for a backoff, even if the load ends early', async () => {
     const system = await loadSystem(join(root, 'test/verdicts/accuracy/systems/starting.mjs'));
-    const spec = drawnSpecOf({ backend: 'sim', system, systemOptions: { style: 'ok-lazy' }, episodes: 1, rate: 2 }, 1);
     const steps = [step(1000, 'terminate', 'focus'), step(70_000, 'return', 'focus')];
-    const plannedEpisodes: Episode[] = [{ focus: 'dependency', choice: 0, electionMs: 1000, steps }];
+    const spec = outageSpecOf({ system, systemOptions: { style: 'ok-lazy' }, rate: 2 }, steps);
     // One node reports a crash, which decides the run during the outage.
     const prepare = (cluster: Cluster) => {
       const crash = { node: 'n1', cause: 'itself', exitCode: 1, output: '' } as const;
       cluster.onCrash = (listener) => void cluster.clock.setTimer(10_000, () => listener(crash));
     };
-    const { results, operations } = await simulateRun(
-      { ...spec, plannedEpisodes },
-      { system: system.definition, prepare },
-    );
+    const { results, operations } = await simulateRun(spec, { system: system.definition, prepare });
 
     const { startTime, stopTime = Infinity } = results.faults[0]!;
     const recoveryNs = operations.find(({ f }) => f === 'recovery')!.time!;

@@ -24,10 +24,10 @@ const shop = {
  * The systems of the accuracy suite. Each becomes a case for every backend on which it runs.
  *
  * - `is`, `kinds`, `accepts`, `packages`, `prepare`: as in ../case.mjs.
- * - `system`, `option`, `workload`, `bug`, `episodes`: the options of `raft-chaos run` with these names. An
+ * - `system`, `option`, `workload`, `bug`, `scenario`: the options of `raft-chaos run` with these names. An
  *   entry cannot set others, so it cannot be tuned.
  * - `swarmSize`: 10, except for the bugs of npm packages, and for those of later scenarios.
- * - `foundBy`: the scenario in the `test.json` of an invalid run. It adds a broken system to the
+ * - `foundBy`: the scenario in the `test.json` of an invalid run, or `any`. It adds a broken system to the
  *   short suite, so most seeds of that scenario should find the bug. This suite ignores it.
  * - `docker`: also run it in Docker. That is a single run, so a bug must not depend on luck.
  *   `'only'` is for a system that cannot be simulated.
@@ -42,15 +42,15 @@ const systems = [
     bug: 'stale-read',
     docker: true,
     kubernetes: 'partition,delete-pod',
-    foundBy: 'planted-bug',
+    foundBy: 'any',
   },
-  { is: 'broken', system: 'raft', bug: 'stale-read', workload: 'broadcast:reads=3', foundBy: 'planted-bug' },
-  { is: 'broken', system: 'raft', bug: 'lost-ack', foundBy: 'planted-bug' },
-  { is: 'broken', system: 'raft', bug: 'early-ack', foundBy: 'planted-bug' },
-  { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'planted-bug' },
+  { is: 'broken', system: 'raft', bug: 'stale-read', workload: 'broadcast:reads=3', foundBy: 'any' },
+  { is: 'broken', system: 'raft', bug: 'lost-ack', foundBy: 'any' },
+  { is: 'broken', system: 'raft', bug: 'early-ack', foundBy: 'any' },
+  { is: 'broken', system: 'raft', bug: 'half-applied', foundBy: 'any' },
   { is: 'broken', system: 'raft', bug: 'blind-retry' },
-  { is: 'correct', system: 'raft', episodes: 3, docker: true },
-  { is: 'broken', system: 'raft', bug: 'stale-read', episodes: 6, foundBy: 'episodes' },
+  { is: 'correct', system: 'raft', scenario: 'random', docker: true },
+  { is: 'broken', system: 'raft', bug: 'stale-read', scenario: 'random', foundBy: 'random' },
 
   { is: 'correct', system: 'examples/library/register/system.ts' },
   { is: 'correct', system: libraryApp, option: 'mistake=none' },
@@ -58,7 +58,7 @@ const systems = [
     is: 'broken',
     system: libraryApp,
     option: `mistake=${name}`,
-    foundBy: name === 'leader-local-read' ? 'hard-cases' : 'dense',
+    foundBy: name === 'leader-local-read' ? 'hard-cases' : 'overlap',
   })),
   { is: 'correct', system: 'examples/services/counts/system.ts', option: 'read=for-update' },
   { is: 'broken', system: 'examples/services/counts/system.ts', option: 'read=plain', foundBy: 'races' },
@@ -143,12 +143,12 @@ const systems = [
     system: 'runs/planted/lazy-raft/system.ts',
     prepare: () => plantLazyRaft(join(root, 'runs/planted/lazy-raft')),
   },
-  { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'dense' },
-  { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'dense' },
-  { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'episodes' },
-  { ...brokenTextbook, option: 'mistake=no-fsync', foundBy: 'dense' },
+  { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'overlap' },
+  { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'overlap' },
+  { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'random' },
+  { ...brokenTextbook, option: 'mistake=no-fsync', foundBy: 'overlap' },
   styled('raft-status', 'ok-stale-role', 'broadcast'),
-  styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'dense' }),
+  styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'overlap' }),
 
   styled('feed', 'ok-plain', 'log', { docker: true }),
   styled('feed', 'bad-write-behind', 'log', { kinds: ['lost', 'inconsistent-offsets'], foundBy: 'hard-cases' }),
@@ -190,11 +190,11 @@ const systems = [
   styled('slow-reads', 'bad-hung-writes', 'register'),
 
   styled('worker', 'ok-backoff', 'requests'),
-  styled('worker', 'bad-gives-up', 'requests', { foundBy: 'outages' }),
+  styled('worker', 'bad-gives-up', 'requests', { foundBy: 'random' }),
   styled('starting', 'ok-lazy', 'unique-ids'),
   styled('starting', 'ok-exits', 'unique-ids'),
   styled('starting', 'ok-waits', 'unique-ids'),
-  styled('starting', 'bad-lazy', 'unique-ids', { foundBy: 'outages' }),
+  styled('starting', 'bad-lazy', 'unique-ids', { foundBy: 'random' }),
 
   styled('ids', 'ok-plain', 'unique-ids'),
   styled('ids', 'bad-second-start', 'unique-ids', { foundBy: 'resets' }),
@@ -205,21 +205,21 @@ const systems = [
   styled('replicas', 'ok-plain', 'set'),
   styled('replicas', 'bad-vote', 'set', { foundBy: 'hard-cases' }),
   styled('replaced-mirrors', 'ok-plain', 'set', { docker: true }),
-  styled('replaced-mirrors', 'bad-no-backfill', 'set', { foundBy: 'planned-changes' }),
+  styled('replaced-mirrors', 'bad-no-backfill', 'set', { foundBy: 'overlap' }),
   styled('damaged-mirrors', 'ok-plain', 'set', { docker: true }),
   styled('damaged-mirrors', 'ok-fail-stop', 'set'),
-  styled('damaged-mirrors', 'bad-no-checksum', 'set', { foundBy: 'disk-faults' }),
+  styled('damaged-mirrors', 'bad-no-checksum', 'set', { foundBy: 'damaged-files' }),
   styled('followers', 'ok-slow', 'broadcast'),
-  styled('followers', 'bad-stuck', 'broadcast', { foundBy: 'dense' }),
+  styled('followers', 'bad-stuck', 'broadcast', { foundBy: 'overlap' }),
   styled('followers', 'ok-slow', 'unique-ids'),
-  styled('followers', 'bad-stuck', 'unique-ids', { foundBy: 'dense' }),
-  styled('followers', 'bad-digest', 'unique-ids', { foundBy: 'dense' }),
-  styled('followers', 'bad-unapplied', 'unique-ids', { foundBy: 'dense' }),
+  styled('followers', 'bad-stuck', 'unique-ids', { foundBy: 'overlap' }),
+  styled('followers', 'bad-digest', 'unique-ids', { foundBy: 'overlap' }),
+  styled('followers', 'bad-unapplied', 'unique-ids', { foundBy: 'overlap' }),
   styled('stuck', 'ok-plain', 'unique-ids'),
   styled('stuck', 'ok-late', 'unique-ids', { swarmSize: 40 }),
   styled('stuck', 'ok-declining', 'unique-ids'),
   styled('stuck', 'ok-no-snapshots', 'unique-ids'),
-  styled('stuck', 'bad-snapshot', 'unique-ids', { swarmSize: 40, foundBy: 'calm' }),
+  styled('stuck', 'bad-snapshot', 'unique-ids', { swarmSize: 40, foundBy: 'long-outage' }),
   styled('stuck', 'bad-behind-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('stuck', 'bad-members-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('stuck', 'bad-refusing-once', 'unique-ids', { foundBy: 'long-outage' }),
@@ -236,13 +236,13 @@ const systems = [
   styled('leader-only', 'ok-hint', 'register'),
   styled('leader-only', 'ok-no-hint', 'set'),
   styled('leader-only', 'bad-deposed', 'register', { foundBy: 'hard-cases' }),
-  styled('leader-only', 'bad-zombie', 'register', { foundBy: 'dense' }),
+  styled('leader-only', 'bad-zombie', 'register', { foundBy: 'overlap' }),
   styled('operated', 'ok-plain', 'set', { swarmSize: 20 }),
-  styled('operated', 'bad-transfer', 'set', { swarmSize: 20, foundBy: 'episodes' }),
-  styled('operated', 'bad-members', 'set', { foundBy: 'episodes' }),
+  styled('operated', 'bad-transfer', 'set', { swarmSize: 20, foundBy: 'random' }),
+  styled('operated', 'bad-members', 'set', { foundBy: 'random' }),
   styled('snapshots', 'ok-plain', 'set', { swarmSize: 20 }),
   styled('snapshots', 'bad-stale-tail', 'set', { swarmSize: 20, foundBy: 'hard-cases' }),
-  styled('snapshots', 'bad-resume', 'set', { swarmSize: 20, foundBy: 'episodes' }),
+  styled('snapshots', 'bad-resume', 'set', { swarmSize: 20, foundBy: 'random' }),
   { is: 'correct', system: pathOf('import-method') },
   { is: 'correct', system: pathOf('shared-prototype') },
   { is: 'correct', system: pathOf('memory'), workload: 'bank' },
@@ -275,7 +275,7 @@ export default { cases: systems.flatMap(casesOf) };
 
 function casesOf(entry) {
   const { is, kinds, accepts, packages, prepare, foundBy, docker, kubernetes, swarmSize = 10 } = entry;
-  const options = ['system', 'option', 'workload', 'bug', 'episodes'].filter((key) => entry[key] !== undefined);
+  const options = ['system', 'option', 'workload', 'bug', 'scenario'].filter((key) => entry[key] !== undefined);
   const command = `raft-chaos run ${options.map((key) => `--${key} ${entry[key]}`).join(' ')}`;
 
   const backendArgs = {};
@@ -297,9 +297,9 @@ function casesOf(entry) {
   });
 }
 
-function nameOf({ system, option, workload, bug, episodes }) {
+function nameOf({ system, option, workload, bug, scenario }) {
   const systemName = parse(system.replace('/system.ts', '')).name;
-  return [systemName, option?.replace(/^style=/, ''), workload && parse(workload).name, bug, episodes && 'episodes']
+  return [systemName, option?.replace(/^style=/, ''), workload && parse(workload).name, bug, scenario]
     .filter(Boolean)
     .join('/');
 }

@@ -5,9 +5,10 @@ import { packages as npmBugPackages } from '../npm-bugs/suite.mjs';
 
 const bugRuns = 3;
 const controlRuns = 2;
-const defaultRuns = 5;
-/** Seeds this far apart have the same scenario, if a system has at most fifteen. */
-const scenarioPeriod = 360_360;
+/** The default runs in Docker have these scenarios, and the seeds 1 to 5. */
+const scenarios = ['standard', 'full-speed', 'pauses', 'crashes', 'partitions'];
+/** Repetitions of a default run are this many seeds apart, as in the stored results. */
+const seedStep = 840;
 
 /**
  * Returns a row's cases. Each also has the `row` and the `part` under which its runs are stored.
@@ -65,7 +66,7 @@ export function commandOf(row, part) {
 
   const isDefault = part.startsWith('default');
   const options = { ...row.options, ...(/control/i.test(part) ? row.correction : {}) };
-  const simulations = isDefault ? defaultRuns : row.simulations;
+  const simulations = isDefault ? scenarios.length : row.simulations;
   return [
     `raft-chaos run --system ${row.module}`,
     `--workload ${isDefault ? row.workload.split(':')[0] : row.workload}`,
@@ -82,22 +83,29 @@ export function optionArgs(options) {
 
 /**
  * The seed of a row's run at a zero-based index. A swarm takes one seed for each simulation, so
- * swarms begin far enough apart to share none. A row without settings takes only the seeds that
- * choose its scenario.
+ * swarms begin far enough apart to share none. A row without settings begins with the seed of
+ * its default run.
  */
 function seedOf(row, index) {
-  return row.settings === undefined ? (row.scenario ?? 1) + index * scenarioPeriod : 1 + index * (row.simulations ?? 1);
+  return row.settings === undefined ? defaultSeeds(row)[0] + index * seedStep : 1 + index * (row.simulations ?? 1);
 }
 
 /**
- * The seeds of `--seed 1 --seeds 5`, the most promising first. A swarm stops at its first failure.
+ * The seeds of the default runs, the most promising first. A swarm stops at its first failure.
  * Runs in Docker do not, so they are started one by one.
  */
-export function defaultSeeds({ simulations, scenario = 1 }) {
+export function defaultSeeds({ simulations, scenario = 'standard' }) {
   if (simulations !== undefined) {
     return [1];
   }
-  return [...new Set([scenario, ...Array.from({ length: defaultRuns }, (_, index) => index + 1)])];
+  return [...new Set([scenario, ...scenarios])].map((name) => scenarios.indexOf(name) + 1);
+}
+
+/** Returns `--scenario NAME` for a run in Docker without settings, unless that is the default. */
+export function scenarioArgs(row, part, seed) {
+  const hasSettings = row.settings !== undefined && !part.startsWith('default');
+  const name = scenarios[(seed - 1) % seedStep];
+  return hasSettings || row.simulations !== undefined || name === 'standard' ? [] : [`--scenario ${name}`];
 }
 
 /** Returns the stored runs of each part, without those of a command that the row no longer has. */

@@ -5,7 +5,7 @@ import { etcdSection, etcdTables } from '../track-record/etcd/section.mjs';
 import { librarySection, libraryTables } from '../track-record/libraries/section.mjs';
 import { commandBlock, table } from '../track-record/results.mjs';
 import { unseenTables } from '../track-record/unseen/section.mjs';
-import { commandOf, defaultSeeds, findingDefault, optionArgs } from './cases.mjs';
+import { commandOf, defaultSeeds, findingDefault, optionArgs, scenarioArgs } from './cases.mjs';
 
 /** These bugs are no rows, because no option of their system makes a control. */
 const otherNewBugs = `### NATS 2.15.3
@@ -47,6 +47,7 @@ We also tried it on lists of public bugs in [Raft libraries](#the-track-record-o
 
 To reproduce an anomaly, run its command in [a built clone](#what-the-commands-need). Its *control* is the same command with a version or a setting that lacks the anomaly.
 Many commands have faults that we chose for their bug; [How we measured](method.md#bugs-of-real-systems) says what default runs find.
+The figures predate the present [scenarios](reference/faults.md#scenarios). We have ported the commands, but their seeds now draw other faults.
 
 ${sections.flatMap((section) => blocksOf(section, rows)).join('\n\n')}
 
@@ -105,11 +106,11 @@ function entryOf(row) {
     row.draft && `[draft report](found/${row.draft})`,
     finds.length > 0 && `[picture](found/${row.name}.webp)`,
   ];
-  const seeds = row.settings === undefined && row.scenario > 1 ? ' --seeds 1' : '';
+  const seed = (finds[0] ?? row.bug[0]).seed;
   const control = row.controlSettings ?? optionArgs(row.correction).join(' ');
   return [
     `${row.anomaly} (${links.filter(Boolean).join(', ')})`,
-    commandBlock(`${commandOf(row, 'bug')} --seed ${shownSeed(row)}${seeds}`),
+    commandBlock([commandOf(row, 'bug'), ...scenarioArgs(row, 'bug', seed), `--seed ${seed}`].join(' ')),
     `Found in ${finds.length} of ${row.bug.length} tries (${range(row.bug.map(({ day }) => day))}). Control, with \`${control}\`: ${controlCell(row)}.`,
     ...[row.note, row.unsafe].filter(Boolean),
   ];
@@ -117,15 +118,6 @@ function entryOf(row) {
 
 function findsOf(row) {
   return row.bug.filter((run) => isFind(row, run));
-}
-
-/** The seed of the first run that showed the anomaly, or of the first run if none did. */
-function shownSeed(row) {
-  // Only this seed keeps its scenario when others are added.
-  if (row.settings === undefined) {
-    return row.scenario ?? 1;
-  }
-  return (findsOf(row)[0] ?? row.bug[0]).seed;
 }
 
 function cellsOf(row) {

@@ -16,8 +16,8 @@
 //   controlSettings
 //                for a fault that the correction makes impossible: the control gets these in place
 //                of `settings`, and only its default runs get the correction
-//   scenario     the seed of the default run that is tried first, 1 to 5; without settings, that
-//                run is the row's command
+//   scenario     that of the default run which is tried first, if not `standard`; without settings,
+//                that run is the row's command
 //   isHeldOut    the row was added after the scenarios were made, and neither they nor its module
 //                were tuned for default runs to find it
 //   simulations  makes each run a swarm of this many simulations, instead of a run in Docker
@@ -126,7 +126,6 @@ export const rows = [
     workload: 'register',
     options: { version: '4.2.6', write: 'majority' },
     correction: { read: 'linearizable' },
-    scenario: 1,
   },
   {
     ...mongodb,
@@ -137,7 +136,6 @@ export const rows = [
     standing: 'unsafe default',
     workload: 'append',
     correction: { read: 'snapshot', write: 'majority' },
-    scenario: 1,
   },
   {
     ...postgres,
@@ -151,7 +149,7 @@ export const rows = [
     options: { version: '12.3' },
     correction: { version: 'debian' },
     settings: '--nemesis none --rate 2000 --concurrency 20 --readers 0 --time-limit 90',
-    scenario: 2,
+    scenario: 'full-speed',
   },
   {
     ...postgres,
@@ -163,7 +161,6 @@ export const rows = [
     standing: 'documented',
     options: { isolation: 'repeatable-read', model: 'repeatable-read' },
     correction: { isolation: 'serializable' },
-    scenario: 1,
   },
   {
     ...postgres,
@@ -175,7 +172,6 @@ export const rows = [
     standing: 'documented',
     options: { synchronous_commit: 'off' },
     correction: { synchronous_commit: 'on' },
-    scenario: 1,
   },
   {
     name: 'mysql',
@@ -187,7 +183,6 @@ export const rows = [
     module: 'systems/mysql.ts',
     workload: 'append',
     correction: { isolation: 'serializable' },
-    scenario: 1,
   },
   {
     name: 'mariadb',
@@ -214,7 +209,7 @@ export const rows = [
     options: { version: '2.10.20' },
     correction: { version: '2.12.1' },
     settings: '--nemesis kill:target=all:at=3:for=1 --time-limit 20',
-    scenario: 4,
+    scenario: 'crashes',
   },
   {
     name: 'nats-power',
@@ -257,7 +252,7 @@ export const rows = [
       '--nemesis action:name=rebalance:fault=kill:before=rename*-delete:at=4:for=1 --time-limit 15 --final-restart none',
     controlSettings:
       '--nemesis action:name=rebalance:fault=kill:after=rename*-delete:at=4:for=1 --time-limit 15 --final-restart none',
-    scenario: 2,
+    scenario: 'full-speed',
   },
   {
     ...kafka,
@@ -280,7 +275,7 @@ export const rows = [
     correction: { unclean: 'false' },
     settings:
       '--nemesis partition:shape=isolate-leader:at=2:for=10 --nemesis pause:target=leader:at=11:for=8 --time-limit 25 --final-restart none',
-    scenario: 3,
+    scenario: 'pauses',
   },
   {
     ...etcdLocks,
@@ -295,7 +290,7 @@ export const rows = [
     // Debian's 3.4.23 still has the bug, and conda-forge has no later version.
     correction: { renew: 'always' },
     settings: '--nemesis none --rate 2 --op-timeout 15 --time-limit 20',
-    scenario: 2,
+    scenario: 'full-speed',
   },
   {
     ...etcdLocks,
@@ -308,7 +303,7 @@ export const rows = [
     workload: 'set',
     options: { sets: 'locked' },
     correction: { sets: 'fenced' },
-    scenario: 3,
+    scenario: 'pauses',
   },
   {
     ...etcd,
@@ -336,7 +331,6 @@ export const rows = [
     // for a nightly job.
     options: { reads: 'stale' },
     correction: { reads: 'consistent' },
-    scenario: 1,
   },
   {
     name: 'dqlite',
@@ -351,7 +345,7 @@ export const rows = [
     // A leader that is cut off often steps down before its successor is elected, so it takes many
     // partitions.
     settings: '--nemesis partition:shape=isolate-leader:every=8:for=6 --time-limit 80',
-    scenario: 5,
+    scenario: 'partitions',
     isHeldOut: true,
   },
   {
@@ -364,7 +358,6 @@ export const rows = [
     module: 'systems/zookeeper.ts',
     workload: 'register',
     correction: { before: 'write' },
-    scenario: 1,
     isHeldOut: true,
   },
   {
@@ -378,7 +371,6 @@ export const rows = [
     workload: 'queue',
     options: { queue: 'mirrored', partitions: 'autoheal' },
     correction: { queue: 'quorum', partitions: 'pause_minority' },
-    scenario: 1,
   },
   {
     name: 'redis-sentinel',
@@ -421,7 +413,6 @@ export const rows = [
     options: { version: '1.1.0' },
     correction: { version: '7.10.2' },
     settings: '--nemesis partition:shape=isolate-leader:every=10:for=5 --time-limit 45',
-    scenario: 1,
     isHeldOut: true,
   },
   {
@@ -436,7 +427,6 @@ export const rows = [
     options: { version: '3.8.3' },
     correction: { version: '3.12.13' },
     settings: '--nemesis partition:shape=isolate-one:at=3:for=10 --time-limit 20',
-    scenario: 1,
     isHeldOut: true,
   },
   {

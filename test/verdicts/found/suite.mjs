@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { availableParallelism, loadavg } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isFind, root, runCommand } from '../case.mjs';
-import { casesOf, findingDefault, measuredOf } from './cases.mjs';
+import { casesOf, findingDefault, measuredOf, scenarioArgs } from './cases.mjs';
 import { pageOf, withTables } from './page.mjs';
 import { rows } from './rows.mjs';
 
@@ -82,9 +82,7 @@ export default new FoundSuite({ resultsFolder: join(root, 'docs/found/results'),
 /** Runs a case, and adds the figures that the page shows. */
 function measure(testCase, seed, runsDir) {
   let startMs = Date.now();
-  // Only in a series does the seed select the scenario.
-  const command = testCase.backend === 'docker' ? `${testCase.command} --seeds 1` : testCase.command;
-  const run = runCommand({ ...testCase, command }, seed, runsDir);
+  const run = runScenario(testCase, seed, runsDir);
   if (testCase.backend === 'docker') {
     // Building an image may take minutes before the cluster is ready, but only once.
     startMs = Date.parse(JSON.parse(readFileSync(join(run.folder, 'test.json'), 'utf8')).startedAt);
@@ -96,6 +94,19 @@ function measure(testCase, seed, runsDir) {
     loadPerCore: Math.round(loadavg()[0] / availableParallelism()),
     day: new Date().toISOString().slice(0, 10),
   };
+}
+
+/** If a scenario does not apply, as `partitions` to a single node, the run has the default one. */
+function runScenario(testCase, seed, runsDir) {
+  const { command, row, part } = testCase;
+  try {
+    return runCommand({ ...testCase, command: [command, ...scenarioArgs(row, part, seed)].join(' ') }, seed, runsDir);
+  } catch (error) {
+    if (!error.message.includes('does not apply')) {
+      throw error;
+    }
+    return runCommand(testCase, seed, runsDir);
+  }
 }
 
 /** A concurrent invocation must never read a partial file. */

@@ -5,9 +5,8 @@ import { loadRequest } from '../../../dist/api/run.js';
 import { UsageError } from '../../../dist/base/errors.js';
 import { parseOptions } from '../../../dist/base/options.js';
 import { addOptions } from '../../../dist/cli/options.js';
-import { resolveSpec, scenarioPeriodOf } from '../../../dist/controller/spec/resolve.js';
+import { resolveInRotation, resolveSpec, scenarioPeriodOf } from '../../../dist/controller/spec/resolve.js';
 import { definitionsOf } from '../../../dist/controller/spec/user-module.js';
-import { drawSpec } from '../../../dist/search/swarm/draw.js';
 import simulate from '../../../dist/search/swarm/worker.js';
 import { isFind } from '../case.mjs';
 
@@ -41,10 +40,10 @@ function specsOf({ swarmSize, foundBy }, request, firstSeed) {
   }
 
   const specs = [];
-  const endSeed = firstSeed + maxRuns * scenarioPeriodOf(request, 'swarm');
+  const endSeed = firstSeed + maxRuns * scenarioPeriodOf(request);
   for (let seed = firstSeed; seed < endSeed && specs.length < maxRuns; seed++) {
-    const spec = drawSpec({ ...request, isSeries: true }, seed);
-    if (foundBy === undefined || spec.scenario === foundBy) {
+    const spec = resolveInRotation(request, seed);
+    if ([undefined, 'any', spec.scenario].includes(foundBy)) {
       specs.push(spec);
     }
   }

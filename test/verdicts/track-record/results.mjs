@@ -24,6 +24,11 @@ export function commandBlock(command) {
   return ['```sh', `npx ${command.replaceAll(/\S*\*\S*/g, "'$&'")}`, '```'].join('\n');
 }
 
+/** Stored commands stay as they were run, and older ones have an option that no longer exists. */
+export function portedCommand(command) {
+  return command.replace(/--episodes \d+/, '--scenario random');
+}
+
 export function nightlyTable(cases) {
   const rows = cases.filter(loadResult).map((testCase) => {
     const { day, minutes, counts, unmatched } = loadResult(testCase);

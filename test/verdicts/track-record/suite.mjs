@@ -18,7 +18,7 @@ import found from '../found/suite.mjs';
 import { etcdCases, etcdProblems } from './etcd/section.mjs';
 import { controlCases, libraryCases, libraryProblems } from './libraries/section.mjs';
 import { matchNightly } from './match.mjs';
-import { loadResult, storeResult } from './results.mjs';
+import { loadResult, portedCommand, storeResult } from './results.mjs';
 import { unseenCases } from './unseen/section.mjs';
 
 const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases].map((testCase) => ({
@@ -40,7 +40,7 @@ function runControl(testCase, runsDir) {
     return null;
   }
   const repeated = module ? find.command.replace(/--system \S+/, `--system ${module}`) : find.command;
-  const command = `${repeated.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
+  const command = `${portedCommand(repeated).replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
   const result = runCommand({ command }, find.seed, runsDir);
   const { valid, summary, folder } = result;
   // A valid run says little unless it reached the situation of the bug.

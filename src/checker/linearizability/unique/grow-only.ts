@@ -48,7 +48,7 @@ export interface Conflict {
 /**
  * A call in the order that the reads imply. `value` is the value that it adds, or null for a read.
  */
-interface Step {
+interface OrderedCall {
   readonly call: number;
   readonly value: number | null;
 }
@@ -83,9 +83,9 @@ function impliedSteps(
   calls: readonly Call[],
   { inserts, reads }: GrowOnlyCalls,
   { seen, firstSeen }: ValueOrder,
-): Step[] {
+): OrderedCall[] {
   // Each value is added just before the first read that returned it.
-  const steps: Step[] = [];
+  const steps: OrderedCall[] = [];
   let nextRead = 0;
   const addReadsUpTo = (end: number): void => {
     for (; nextRead < end; nextRead++) {
@@ -111,10 +111,10 @@ function impliedSteps(
  * Returns the steps at `earlier` and `later`, and a third one if it is needed to show that they
  * must be in this order.
  */
-function stepsThatProve(steps: readonly Step[], earlier: number, later: number): Step[] {
+function stepsThatProve(steps: readonly OrderedCall[], earlier: number, later: number): OrderedCall[] {
   const first = steps[earlier]!;
   const second = steps[later]!;
-  let evidence: Step | undefined;
+  let evidence: OrderedCall | undefined;
   if (first.value === null) {
     // The first is a read. It lacks the next value that was added, so it must precede that
     // addition.
@@ -126,7 +126,7 @@ function stepsThatProve(steps: readonly Step[], earlier: number, later: number):
   return evidence === undefined ? [first, second] : [first, second, evidence];
 }
 
-function toConflict({ valueNumbers }: GrowOnlyCalls, steps: readonly Step[]): Conflict {
+function toConflict({ valueNumbers }: GrowOnlyCalls, steps: readonly OrderedCall[]): Conflict {
   const allValues = [...valueNumbers.keys()];
   const values = steps.flatMap(({ value }) => (value === null ? [] : [allValues[value]!]));
   return { kind: 'conflict', calls: steps.map(({ call }) => call), values };

@@ -1,6 +1,6 @@
 // The cases of the Raft libraries' track record, and its parts of docs/found.md and docs/method.md.
 import { verdictNames } from '../../case.mjs';
-import { commandBlock, describeFind, loadResult, nightlyTable, table } from '../results.mjs';
+import { commandBlock, describeFind, loadResult, nightlyTable, portedCommand, table } from '../results.mjs';
 import { libraries, rows } from './rows.mjs';
 
 const maxMinutes = 20;
@@ -68,7 +68,7 @@ We chose ${rows.length} public bugs of hashicorp/raft, openraft and SOFAJRaft, a
 
 ${commandBlock(`${commandOf('NAME', 'VERSION', maxMinutes)} --seed 1`)}
 
-Each command below repeats only the run that found its bug. Real time differs between runs, so it may take several tries.
+Each command below repeats only the run that found its bug. Real time differs between runs, so it may take several tries. The scenario \`episodes\` is now \`random\`.
 
 ${entries.join('\n\n')}
 
@@ -88,7 +88,7 @@ function entryOf(row) {
   const { day, finds } = resultOf(row, 'final');
   return [
     `**${row.system} ${libraries[row.system].broken}**: ${row.title}. (${row.report})`,
-    commandBlock(finds[row.title].command),
+    commandBlock(portedCommand(finds[row.title].command)),
     `Found in ${describeFind(finds[row.title])}, on ${day}. Control, with \`--option version=${libraries[row.system].control}\`: ${describeControl(row)}.`,
   ];
 }

@@ -1,0 +1,159 @@
+// What the clients do during an episode, and the steps that make them write.
+
+import { plural } from '../../base/format.ts';
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import type { RoleStep } from '../../history/episode.ts';
+import type { PlayerDeps } from '../ports.ts';
+import type { Roles } from './roles.ts';
+import type { Timeout, Watch } from './watch.ts';
+
+const maxWritesPerStep = 8;
+const maxRequestsPerStep = 20;
+/** A flood should outrun the entries that a system keeps behind its snapshot. */
+const floodWrites = { min: 80, max: 180 };
+/** `fill-log` gives up after this many writes. A swarm then advises more frequent snapshots. */
+const maxWritesPerSnapshot = 150;
+/** Half of the time after which the healing of a change of members is given up. */
+const maxSilentHealingMs = 15_000;
+
+export class EpisodeLoad {
+  readonly #deps: PlayerDeps;
+  readonly #watch: Watch;
+  readonly #roles: Roles;
+  #isSilent = false;
+
+  constructor(deps: PlayerDeps, watch: Watch, roles: Roles) {
+    this.#deps = deps;
+    this.#watch = watch;
+    this.#roles = roles;
+  }
+
+  setSilent(isSilent: boolean): void {
+    if (isSilent !== this.#isSilent) {
+      this.#isSilent = isSilent;
+      this.#deps.load.restrict(isSilent ? { nodes: [] } : null);
+    }
+  }
+
+  /** This counts as silence, so it lasts through a `settle`. */
+  allowOnlyReads(): void {
+    this.#isSilent = true;
+    this.#deps.load.restrict({ nodes: this.#watch.nodes, onlyReads: true });
+  }
+
+  async whileWriting<Result>(wait: () => Promise<Result>, share = this.#deps.loadShares.busy): Promise<Result> {
+    this.setSilent(false);
+    this.#deps.load.throttle(share);
+    const result = await wait();
+    this.#deps.load.throttle(this.#deps.loadShares.idle);
+    return result;
+  }
+
+  /** Lets silent clients write during `work`, if that asks for it. */
+  async keepingSilence(work: () => Promise<unknown>): Promise<void> {
+    const wasSilent = this.#isSilent;
+    await work();
+    this.setSilent(wasSilent);
+  }
+
+  /**
+   * Ends a silence if healing takes long. A new leader that appends no no-op entry cannot change
+   * its members until a client has written.
+   */
+  awaitHealing(healing: Promise<unknown>): Promise<void> {
+    const { clock, timeScale } = this.#deps.cluster;
+    const timer = clock.setTimer(maxSilentHealingMs * timeScale, () => this.setSilent(false));
+    return this.keepingSilence(() => healing.finally(() => timer.cancel()));
+  }
+
+  /** Waits for a write for as long as the checkers allow. */
+  async awaitWrite(): Promise<boolean> {
+    const watch = this.#watch;
+    const countWrites = watch.writeCounter();
+    const forWrite = (timeoutMs: number) => watch.until(() => countWrites() > 0, timeoutMs, 'fast');
+    return (
+      (await this.whileWriting(() => forWrite(watch.timeoutMs('injection')))) ||
+      (await forWrite(watch.timeoutMs('progress'))) ||
+      // A few requests could all fail on a driver's dead connections, which is no outage.
+      this.whileWriting(() => forWrite(watch.reactionTimeoutMs))
+    );
+  }
+
+  async demandWrite(): Promise<boolean> {
+    return this.#roles.owesProgress && this.awaitWrite();
+  }
+
+  /** Takes a step that makes clients write. Resolves to its sentence, or null if it is skipped. */
+  async write(step: RoleStep): Promise<string | null> {
+    const countWrites = this.#watch.writeCounter();
+    if (step.kind === 'write') {
+      await this.#writeSome(step, countWrites);
+    } else if (step.kind === 'fill-log') {
+      if (!this.#roles.hasMajority) {
+        return null;
+      }
+      await this.#fillLog(countWrites);
+    } else if (step.kind === 'flood' || !(await this.#matchLog(step))) {
+      await this.#flood(step, countWrites);
+    }
+    return countWrites() === 0 ? 'clients try to write' : `clients make ${plural(countWrites(), 'write')}`;
+  }
+
+  async #writeSome({ size, wait }: RoleStep, countWrites: () => number): Promise<void> {
+    const { cluster, load } = this.#deps;
+    const watch = this.#watch;
+    const goal = 1 + Math.floor(size * size * maxWritesPerStep);
+    const countRequests = () => watch.nodes.reduce((sum, node) => sum + load.requestCount(node), 0);
+    // If the cut took time, its leader would step down before the next step could reach it.
+    const isUrgent = !capabilitiesOf(cluster).injectsInstantly && !this.#roles.isLeaderPresent;
+    const maxRequests = countRequests() + (isUrgent ? 2 + goal : maxRequestsPerStep);
+    const isDone = () => countWrites() >= goal || countRequests() >= maxRequests;
+
+    await this.whileWriting(() => watch.until(isDone, watch.timeoutMs('write'), 'fast'));
+    if (countWrites() === 0 && wait?.for === 'progress') {
+      await this.demandWrite();
+    }
+  }
+
+  async #flood({ size }: RoleStep, countWrites: () => number): Promise<void> {
+    const { isLeaderPresent, hasMajority } = this.#roles;
+    const goal = floodWrites.min + size * (floodWrites.max - floodWrites.min);
+    await this.#atFullRate(() => countWrites() >= goal, hasMajority && isLeaderPresent ? 'fillLog' : 'request', 'fast');
+  }
+
+  /**
+   * A snapshot then ends just inside or beyond the uncommitted entries of the focus. Resolves to
+   * false if the focus is not known to have the longer log.
+   */
+  async #matchLog({ size }: RoleStep): Promise<boolean> {
+    const { load } = this.#deps;
+    const watch = this.#watch;
+    const [leader, focus] = await Promise.all([this.#roles.findLeader(), watch.status(this.#roles.focus)]);
+    if (leader?.lastIndex === undefined || focus?.lastIndex === undefined || focus.lastIndex <= leader.lastIndex) {
+      return false;
+    }
+
+    const goal = leader.lastIndex + (0.7 + 0.4 * size) * (focus.lastIndex - leader.lastIndex);
+    const approach = async (): Promise<boolean> => {
+      const missing = goal - ((await watch.status(leader.node))?.lastIndex ?? goal);
+      // Reads may append entries too, so only half of the missing writes are allowed at a time.
+      load.restrict({ nodes: [leader.node], maxWrites: Math.max(0, Math.ceil(missing / 2)) });
+      return missing <= 0;
+    };
+    await this.#atFullRate(approach, 'fillLog', 'fast');
+    load.restrict(null);
+    return true;
+  }
+
+  async #fillLog(countWrites: () => number): Promise<void> {
+    const leader = await this.#roles.findLeader();
+    const hasSnapshot = async (): Promise<boolean> =>
+      leader?.snapshotIndex !== undefined &&
+      ((await this.#watch.status(leader.node))?.snapshotIndex ?? 0) > (leader.commitIndex ?? leader.snapshotIndex);
+    await this.#atFullRate(() => countWrites() >= maxWritesPerSnapshot || hasSnapshot(), 'fillLog', 'slowing');
+  }
+
+  #atFullRate(isDone: () => boolean | Promise<boolean>, timeout: Timeout, rate: 'fast' | 'slowing') {
+    return this.whileWriting(() => this.#watch.until(isDone, this.#watch.timeoutMs(timeout), rate), 1);
+  }
+}

@@ -1,0 +1,117 @@
+// Knows who leads and who votes during an episode, and so which nodes a step's target stands for.
+// It answers from the last statuses that it has seen, because a strike cannot wait for a request.
+
+import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
+import type { Episode, RoleStep } from '../../history/episode.ts';
+import { dependenciesOf, workersOf } from '../../system/dependencies.ts';
+import type { WriteMonitor } from '../ports.ts';
+import { choose } from './fault-steps.ts';
+import type { ActiveFaults } from './faults.ts';
+
+export class Roles {
+  readonly nodes: readonly string[];
+  focus = '';
+  /** An absent leader keeps this role until a successor is seen. */
+  leader: string | null = null;
+  /** The voters that were last requested, or reported by a leader. They are ordered as `nodes`. */
+  voters: readonly string[];
+  readonly #cluster: Cluster;
+  readonly #writes: WriteMonitor;
+  readonly #faults: ActiveFaults;
+
+  constructor(cluster: Cluster, writes: WriteMonitor, faults: ActiveFaults) {
+    this.nodes = servingNodes(cluster);
+    this.voters = this.nodes;
+    this.#cluster = cluster;
+    this.#writes = writes;
+    this.#faults = faults;
+  }
+
+  /** The nodes that are neither cut off nor stopped. */
+  get present(): readonly string[] {
+    const absent = this.#faults.nodesWith('cut', 'stop');
+    return this.nodes.filter((node) => !absent.includes(node));
+  }
+
+  get isLeaderPresent(): boolean {
+    return this.present.some((node) => node === this.leader);
+  }
+
+  get hasMajority(): boolean {
+    return 2 * this.present.filter((node) => this.voters.includes(node)).length > this.voters.length;
+  }
+
+  /** Whether a majority is untouched by any fault, so that the checkers demand progress. */
+  get owesProgress(): boolean {
+    const faults = this.#faults.with('cut', 'stop', 'slow', 'members').map(({ fault }) => fault);
+    const hit = new Set(faults.flatMap((fault) => fault.hit));
+    // A slowed leader may send enough heartbeats to stay in office, although its appends time out.
+    // Waiting for a write would prolong that until the run has no verdict.
+    const isLeaderSlow = this.isLeaderPresent && this.#faults.nodesWith('slow').includes(this.leader!);
+    if (isLeaderSlow && !capabilitiesOf(this.#cluster).hasVirtualTime) {
+      return false;
+    }
+    return faults.every(({ leavesQuorum }) => leavesQuorum) && 2 * hit.size < this.nodes.length;
+  }
+
+  chooseFocus({ role, choice }: NonNullable<Episode['focus']>): void {
+    const followers = this.nodes.filter((node) => node !== this.leader);
+    const candidates = {
+      leader: this.leader === null ? followers : [this.leader],
+      follower: followers,
+      dependency: [...dependenciesOf(this.#cluster.system).keys()],
+      instance: this.nodes,
+    };
+    this.focus = choose(candidates[role], choice)!;
+  }
+
+  resolve({ target, choice }: RoleStep): readonly string[] {
+    const { focus, leader, nodes } = this;
+    const candidates = this.present.filter((node) => node !== focus && node !== leader);
+    const first = Math.floor(choice * candidates.length);
+    const others = [...candidates.slice(first), ...candidates.slice(0, first)];
+    const leaders = nodes.filter((node) => node === leader);
+    const minority = Math.floor((nodes.length - 1) / 2);
+    return {
+      focus: [focus],
+      leader: leaders,
+      other: others.slice(0, 1),
+      followers: others.slice(0, minority),
+      'leader-side': [...leaders.filter((node) => node !== focus), ...others].slice(0, minority),
+      one: nodes.filter((node) => node === choose(this.present, choice)),
+      absent: nodes.filter((node) => node !== focus && !this.present.includes(node)).slice(0, 1),
+      all: this.present,
+      workers: workersOf(this.#cluster.system),
+    }[target];
+  }
+
+  /** Like `refresh`, but spares the other nodes a request if the known leader still leads. */
+  async findLeader(): Promise<ReportedStatus | undefined> {
+    const known = this.present.filter((node) => node === this.leader);
+    return (
+      (await this.refresh(known)).leader ??
+      (await this.refresh(this.present.filter((node) => node !== known[0]))).leader
+    );
+  }
+
+  /**
+   * Asks the nodes for their status, and resolves to the responses, and to the leader's.
+   * Without `status`, the node that has last acknowledged a write is taken for the leader.
+   */
+  async refresh(
+    nodes = this.present,
+  ): Promise<{ statuses: readonly ReportedStatus[]; leader: ReportedStatus | undefined }> {
+    const { view } = this.#cluster;
+    const statuses = (await Promise.all(nodes.map((node) => view.peek(node)))).filter((each) => each !== null);
+    const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
+    this.leader = (view.hasStatus ? leader : this.#writes.acknowledged().at(-1))?.node ?? this.leader;
+
+    const members = leader?.members;
+    if (members !== undefined && this.#faults.with('members').length > 0) {
+      this.voters = this.nodes.filter((node) => members.some(({ id, role }) => id === node && role !== 'learner'));
+    }
+    return { statuses, leader };
+  }
+}

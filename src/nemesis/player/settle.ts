@@ -1,0 +1,129 @@
+// Heals the faults of an episode, and waits until the cluster is whole again. If that fails, the
+// cluster is stuck, and stays as it is for the checkers.
+
+import { hasMembers } from '../../cluster/membership.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
+import { recordEvent } from '../../history/events.ts';
+import type { Stage } from './stage.ts';
+import { logEndOf } from './watch.ts';
+
+export async function healAndSettle(stage: Stage): Promise<void> {
+  const { episode, countdown, watch, faults, roles, load } = stage;
+  stage.leaderLostNs = null;
+  if (episode.settlesSilently) {
+    load.setSilent(true);
+  }
+  await load.awaitHealing(faults.healNodes());
+  if (faults.with('members').length > 0 && watch.hasStatus) {
+    await watch.until(async () => (await roles.findLeader()) !== undefined, watch.timeoutMs('progress'), 'slowing');
+  }
+  await restoreMembers(stage);
+
+  if (episode.focus?.role === 'dependency' || episode.focus?.role === 'instance') {
+    return awaitReconnection(stage);
+  }
+  const isCaughtUp = !countdown.isOver && (await awaitCatchUp(stage));
+  await endIfStuck(stage, isCaughtUp);
+  load.setSilent(false);
+}
+
+export async function endIfStuck(stage: Stage, isCaughtUp: boolean): Promise<void> {
+  if (!stage.countdown.isOver && (await stage.deps.staysStuck(isCaughtUp))) {
+    stage.isStuck = true;
+    stage.countdown.stop();
+  }
+}
+
+/** Changes of members that were undone, or have failed, must not excuse the next outage. */
+export async function endUndoneChanges(stage: Stage): Promise<void> {
+  const { watch, faults, roles } = stage;
+  // A slowed majority may lose its leader, and a failure to restore would end all episodes.
+  const isStable = roles.hasMajority && !faults.nodesWith('slow').some((node) => roles.present.includes(node));
+  if (faults.with('members').length > 0 && roles.voters.length === roles.nodes.length && isStable) {
+    const areAnswered = await watch.until(() => !faults.isBusy, watch.timeoutMs('event'), 'fast');
+    const leader = await roles.findLeader();
+    const isUndone = leader !== undefined && hasMembers(leader, { voters: roles.nodes, learners: [] });
+    if (areAnswered && isUndone && !faults.hasUnansweredChange) {
+      await restoreMembers(stage);
+    }
+  }
+}
+
+async function restoreMembers(stage: Stage): Promise<void> {
+  const { faults, roles, load } = stage;
+  // Only a newer entry ensures that an old leader's change cannot be committed later.
+  if (faults.hasIndeterminateChange || (await mayHaveHiddenChange(stage))) {
+    await load.keepingSilence(() => load.awaitWrite());
+    faults.hasIndeterminateChange = false;
+  }
+  for (const fault of faults.with('members')) {
+    await load.awaitHealing(faults.heal(fault));
+  }
+  roles.voters = roles.nodes;
+  if (faults.hasFailedToHeal) {
+    giveUp(stage, 'a fault could not be healed');
+  }
+}
+
+/**
+ * Whether the leader shows no change, although another node may still hold one. A system may
+ * acknowledge a change before it commits. Any later write either commits or overrules it.
+ */
+async function mayHaveHiddenChange({ deps, faults, roles }: Stage): Promise<boolean> {
+  const hasWritten = deps.writes.acknowledged().some(({ beginNs }) => beginNs >= faults.lastChangeNs);
+  if (faults.with('members').length === 0 || hasWritten) {
+    return false;
+  }
+  // The known leader may not have noticed its successor yet.
+  await roles.refresh();
+  return roles.voters.length === roles.nodes.length;
+}
+
+/**
+ * A correct driver that triples its delay after each attempt may sleep for twice as long as the
+ * outage has lasted. Clients stay silent for that long, even beyond the end of the load, so that
+ * no timeout of a check runs meanwhile. Then every node must acknowledge a write.
+ */
+async function awaitReconnection(stage: Stage): Promise<void> {
+  const { deps, watch, faults, load } = stage;
+  const outageNs = watch.nowNs() - (faults.all[0]?.startNs ?? watch.nowNs());
+  await deps.grace(Math.ceil((2 * outageNs) / 1e6));
+  load.setSilent(false);
+  if (!(await watch.until(() => deps.writes.haveAllWritten(), deps.writes.timeoutMs))) {
+    giveUp(stage, 'a node acknowledged no write');
+  }
+}
+
+/** Resolves to whether all nodes were seen to follow one leader, and to commit its log. */
+async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<boolean> {
+  let first: ReportedStatus | undefined;
+  const haveCaughtUp = async (): Promise<boolean> => {
+    const { statuses, leader } = await roles.refresh();
+    if (leader === undefined || statuses.some((status) => status.isLeader && status !== leader)) {
+      return false;
+    }
+    first = first?.term === leader.term ? first : leader;
+    // Without writes, a new leader may never commit the entries that it has inherited.
+    const goal = Math.min(logEndOf(first) ?? 0, episode.settlesSilently ? (leader.commitIndex ?? 0) : Infinity);
+    return statuses.filter(({ commitIndex = goal }) => commitIndex >= goal).length === roles.nodes.length;
+  };
+  const isCaughtUp = watch.hasStatus && (await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing'));
+
+  // If nothing shows how far the nodes are, they get some time instead.
+  if (first?.commitIndex === undefined) {
+    if (!episode.settlesSilently) {
+      await watch.forWritesAtEachNode();
+    }
+    await watch.sleep(2);
+  }
+  return isCaughtUp;
+}
+
+/** The final phases may cure the cluster, so a valid verdict must say why episodes are missing. */
+function giveUp(stage: Stage, reason: string): void {
+  if (!stage.countdown.isOver) {
+    stage.isStuck = true;
+    stage.countdown.stop();
+    recordEvent(stage.deps.record, 'not-tried', [`the faults ended early, because ${reason}`]);
+  }
+}

@@ -1,0 +1,31 @@
+import type { Episode } from '../../history/episode.ts';
+import type { PlayerDeps } from '../ports.ts';
+import type { Countdown } from './countdown.ts';
+import { ActiveFaults } from './faults.ts';
+import { EpisodeLoad } from './load.ts';
+import { Roles } from './roles.ts';
+import { Watch } from './watch.ts';
+
+/** What the steps of one episode share. Nothing in it outlasts the episode. */
+export interface Stage {
+  readonly episode: Episode;
+  readonly deps: PlayerDeps;
+  /** It is stopped if the cluster is stuck, because a further step might cure that. */
+  readonly countdown: Countdown;
+  readonly watch: Watch;
+  readonly faults: ActiveFaults;
+  readonly roles: Roles;
+  readonly load: EpisodeLoad;
+  /** Whether the cluster has failed to settle. */
+  isStuck: boolean;
+  /** When the leader was lost, if no other fault has been active since. */
+  leaderLostNs: number | null;
+}
+
+export function createStage(episode: Episode, number: number, deps: PlayerDeps, countdown: Countdown): Stage {
+  const watch = new Watch(deps, countdown, episode.electionMs);
+  const faults = new ActiveFaults(deps, number, countdown);
+  const roles = new Roles(deps.cluster, deps.writes, faults);
+  const load = new EpisodeLoad(deps, watch, roles);
+  return { episode, deps, countdown, watch, faults, roles, load, isStuck: false, leaderLostNs: null };
+}

@@ -1,0 +1,193 @@
+// One episode after another, each with a single fault or a hard case. `inTurn` yields:
+//
+// 1. the failover test: a long fault that hits the leader, and leaves a quorum;
+// 2. one fault of each other nemesis;
+// 3. the hard cases, if the cluster holds elections;
+// 4. with several nemeses and elections, another fault of each, and two random episodes;
+// 5. until the time limit, more faults and random episodes by turns.
+//
+// Only a run without a time limit of the user's goes into overtime, for the first four.
+
+import { servingNodes } from '../../cluster/cluster.ts';
+import type { Episode, NemesisStep } from '../../history/episode.ts';
+import { casesOf, plannedCases } from '../hard-cases/cases.ts';
+import type { Nemesis } from '../nemesis.ts';
+import { longFaultMsOf } from '../player/watch.ts';
+import { hasTiming } from '../timing.ts';
+import { randomEpisode } from './random.ts';
+import { electionMsOf, hasElections, type SourceContext, settleAfter } from './source.ts';
+import { times } from './step-drawer.ts';
+import { timedSteps } from './timed.ts';
+
+/** A failover takes the shortest of the nodes' timeouts, and hard cases must know the longest. */
+const timeoutSpread = 1.25;
+/** How many election timeouts must be left for an episode to begin. */
+const neededElections = { fault: 1.5, hardCase: 3, random: 20 };
+/**
+ * The run begins without faults, so that all nodes can catch up, and a service shows its errors.
+ */
+const warmUpMs = 1000;
+/** Where elections show that a fault was noticed, only one in this many is long. */
+const faultsPerLongFault = 7;
+/** `action` must observe an action without a fault before it can interrupt it. */
+const actionRepeats = 2;
+/** A hard case gets this many attempts for each node that may be the leader. */
+const maxAttempts = 3;
+
+export function* inTurn(context: SourceContext): Iterable<Episode> {
+  const { nemeses } = context;
+  // Faults with their own time, from `survives` or for an optional dependency, come first.
+  const steps = timedSteps(context, ({ spec }) => hasTiming(spec), context.remainingMs() / 2);
+  if (steps.length > 0) {
+    yield { electionMs: electionMsOf(context, timeoutSpread), steps };
+  }
+
+  const free = nemeses.filter(({ spec }) => !hasTiming(spec));
+  const round = free.flatMap((nemesis) => times(nemesis.name === 'action' ? actionRepeats : 1, nemesis));
+  const tester = yield* failoverTest(context, free, round.length);
+  yield* eachOnce(context, round.toSpliced(round.indexOf(tester!), 1));
+  yield* hardCasePass(context);
+
+  const allowsRandom = () => hasElections(context) && free.some(({ spec }) => casesOf(spec).length > 0);
+  let randomCount = 0;
+  if (free.length > 1 && hasElections(context)) {
+    yield* eachOnce(context, round);
+    while (randomCount < 2 && allowsRandom() && hasTime(context, 'random', context.overtimeMs)) {
+      yield randomEpisode(context, ++randomCount);
+    }
+  }
+  for (let turn = 0; round.length > 0 && hasTime(context, 'fault'); turn++) {
+    yield singleFault(context, round[turn % round.length]!, 1);
+    if (allowsRandom() && hasTime(context, 'random')) {
+      yield randomEpisode(context, ++randomCount);
+    }
+  }
+}
+
+/** Plays the hard cases again and again. If none can be reached, single faults take their place. */
+export function* onlyHardCases(context: SourceContext): Iterable<Episode> {
+  const { nemeses } = context;
+  if (!hasElections(context)) {
+    yield* failoverTest(context, nemeses, 1);
+  }
+  for (let pass = context; hasTime(pass, 'hardCase', pass.overtimeMs); pass = { ...context, overtimeMs: 0 }) {
+    if (!(yield* hardCasePass(pass))) {
+      yield* eachOnce(pass, nemeses);
+    }
+  }
+}
+
+/**
+ * Shows whether clients are served again within the system's `failoverMs`, and measures an
+ * election. If that fails, it aims at another node, which may be the leader. Returns the nemesis
+ * that it has used. `shares` says among how many faults the time limit is divided.
+ */
+export function* failoverTest(context: SourceContext, nemeses: readonly Nemesis[], shares: number, isLong = true) {
+  const { cluster, hasSpareReplica } = context;
+  const tester = nemeses.find(({ stopsNodes }) => stopsNodes && hasSpareReplica) ?? nemeses[0];
+  if (tester === undefined) {
+    return undefined;
+  }
+
+  const nodeCount = servingNodes(cluster).length;
+  const suspectCount = cluster.view.hasStatus ? 2 : nodeCount;
+  const attempts = hasSpareReplica && tester.stopsNodes ? suspectCount : 1;
+  for (let attempt = 0; attempt < attempts && (attempt === 0 || !hasElections(context)); attempt++) {
+    const aim = { at: 'leader', choice: attempt / nodeCount } as const;
+    const minMs = isLong ? Math.min(warmUpMs, Math.floor(shareOf(context, shares) / 8)) : 0;
+    const fields = { wait: { for: 'writes', minMs }, quorum: 'preferred', ...(hasSpareReplica && { aim }) } as const;
+    yield singleFault(context, tester, shares, fields, isLong && attempt === 0);
+  }
+  return tester;
+}
+
+function* eachOnce(context: SourceContext, nemeses: readonly Nemesis[]): Iterable<Episode> {
+  for (const [index, nemesis] of nemeses.entries()) {
+    yield singleFault(context, nemesis, nemeses.length - index);
+  }
+}
+
+/**
+ * A fault that lasts until the cluster has reacted. Without elections, nothing shows that it has,
+ * so the fault is long. A planned change, such as a rolling restart, never is.
+ */
+function singleFault(
+  context: SourceContext,
+  nemesis: Nemesis,
+  shares: number,
+  fields: Partial<NemesisStep> = {},
+  isLong = !hasElections(context) || (context.played.length + 1) % faultsPerLongFault === 0,
+): Episode {
+  const { nemeses, electionTimeoutMs, hasSpareReplica } = context;
+  const shareMs = shareOf(context, shares);
+  const electionMs = Math.min(
+    electionMsOf(context, timeoutSpread),
+    hasSpareReplica ? Infinity : Math.ceil(shareMs / 8),
+  );
+  const minMs = Math.min(longFaultMsOf(electionMs, electionTimeoutMs !== undefined), Math.ceil(shareMs / 2));
+  const holds = isLong && nemesis.impact !== 'planned-change' && nemesis.name !== 'action';
+  return {
+    electionMs,
+    steps: [
+      { wait: { for: 'writes' }, kind: 'nemesis', nemesis: nemeses.indexOf(nemesis), ...fields },
+      settleAfter({ for: 'reaction', ...(holds && { minMs }) }),
+    ],
+  };
+}
+
+/**
+ * Plays each hard case with each of its nemeses, in random order, and later retries those that
+ * missed their situation, or left it to chance. Returns whether another pass may reach any.
+ */
+function* hardCasePass(context: SourceContext) {
+  const { cluster, nemeses, played } = context;
+  const random = context.random.fork(`hard cases after ${played.length}`);
+  const planned = hasElections(context) ? plannedCases(nemeses.map(({ spec }) => spec)) : [];
+  const isOutOfReach = (name: string) =>
+    !wasReached(context, name) && played.some(({ hardCase }) => hardCase?.name === name && hardCase.isUnreachable);
+  const queue = random
+    .shuffle(planned.filter(({ hardCase }) => !isOutOfReach(hardCase.name)))
+    .map((each) => ({ ...each, attempts: 0 }));
+  const suspectCount = cluster.view.hasStatus ? 1 : servingNodes(cluster).length;
+  let mayReach = false;
+
+  for (let next = queue.shift(); next && hasTime(context, 'hardCase', context.overtimeMs); next = queue.shift()) {
+    const { hardCase, nemesis } = next;
+    const step = { name: hardCase.name, nemesis, guess: played.length, seed: random.integer(0, 0xffffffff) };
+    yield {
+      electionMs: electionMsOf(context, timeoutSpread),
+      steps: [{ wait: { for: 'writes' }, kind: 'hard-case', ...step }],
+    } satisfies Episode;
+
+    const result = played.at(-1)?.hardCase;
+    // The run has ended before the case began.
+    if (result === undefined) {
+      break;
+    }
+    const { reached, isTried, isRaced, isUnreachable } = result;
+    // There is no need to gamble for a situation that the run has already seen.
+    const isSeen = wasReached(context, hardCase.name);
+    const isMissed = !reached && !isTried && !isUnreachable;
+    mayReach ||= !isUnreachable;
+    next.attempts++;
+    if (isMissed && next.attempts < maxAttempts * suspectCount) {
+      // A wrong guess leaves the leader in place, so retry at once with the next guess.
+      queue.splice(next.attempts % suspectCount === 0 ? queue.length : 0, 0, next);
+    } else if (isRaced && (reached || !isSeen) && next.attempts < maxAttempts) {
+      queue.push(next);
+    }
+  }
+  return mayReach;
+}
+
+function wasReached({ played }: SourceContext, name: string): boolean {
+  return played.some(({ hardCase }) => hardCase?.name === name && hardCase.reached);
+}
+
+function hasTime(context: SourceContext, kind: keyof typeof neededElections, overtimeMs = 0): boolean {
+  return context.remainingMs() + overtimeMs > neededElections[kind] * electionMsOf(context, timeoutSpread);
+}
+
+function shareOf({ remainingMs, overtimeMs }: SourceContext, shares: number): number {
+  return Math.max(1, (remainingMs() + overtimeMs) / shares);
+}

@@ -1,0 +1,61 @@
+// A source yields a run's episodes, one at a time, and the player plays them. It injects nothing
+// and waits for nothing. It may look at the time, and at the results of earlier episodes.
+
+import type { Range } from '../../base/duration.ts';
+import type { Random } from '../../base/random.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { Episode, PlayedEpisode, RoleStep, StepWait } from '../../history/episode.ts';
+import type { Nemesis } from '../nemesis.ts';
+import type { Vocabulary } from './step-drawer.ts';
+
+export const sourceNames = ['in-turn', 'hard-cases', 'random', 'overlap', 'timed', 'crash-points'] as const;
+export type SourceName = (typeof sourceNames)[number];
+
+export type Source = (context: SourceContext) => Iterable<Episode>;
+
+export interface SourceContext {
+  readonly cluster: Cluster;
+  readonly nemeses: readonly Nemesis[];
+  readonly random: Random;
+  readonly played: readonly PlayedEpisode[];
+  /** The system's stated election timeout. If undefined, a failover test measures one. */
+  readonly electionTimeoutMs: Range | undefined;
+  /** Whether the system is replicated, and can work without one node. */
+  readonly hasSpareReplica: boolean;
+  /** How many episodes to yield, if that ends the run instead of its time limit. */
+  readonly episodeCount: number | undefined;
+  /** How long the run may exceed its time limit, so that each fault and hard case gets its turn. */
+  readonly overtimeMs: number;
+  /** The time until the time limit. Negative afterwards. */
+  remainingMs(): number;
+  /** The grammar of this kind of system, which draws the run's nth random episode. */
+  drawEpisode(random: Random, vocabulary: Vocabulary, nth: number): Episode;
+}
+
+/** The election timeout that is assumed until a failover has been measured, and its lower bound. */
+export const assumedElectionMs = 1000;
+const minElectionMs = 300;
+const recentEpisodes = 100;
+
+/** A split vote makes a failover take several timeouts, so this is the lower median. */
+export function failoverMsOf({ played }: SourceContext): number | undefined {
+  const sorted = played.slice(-recentEpisodes).flatMap(({ failoversMs }) => failoversMs);
+  return sorted.sort((a, b) => a - b)[Math.floor((sorted.length - 1) / 2)];
+}
+
+/** Returns the longest election timeout as stated, or else as `factor` times a failover. */
+export function electionMsOf(context: SourceContext, factor: number): number {
+  const failoverMs = failoverMsOf(context);
+  const estimateMs = failoverMs === undefined ? assumedElectionMs : Math.round(factor * failoverMs);
+  return context.electionTimeoutMs?.[1] ?? Math.max(minElectionMs, estimateMs);
+}
+
+/** Whether the cluster is known to replace a leader that is lost. */
+export function hasElections(context: SourceContext): boolean {
+  return context.hasSpareReplica && (context.electionTimeoutMs ?? failoverMsOf(context)) !== undefined;
+}
+
+/** The last step of an episode, which only waits before everything is healed. */
+export function settleAfter(wait: StepWait): RoleStep {
+  return { wait, kind: 'settle', target: 'all', choice: 0, size: 0 };
+}

@@ -1,0 +1,150 @@
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import type { FaultRecord } from '../../../src/checker/verdict.ts';
+import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
+import { TriggerFeed } from '../../../src/cluster/triggers.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { withPlayedEpisodes } from '../../../src/controller/spec/run-spec.ts';
+import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
+import { triggerKinds } from '../../../src/history/episode.ts';
+import type { SystemDefinition } from '../../../src/system/definition.ts';
+import type { Trigger } from '../../../src/system/observer.ts';
+import { specOf, type TestRequest } from '../../support/spec.ts';
+import { overlapSpecOf } from './overlap-spec.ts';
+
+const systemOptions = { heartbeat: '20ms', 'election-timeout': '60ms..120ms', 'snapshot-every': '10' };
+
+function lightSpec(nemeses: readonly string[], request: TestRequest = { backend: 'sim', systemOptions }) {
+  return overlapSpecOf({ nodeCount: 3, rate: 30, timeLimitMs: 2000, nemeses, ...request });
+}
+
+function durationMs({ injectedTime, stopTime }: FaultRecord): number {
+  return (stopTime! - injectedTime!) / 1e6;
+}
+
+it('injects many short faults that mostly leave a majority, some of them right after a step', {
+  tags: 'integration',
+}, async () => {
+  const spec = {
+    ...lightSpec(['partition:shape=isolate-one', 'kill', 'membership']),
+    timeLimitMs: 6000,
+    concurrency: 30,
+  };
+  const kinds = new Set<string>();
+  const lastTriggerNs = new Map<string, number>();
+  const killDelaysMs: number[] = [];
+  const prepare = (cluster: SimCluster): void => {
+    cluster.inspector.onTrigger(({ kind, node }) => {
+      kinds.add(kind);
+      lastTriggerNs.set(node, cluster.clock.nowNs());
+    });
+    const kill = cluster.kill.bind(cluster);
+    cluster.kill = (node) => {
+      killDelaysMs.push((cluster.clock.nowNs() - lastTriggerNs.get(node)!) / 1e6);
+      return kill(node);
+    };
+  };
+
+  const { results } = await simulateRun(spec, { prepare });
+
+  const faults = results.faults.filter(({ nemesis }) => nemesis !== 'membership');
+  const hitAt = (timeNs: number) =>
+    new Set(
+      faults.filter(({ startTime, stopTime }) => startTime <= timeNs && timeNs < stopTime!).flatMap(({ hit }) => hit),
+    );
+  const outages = faults.filter(({ startTime }) => hitAt(startTime).size > 1);
+  expect(results.valid).toBe(true);
+  // Truncations are too rare to count on here.
+  expect(triggerKinds.filter((kind) => kind !== 'truncation' && !kinds.has(kind))).toEqual([]);
+  expect(faults.length).toBeGreaterThan(25);
+  expect(Math.min(...faults.map(durationMs))).toBeLessThan(10);
+  expect(Math.max(...faults.map(durationMs))).toBeLessThan(8 * 60);
+  expect(outages.length).toBeGreaterThan(0);
+  expect(outages.length).toBeLessThan(faults.length / 2);
+  expect(killDelaysMs.filter((delayMs) => delayMs < 1).length).toBeGreaterThan(2);
+});
+
+it('sees the truncation of the log of a deposed leader', { tags: 'integration' }, async () => {
+  const nemeses = ['partition:shape=isolate-leader:at=0.1:for=1.5'];
+  const spec = specOf({ backend: 'sim', nodeCount: 3, rate: 40, timeLimitMs: 2000, nemeses }, 1);
+  const triggers: Trigger[] = [];
+
+  const { results } = await simulateRun(spec, {
+    prepare: (cluster) => cluster.inspector.onTrigger((trigger) => triggers.push(trigger)),
+  });
+
+  expect(triggers.find(({ kind }) => kind === 'truncation')).toMatchObject({ node: results.faults[0]!.leader });
+});
+
+it('gives the same history when its episodes are played again', { tags: 'integration' }, async () => {
+  const spec = lightSpec(['partition', 'power', 'pause']);
+  const original = await simulateRun(spec);
+  const replayed = await simulateRun(withPlayedEpisodes(spec, original.operations));
+  expect(original.results.faults.length).toBeGreaterThan(5);
+  expect(replayed.operations).toEqual(original.operations);
+});
+
+it('honors for= and nodes=', { tags: 'integration' }, async () => {
+  const { faults } = (await simulateRun(lightSpec(['pause:for=20ms:nodes=n2']))).results;
+  expect(new Set(faults.flatMap(({ hit }) => hit))).toEqual(new Set(['n2']));
+  expect(Math.max(...faults.map(durationMs))).toBe(20);
+});
+
+it.each([
+  [{ backend: 'docker', scenario: 'overlap' }, 'it needs --backend sim'],
+  [{ backend: 'docker', nemeses: ['power:call=tear'] }, '--backend sim'],
+  [{ backend: 'sim', scenario: 'overlap', nemeses: ['partition:case=rival-logs'] }, 'to the scenario hard-cases'],
+  [{ backend: 'sim', scenario: 'overlap', nemeses: ['kill:at=1'] }, 'to the scenario timed'],
+] as const)('refuses %j', (request, message) => expect(() => specOf(request, 1)).toThrow(message));
+
+it("sees the starts and syncs of a user's program, and tears its synchronous writes", {
+  tags: 'integration',
+}, async () => {
+  const padding = '-'.repeat(600);
+  const store: SystemDefinition = {
+    name: 'store',
+    program: join(import.meta.dirname, '../programs/sync-store.mjs'),
+    port: 80,
+    nodes: 1,
+    environment: () => ({ SAVE: 'by-rename' }),
+    clients: {
+      requests: (node) => ({
+        request: (key) => node.post(`/${key}${padding}`, {}),
+        effects: async () => (await node.get<string[]>('/')).map((key) => key.slice(0, -padding.length)),
+      }),
+    },
+  };
+  const system = await prepareSystem(store, store.name, null);
+  const spec = lightSpec(['power:call=tear:for=20ms'], {
+    backend: 'sim',
+    system,
+    nodeCount: 1,
+    rate: 5,
+    timeLimitMs: 30_000,
+  });
+  const kinds = new Set<string>();
+  const prepare = (cluster: SimCluster) => void cluster.inspector.onTrigger(({ kind }) => void kinds.add(kind));
+
+  const { results } = await simulateRun(spec, { system: system.definition, prepare });
+
+  expect(results.valid).toBe(true);
+  expect(kinds).toEqual(new Set(['start', 'sync']));
+  expect(results.faults.at(-1)?.evidence.join()).toMatch(/tore [1-9]/);
+});
+
+it('infers steps and the leader from statuses, if no observer reports them', () => {
+  const feed = new TriggerFeed(null);
+  const triggers: Trigger[] = [];
+  feed.subscribe((trigger) => void triggers.push(trigger));
+
+  feed.observe('n1', { isLeader: true, lastIndex: 7 });
+  feed.observe('n2', { isLeader: false, lastIndex: 5 });
+  feed.observe('n2', { isLeader: true, lastIndex: 6 });
+  feed.observe('n1', { isLeader: true, lastIndex: 7 });
+  expect(feed.leader()).toBe('n2');
+
+  feed.observe('n1', { isLeader: false, lastIndex: 6 });
+  feed.observe('n2', null);
+  expect(feed.leader()).toBeNull();
+  expect(triggers.map(({ kind, node }) => `${node} ${kind}`)).toEqual(['n2 elected', 'n2 append', 'n1 truncation']);
+});
