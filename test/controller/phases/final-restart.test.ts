@@ -50,7 +50,7 @@ describe('the final restart', () => {
     ['restarted-queue', '--option style=bad-redelivers', /duplicated: After the final restart/],
     ['terse-leader', '--final-restart all', /^VALID.*only\s+with\s+NotLeader/s],
     ['no-status', '--final-restart all', /^VALID/],
-    ['no-status', '--nemesis partition:case=rival-logs --time-limit 10', /^VALID.*hard cases: \d of 1 /s],
+    ['no-status', '--nemesis partition:case=rival-logs --time-limit 20', /^VALID.*hard cases: \d of 1 /s],
   ])('checks %s %s', { tags: 'integration' }, async (system, more, output) => {
     const nemesis = more.includes('--nemesis') ? '' : ' --nemesis none';
     const limit = more.includes('--time-limit') ? '' : ' --time-limit 1';
