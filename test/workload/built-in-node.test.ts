@@ -40,11 +40,11 @@ it.each([
 ])('the workload %s finds the planted bug %s', { tags: 'slow' }, async (workload, bug, kind) => {
   // With fewer clients than nodes, clients take turns with the nodes.
   const concurrency = { count: workload === 'session-guarantees' ? 3 : 10 };
-  let results = await runAndCheck({ workload, bug, nemeses: ['partition'], concurrency }, 1);
-  for (let seed = 2; seed <= 5 && results.valid !== false; seed++) {
-    results = await runAndCheck({ workload, bug, nemeses: ['partition'], concurrency }, seed);
+  // A run may violate a protocol invariant before any client sees the bug.
+  const kinds: string[] = [];
+  for (let seed = 1; seed <= 5 && !kinds.some((found) => kind.test(found)); seed++) {
+    const { anomalies } = await runAndCheck({ workload, bug, nemeses: ['partition'], concurrency }, seed);
+    kinds.push(...anomalies.map((anomaly) => anomaly.kind));
   }
-  expect(results.valid).toBe(false);
-  // A protocol invariant violation may be reported first.
-  expect(results.anomalies.map((anomaly) => anomaly.kind)).toContainEqual(expect.stringMatching(kind));
+  expect(kinds).toContainEqual(expect.stringMatching(kind));
 });
