@@ -137,7 +137,7 @@ const causes = [
   ['stale-read', 1, /although its commit index is \d+ and entry \d+ was committed before the read began/],
   ['half-applied', 1, /appends entry .* only part of the transaction/],
   ['hasty-membership', 1, /applies a new configuration.* without joint consensus with n1, n2, n3/],
-  ['unanimous-quorum', 1, /steps down, although n\d has just responded/],
+  ['unanimous-quorum', 1, /does not start an election .* although n\d granted it a pre-vote, which makes a majority/],
 ] as const;
 
 describe('an explanation', () => {
