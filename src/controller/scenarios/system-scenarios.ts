@@ -73,7 +73,10 @@ function reweighted(
       remedy: 'Add `faults`, or give only the name of a built-in scenario and its new weight.',
     });
   }
-  return { ...builtIn, weights: { ...builtIn.weights, virtual: weight } };
+  // Where the scenario itself asks for no turns, as under a short time limit, it still gets none.
+  const own = builtIn.weights?.virtual;
+  const virtual = (context: ScenarioContext) => (typeof own === 'function' && own(context) === 0 ? 0 : weight);
+  return { ...builtIn, weights: { ...builtIn.weights, virtual } };
 }
 
 /**

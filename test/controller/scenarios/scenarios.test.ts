@@ -119,6 +119,12 @@ describe("a system's own scenario", () => {
     expect(namesIn({ system: systemOf({ name: 'mixed', weight: 0, faults: [] }) })).not.toContain('mixed');
   });
 
+  it('gives a built-in one no turns for which the time limit is too short', () => {
+    // The built-in node changes the weight of `random`.
+    expect(namesIn({})).toContain('random');
+    expect(namesIn({ timeLimitMs: 2000 })).not.toContain('random');
+  });
+
   it('changes only the weight of the built-in one if it has no faults', () => {
     const specs = swarmOf({ system: systemOf({ name: 'mixed', weight: 7 }) });
     const mixed = specs.filter(({ scenario }) => scenario === 'mixed');
