@@ -5,7 +5,7 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { eventsOf } from '../../../src/history/events.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
-const simulate = (request: TestRequest) => simulateRun(specOf({ backend: 'sim', rate: 10, ...request }, 1));
+const simulate = (request: Partial<TestRequest>) => simulateRun(specOf({ backend: 'sim', rate: 10, ...request }, 1));
 
 it('gives a verdict if the load ends while a hard case waits for writes', async () => {
   const { results, operations } = await simulate({ bug: 'stale-read', scenario: 'hard-cases', timeLimitMs: 100_000 });
