@@ -30,7 +30,7 @@ const { observer: _observer, tuning: _tuning, ...opaque } = raft;
 
 it.each([
   ['partition', 26_000],
-  ['pause', 10_000],
+  ['pause', 14_000],
   ['kill', 17_000],
 ] as const)('%s plays all of its hard cases, and hits every node', async (nemesis, timeLimitMs) => {
   const { reached, tried, faults, stats } = await run(nemesis, { timeLimitMs, concurrency: { perNode: 5 } });
