@@ -10,9 +10,9 @@ import { runInProcess, withDirectory } from '../../cli/command-line.ts';
 export const earlyCut = 'power:target=all:at=0:for=0.01';
 
 /** Explains an invalid run of the careless store, whose secret must be in none of the run's files. */
-export function explainCarelessRun(flags: string) {
+export function explainCarelessRun(flags: string, seed = 1) {
   return withDirectory(async (directory) => {
-    const args = `run --system test/support/careless-store.mjs --seed 1 --time-limit 3 --rate 20 ${flags}`;
+    const args = `run --system test/support/careless-store.mjs --seed ${seed} --time-limit 3 --rate 20 ${flags}`;
     const { stdout, stderr } = await runInProcess([...args.split(' '), '--runs-dir', directory]);
     expect(stdout || stderr).toMatch(/^INVALID/);
 

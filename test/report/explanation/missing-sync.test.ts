@@ -81,9 +81,10 @@ describe('the evidence for a missing sync', () => {
 });
 
 describe('a simulated power cut', { tags: 'integration' }, () => {
-  const explain = (style: string, workload: string, nemesis: string) =>
+  const explain = (style: string, workload: string, nemesis: string, seed = 1) =>
     explainCarelessRun(
       `--backend sim --recovery-timeout 3 --option style=${style} --workload ${workload} --nemesis ${nemesis}`,
+      seed,
     );
   const cuts = 'power:every=0.7:for=0.1';
   const slow = { tags: 'slow' };
@@ -94,21 +95,28 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
     expect(/faults: +at .*\n.*/.exec(output)?.[0]).toMatch(/power.*\n.*clock/);
   });
 
+  // What a run can prove depends on where its cuts fall, and so on the seed.
   it.each([
-    ['no-sync', 'set', cuts, /^A missing fsync: .*add k.* to \/data\/db /],
-    ['no-sync', 'register', cuts, /^A missing fsync: .*write .* to \/data\/db /],
-    ['no-sync', 'unique-ids', cuts, /^A missing fsync: .*generate.* to \/data\/db /],
-    ['no-sync', 'counter', cuts, /^Possibly a missing fsync: .*add .* to \/data\/db /],
-    ['no-sync', 'queue', cuts, /missing fsync: .*queue.* to \/data\/db /],
-    ['no-sync', 'append', cuts, /missing fsync: .*append.* to \/data\/db /],
-    ['unread-wal', 'set', cuts, /^Possibly a missing fsync: .* synced has a copy/],
-    ['ignored-error', 'set', 'power:at=2:for=0.1,disk:fault=eio:at=0:for=1.5', /^A response despite a failed fsync: /],
-    ['unsynced-contents', 'set', cuts, /^A missing fsync: .* to \/data\/db /],
-    ['unsynced-rename', 'set', cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
-    ['unsynced-creation', 'set', cuts, /missing fsync of a directory: .*directory \/data .*creation/],
-    ['unawaited-sync', 'set', `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
-  ])('shows the mistake %s in the workload %s', slow, async (style, workload, nemesis, expected) => {
-    const { cause, output } = await explain(style, workload, nemesis);
+    ['no-sync', 'set', 2, cuts, /^A missing fsync: .*add k.* to \/data\/db /],
+    ['no-sync', 'register', 3, cuts, /^A missing fsync: .*write .* to \/data\/db /],
+    ['no-sync', 'unique-ids', 2, cuts, /^A missing fsync: .*generate.* to \/data\/db /],
+    ['no-sync', 'counter', 2, cuts, /^Possibly a missing fsync: .*add .* to \/data\/db /],
+    ['no-sync', 'queue', 2, cuts, /missing fsync: .*queue.* to \/data\/db /],
+    ['no-sync', 'append', 2, cuts, /missing fsync: .*append.* to \/data\/db /],
+    ['unread-wal', 'set', 2, cuts, /^Possibly a missing fsync: .* synced has a copy/],
+    [
+      'ignored-error',
+      'set',
+      2,
+      'power:at=2:for=0.1,disk:fault=eio:at=0:for=1.5',
+      /^A response despite a failed fsync: /,
+    ],
+    ['unsynced-contents', 'set', 2, cuts, /^A missing fsync: .* to \/data\/db /],
+    ['unsynced-rename', 'set', 2, cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
+    ['unsynced-creation', 'set', 2, cuts, /missing fsync of a directory: .*directory \/data .*creation/],
+    ['unawaited-sync', 'set', 2, `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
+  ])('shows the mistake %s in the workload %s', slow, async (style, workload, seed, nemesis, expected) => {
+    const { cause, output } = await explain(style, workload, nemesis, seed);
     expect(cause).toMatch(expected);
     expect(/none was active/i.test(output)).toBe(false);
   });
