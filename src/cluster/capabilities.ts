@@ -1,4 +1,4 @@
-// What a cluster can do, and at what cost. Code above this layer asks these questions instead of
+// Describes a cluster's capabilities and their costs. Code above this layer uses them instead of
 // comparing the backend's name.
 
 import type { Cluster } from './cluster.ts';

@@ -1,4 +1,4 @@
-// What only the spec of a shrunk run has: a fixed list of operations, and fewer final phases.
+// A shrunk run differs from others: it has a fixed list of operations, and fewer final phases.
 
 import * as v from 'valibot';
 import type { RandomState } from '../base/random.ts';

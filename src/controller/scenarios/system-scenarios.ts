@@ -73,7 +73,7 @@ function reweighted(
       remedy: 'Add `faults`, or give only the name of a built-in scenario and its new weight.',
     });
   }
-  // Where the scenario itself asks for no turns, as under a short time limit, it still gets none.
+  // A built-in weight of 0, as under a short time limit, overrides the system's weight.
   const own = builtIn.weights?.virtual;
   const virtual = (context: ScenarioContext) => (typeof own === 'function' && own(context) === 0 ? 0 : weight);
   return { ...builtIn, weights: { ...builtIn.weights, virtual } };

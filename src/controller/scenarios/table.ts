@@ -88,7 +88,7 @@ export const hardCasesScenario: Scenario = {
   ],
   weights: {
     virtual: (context) => (hasStatus(context) ? 6 : 10),
-    // Where runs are few, it adds to `standard` only if its cluster may have another size.
+    // Real runs are few, and this adds to `standard` only if its cluster may have another size.
     real: (context) => Number(hasStatus(context) && mayResize(context)),
   },
   plan: (run) => {

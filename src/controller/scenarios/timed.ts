@@ -129,7 +129,7 @@ export function threadPauses(run: ScenarioRun): Plan {
 
 /** Plans operator actions in quick succession, which short faults interrupt. */
 export function interruptedActions(run: ScenarioRun): Plan {
-  // Where time is real, use a high rate, so that writes are in flight during a brief action.
+  // A real cluster gets a high rate, so that writes are in flight during a brief action.
   const load = capabilitiesOf(run).hasVirtualTime ? { timeLimitMs: 20_000 } : { timeLimitMs: 90_000, rate: 500 };
   const nemeses = allowedActions(run).map((spec) => withNemesisOptions(spec, repeatSchedule(run, 0.5, 0.1)));
   return { source: 'timed', nemeses, ...load };

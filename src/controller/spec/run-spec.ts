@@ -169,7 +169,7 @@ const resolvedSchema = v.object({
   /** The nemeses that the scenario has chosen. */
   nemeses: nemesisSpecs,
   scenario: v.string(),
-  /** What yields the episodes, unless there are `plannedEpisodes`. */
+  /** The source of the episodes, unless there are `plannedEpisodes`. */
   source: v.picklist(sourceNames),
   /** If set, the run ends after this many episodes, and its time limit is only a bound. */
   episodes: v.exactOptional(count),

@@ -1,4 +1,4 @@
-// What the clients do during an episode, and the steps that make them write.
+// Controls the clients during an episode, and takes the steps that make them write.
 
 import { plural } from '../../base/format.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';

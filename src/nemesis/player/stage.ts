@@ -6,7 +6,7 @@ import { EpisodeLoad } from './load.ts';
 import { Roles } from './roles.ts';
 import { Watch } from './watch.ts';
 
-/** What the steps of one episode share. Nothing in it outlasts the episode. */
+/** The state that the steps of one episode share. Nothing in it outlasts the episode. */
 export interface Stage {
   readonly episode: Episode;
   readonly deps: PlayerDeps;
