@@ -32,7 +32,7 @@ const compiledSources: Plugin = {
     }
     const path = relative('src', resolve(dirname(importer), source));
     // Scripts of pages are compiled to one file for each page.
-    if (path.startsWith('..') || path.startsWith('browser')) {
+    if (path.startsWith('..') || path.startsWith('report/browser')) {
       return null;
     }
     return resolve('dist', path.replace(/\.ts$/, '.js'));

@@ -33,8 +33,8 @@ const stampFile = 'dist/.build-stamp';
 /** Maps an output file to its source. The first pattern that matches applies. */
 const sourcePatterns = [
   [/^dist\/types\/(.+)\.d\.m?ts$/, 'src/$1.ts'],
-  [/^dist\/browser\/(.+)\.js$/, 'src/browser/$1/main.ts'],
-  [/^dist\/browser\/(.+)\.css$/, 'src/browser/styles/$1.css'],
+  [/^dist\/browser\/(.+)\.js$/, 'src/report/browser/$1/main.ts'],
+  [/^dist\/browser\/(.+)\.css$/, 'src/report/browser/styles/$1.css'],
   [/^dist\/examples\/(.+)\.js$/, 'examples/$1.ts'],
   [/^dist\/(.+)\.js$/, 'src/$1.ts'],
 ];
@@ -139,27 +139,27 @@ function write(path, content) {
 }
 
 /**
- * Each folder of src/browser with a `main.ts` has the script of one kind of page. It is bundled
+ * Each folder of src/report/browser with a `main.ts` has the script of one kind of page. It is bundled
  * into a single file, which `readBrowserAsset` reads.
  */
 async function bundlePages() {
   const rolldown = await import('rolldown');
-  const pages = readdirSync('src/browser').filter((name) => existsSync(`src/browser/${name}/main.ts`));
+  const pages = readdirSync('src/report/browser').filter((name) => existsSync(`src/report/browser/${name}/main.ts`));
   await rolldown.build(
     pages.map((name) => ({
-      input: `src/browser/${name}/main.ts`,
+      input: `src/report/browser/${name}/main.ts`,
       platform: 'browser',
       output: { file: `dist/browser/${name}.js`, format: 'iife', name: 'raftChaos', minify: true },
     })),
   );
-  cpSync('src/browser/styles', 'dist/browser', { recursive: true });
+  cpSync('src/report/browser/styles', 'dist/browser', { recursive: true });
 }
 
 /** The probe is preloaded into users' programs and images, so it must be one CommonJS file. */
 async function bundleProbe() {
   const rolldown = await import('rolldown');
-  const output = { file: 'dist/probe/preload.cjs', format: 'cjs' };
-  await rolldown.build({ input: 'src/probe/preload.ts', platform: 'node', output });
+  const output = { file: 'dist/node/probe/preload.cjs', format: 'cjs' };
+  await rolldown.build({ input: 'src/node/probe/preload.ts', platform: 'node', output });
 }
 
 /**

@@ -16,29 +16,24 @@ const layers = [
   'system',
   'simulator',
   'raft-rules',
-  'probe',
   'node',
   'model',
   'cluster',
   'nemesis',
   'workload',
-  'planning',
-  'services',
   'controller',
   'search',
   'report',
   'api',
   'nightly',
   'cli',
-  // Browser scripts. Their tsconfig.json has no Node types, so their imports cannot depend on Node.
-  'browser',
 ];
 
 /** Folders with pure code: no I/O, clocks or randomness. */
 const pure = [
   'raft/protocol',
   'checker',
-  'services/checks',
+  'controller/services/checks',
   'raft-rules',
   'node/monitors',
   'model',
@@ -128,14 +123,13 @@ describe('layers', () => {
   });
 
   it('imports the built-in node only through its system definition, and its reader for the traces of other Raft systems', () => {
-    const harness =
-      /^(system|simulator|cluster|nemesis|workload|planning|services|controller|search|report|api|nightly|cli|browser)\//;
+    const harness = /^(system|simulator|cluster|nemesis|workload|controller|search|report|api|nightly|cli)\//;
     // These commands are about the Raft library itself.
     const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
     const imports = files
       .filter((file) => harness.test(file) && !ofLibrary.test(file))
       .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));
-    expect(imports.filter(([, imported = '']) => /^(node|probe|raft|raft-rules)\//.test(imported))).toEqual([
+    expect(imports.filter(([, imported = '']) => /^(node|raft|raft-rules)\//.test(imported))).toEqual([
       ['controller/spec/definitions.ts', 'node/raft.ts'],
       ['controller/spec/definitions.ts', 'raft-rules/raft-traces.ts'],
     ]);
@@ -156,10 +150,8 @@ describe('layers', () => {
   });
 
   it('limits what the container of the built-in node imports', () => {
-    const program = files.filter((file) => /^(node\/program|probe)\//.test(file) && file !== 'probe/preload.ts');
-    const others = program
-      .flatMap((file) => importedFiles(file))
-      .filter((file) => !/^(base|raft|probe|node)\//.test(file));
+    const program = files.filter((file) => /^node\/(program|probe)\//.test(file) && file !== 'node/probe/preload.ts');
+    const others = program.flatMap((file) => importedFiles(file)).filter((file) => !/^(base|raft|node)\//.test(file));
     // The tracer takes only types from there.
     expect(others).toEqual(['raft-rules/trace.ts']);
   });
@@ -185,15 +177,15 @@ describe('layers', () => {
 });
 
 describe('services', () => {
-  const outside = files.filter((file) => !file.startsWith('services/'));
+  const outside = files.filter((file) => !file.startsWith('controller/services/'));
 
   it('are imported in one place, as one object', () => {
     const imports = outside.flatMap((file) =>
       importedFiles(file)
-        .filter((name) => name.startsWith('services/'))
+        .filter((name) => name.startsWith('controller/services/'))
         .map((name) => [file, name]),
     );
-    expect(imports).toEqual([['controller/kinds.ts', 'services/services.ts']]);
+    expect(imports).toEqual([['controller/kinds.ts', 'controller/services/services.ts']]);
   });
 
   it('are recognized by their kind only where kinds are defined', () => {
@@ -201,7 +193,7 @@ describe('services', () => {
   });
 
   it('keep their subjects out of the code that plans, executes and reports runs', () => {
-    const generic = outside.filter((file) => /^(planning|controller|search|report|api|nightly|cli)\//.test(file));
+    const generic = outside.filter((file) => /^(controller|search|report|api|nightly|cli)\//.test(file));
     const subject = /cron|stub|5xx|http-?errors|late-?writes|onShutdown|handlesSigterm/i;
     expect(generic.filter((file) => subject.test(sourceOf(file)))).toEqual([]);
   });

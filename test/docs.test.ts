@@ -41,7 +41,7 @@ const without =
 const wholeScope = { ...defaultScope, reads: 1, retries: 1, snapshots: 1, changes: [[]], transfers: 1 };
 const properties = (expectation: string) =>
   namesOf(raftProperties(wholeScope).filter((property) => property.expectation === expectation));
-const statusFields = fieldsOf('probe/routes.ts', 'StatusResponse');
+const statusFields = fieldsOf('node/probe/routes.ts', 'StatusResponse');
 const [, effects = ''] = sourceOf('raft/protocol/events.ts').split('export type Effect =');
 const traceFields = captured(sourceOf('raft-rules/trace.ts'), /readonly (\w+)\??:/g);
 const historyFields = matchSources('history', /const \{ ([\w, ]*) \} = fields;/g).flatMap((fields) =>
@@ -152,8 +152,8 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
           captured(table, /^ {6}(\w+):/gm),
         ),
         ...captured(sourceOf('controller/check/check-run.ts'), /checkSettled\('(\w+)'/g),
-        ...captured(sourceOf('services/checks/check-service.ts'), /(\w+): (?:result|check)/g),
-        ...captured(sourceOf('services/checks/hangs.ts'), /results: \{ (\w+):/g),
+        ...captured(sourceOf('controller/services/checks/check-service.ts'), /(\w+): (?:result|check)/g),
+        ...captured(sourceOf('controller/services/checks/hangs.ts'), /results: \{ (\w+):/g),
         ...captured(sourceOf('checker/analyze.ts'), /\.\.\.checked, (\w+):/g),
       ],
     ],

@@ -4,8 +4,8 @@
 
 import { url as debuggerUrl } from 'node:inspector';
 import { type ChaosError, UsageError } from '../base/errors.ts';
+import { formatList } from '../base/format.ts';
 import { parseOptions, type ValuesOf, withDefaults } from '../base/options.ts';
-import { formatList } from '../checker/verdict.ts';
 import { type MissingFeature, missingFeatureOf } from '../cluster/features.ts';
 import { detectBackend } from '../controller/backend.ts';
 import { unusedNemesisWarnings } from '../controller/check/coverage.ts';

@@ -4,6 +4,7 @@
 //
 // An `Overview` holds a history's faults and operation counts.
 
+import { abbreviate, asSentence, formatList } from '../base/format.ts';
 import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { type Checker, checkSafely } from './compose.ts';
@@ -19,12 +20,9 @@ import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {
   type Anomaly,
   AnomalyCollector,
-  abbreviate,
-  asSentence,
   type CheckerResult,
   type FaultRecord,
   type Finding,
-  formatList,
   mergeValidity,
   type Results,
 } from './verdict.ts';

@@ -7,7 +7,7 @@
 // interrupts it.
 
 import { binarySearch } from '../base/binary-search.ts';
-import { formatDuration, formatElapsed, plural } from '../base/format.ts';
+import { formatDuration, formatElapsed, formatList, plural } from '../base/format.ts';
 import { eventsOf, type HarnessEvent, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { isServed, isUnsent, type TraitTable, traitsOf } from '../history/operation-traits.ts';
@@ -17,7 +17,7 @@ import { describeStep, type EpisodeRecord, extractEpisodes } from './health/epis
 import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import { between } from './health/timeline.ts';
-import { type FaultRecord, formatList, type HardCaseRecord, type Results } from './verdict.ts';
+import type { FaultRecord, HardCaseRecord, Results } from './verdict.ts';
 
 /** Times are in nanoseconds since the start of the run. */
 export interface Incident {

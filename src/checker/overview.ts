@@ -1,5 +1,6 @@
 import { getOrCreate } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
+import { TimeList } from '../base/time-list.ts';
 import { recordOf } from '../base/value-checks.ts';
 import { isEvent, isEventEnd } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
@@ -8,7 +9,6 @@ import { importedTraits, isServed, isUnsent, TraitTable } from '../history/opera
 import { extractFaults } from './health/faults.ts';
 import { longWaitNs, type RequestTimes } from './health/outages.ts';
 import { PendingInvocations } from './pending-invocations.ts';
-import { TimeList } from './time-list.ts';
 import type { FaultRecord, HistoryStats, OutcomeCounts } from './verdict.ts';
 
 /**

@@ -4,12 +4,12 @@
 // here, because they also apply to the role and term that any system reports through its `status`
 // function.
 
-import { plural } from '../base/format.ts';
+import { formatList, plural } from '../base/format.ts';
 import type { CheckedTraces, NodeRole } from '../history/event-values.ts';
 import { eventsOf, lastEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { anomalyKind, ruleRows } from './anomaly-kinds.ts';
-import { type Anomaly, type CheckerResult, formatList } from './verdict.ts';
+import type { Anomaly, CheckerResult } from './verdict.ts';
 
 /**
  * A Raft invariant that spans several nodes, or one node across a restart:

@@ -409,27 +409,6 @@ export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<An
   return [...first].map(([kind, sentence]) => ({ kind, sentence }));
 }
 
-/** Joins items into an English list, such as `n1, n3 and n4`. */
-export function formatList(items: readonly string[]): string {
-  const last = items.at(-1) ?? '';
-  return items.length < 2 ? last : `${items.slice(0, -1).join(', ')} and ${last}`;
-}
-
-/** Formats the first `max` items. If there are more, adds an entry such as `3 more`. */
-export function abbreviate<Item>(items: readonly Item[], max: number, format: (item: Item) => string): string[] {
-  const listed = items.slice(0, max).map((item) => format(item));
-  return items.length > max ? [...listed, `${items.length - max} more`] : listed;
-}
-
-/** Turns a reason or an error message into a sentence by capitalizing it and adding a period. */
-export function asSentence(text: string): string {
-  return `${capitalize(text)}.`;
-}
-
-function capitalize(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
-}
-
 /**
  * Returns the last non-blank line of a node's output, without its timestamp or trailing period.
  * Returns null if there is none.

@@ -3,21 +3,14 @@
 import { relative } from 'node:path';
 import type { CheckedRun } from '../api/run-result.ts';
 import { escapeControl } from '../base/escape.ts';
-import { formatCount, formatElapsed, plural } from '../base/format.ts';
+import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
 import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { nameIncidents } from '../checker/incidents.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
-import {
-  type Anomaly,
-  abbreviate,
-  type FaultRecord,
-  type Finding,
-  formatList,
-  type Results,
-} from '../checker/verdict.ts';
+import type { Anomaly, FaultRecord, Finding, Results } from '../checker/verdict.ts';
 import { type CheckLine, groupChecks, listChecks } from '../report/digest.ts';
 import { markSimulated } from '../report/format.ts';
 import type { Take } from './layout.ts';

@@ -1,5 +1,6 @@
 import { ChaosError } from '../base/errors.ts';
-import { asSentence, type CheckerResult, mergeValidity, type Results } from '../checker/verdict.ts';
+import { asSentence } from '../base/format.ts';
+import { type CheckerResult, mergeValidity, type Results } from '../checker/verdict.ts';
 
 /** Creates the error for a run that the user stopped early. */
 export function interruptedError(when: string): ChaosError {

@@ -4,12 +4,12 @@
 import type { FailedRequest } from '../checker/health/failed-requests.ts';
 import type { Checks, RecordedRun } from '../checker/health/recorded-run.ts';
 import { drawEpisode } from '../nemesis/sources/grammar.ts';
-import { services } from '../services/services.ts';
 import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf } from '../system/dependencies.ts';
 import type { SystemKind } from '../system/kind.ts';
 import type { Run } from './run-state.ts';
 import { episodesPerRun, randomScenario } from './scenarios/random.ts';
+import { services } from './services/services.ts';
 import type { RunSpec } from './spec/run-spec.ts';
 
 interface KindRules {

@@ -11,7 +11,7 @@
 // `checker/anomaly-kinds.ts` gives each kind of anomaly its category and its family.
 
 import { parse } from 'node:path';
-import { truncateText } from '../base/format.ts';
+import { asSentence, truncateText } from '../base/format.ts';
 import { distinctBy, groupBy } from '../base/multimap.ts';
 import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
 import { concurrencyNs } from '../checker/findings.ts';
@@ -20,7 +20,7 @@ import { toAnomaly } from '../checker/health/gaps.ts';
 import { waitsOf } from '../checker/health/settle.ts';
 import { mask, withoutData } from '../checker/mask.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
-import { type Anomaly, asSentence, lastOutputLine, type Results } from '../checker/verdict.ts';
+import { type Anomaly, lastOutputLine, type Results } from '../checker/verdict.ts';
 import { eventsOf, isEvent } from '../history/events.ts';
 import type { Operation } from '../history/operation.ts';
 import { workloads } from '../workload/workloads.ts';

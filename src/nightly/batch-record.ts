@@ -7,10 +7,11 @@
 
 import { relative, sep } from 'node:path';
 import type { ErrorJson } from '../api/status.ts';
+import { asSentence } from '../base/format.ts';
 import { hasPassedChecks } from '../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../checker/health/settle.ts';
-import { asSentence, type Results, type Validity } from '../checker/verdict.ts';
+import type { Results, Validity } from '../checker/verdict.ts';
 import { describeUnavailable } from '../controller/scenarios/unavailable-faults.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';
 import { effectiveFaultsOf, type PassedRuns, type SituationCount, situationsOf } from '../search/swarm/situations.ts';

@@ -4,6 +4,7 @@
 // missing ones.
 
 import { getOrCreate } from '../base/multimap.ts';
+import { allowedFaults } from '../controller/scenarios/allowed-faults.ts';
 import { contextFor, rotationOf } from '../controller/scenarios/choice.ts';
 import { overlapScenario } from '../controller/scenarios/overlap.ts';
 import { scenarioContext } from '../controller/spec/resolve.ts';
@@ -11,7 +12,6 @@ import type { RunRequest } from '../controller/spec/run-request.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
 import { hardCases } from '../nemesis/hard-cases/cases.ts';
 import { nemesisKinds } from '../nemesis/spec.ts';
-import { allowedFaults } from '../planning/allowed-faults.ts';
 import { type Situation, type SituationCount, situationKey } from '../search/swarm/situations.ts';
 import { observerHooksOf } from '../system/observer.ts';
 import type { BatchRecord } from './batch-record.ts';

@@ -11,10 +11,9 @@
 // - An *inconclusive* run has no verdict. It is *excused*, and not counted, if it is tolerated
 //   because its faults merely had no effect.
 
-import { formatCount, plural } from '../base/format.ts';
+import { asSentence, formatCount, formatList, plural } from '../base/format.ts';
 import { addToSet } from '../base/multimap.ts';
 import { quantile } from '../base/quantile.ts';
-import { asSentence, formatList } from '../checker/verdict.ts';
 import { situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';

@@ -1,7 +1,7 @@
 import { ChaosError } from '../base/errors.ts';
-import type { ApiError } from '../probe/responses.ts';
 import type { SystemClients } from '../system/definition.ts';
 import { Refused, ResponseError, type TestedNode } from '../system/tested-node.ts';
+import type { ApiError } from './probe/responses.ts';
 import type { MicroOperation } from './program/commands.ts';
 
 /**

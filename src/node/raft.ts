@@ -43,7 +43,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
       'package.json': join(packageFolder, 'node-image', 'node-package.json'),
       'dist/base': join(program, 'base'),
       'dist/raft': join(program, 'raft'),
-      'dist/probe': join(program, 'probe'),
+      'dist/node/probe': join(program, 'node', 'probe'),
       'dist/node/program': join(program, 'node', 'program'),
       'node_modules/pure-rand': pureRandFolder,
     },

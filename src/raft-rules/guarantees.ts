@@ -3,7 +3,7 @@
 // monitor has already made the decision, and the function only describes the violation. `rule` is a
 // broad category, which several checks share.
 
-import { formatList } from '../checker/verdict.ts';
+import { formatList } from '../base/format.ts';
 import type { Verdict } from './invariants.ts';
 import { missingMajority } from './invariants.ts';
 import type { TracedMember } from './trace.ts';

@@ -9,8 +9,8 @@
 // In parameters, `last` is the index of a log's last entry, and `match` is Raft's matchIndex: the
 // index up to which a follower has acknowledged its leader's log.
 
+import { formatList } from '../base/format.ts';
 import type { RuleViolation } from '../checker/protocol.ts';
-import { formatList } from '../checker/verdict.ts';
 import { formatTracedMembers, type TracedMember } from './trace.ts';
 
 export type Verdict = RuleViolation | null;

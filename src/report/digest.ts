@@ -5,7 +5,7 @@
 // *reached* if that situation was seen. A *gap* is something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
-import { formatCount, plural } from '../base/format.ts';
+import { abbreviate, formatCount, formatList, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
@@ -15,11 +15,9 @@ import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-res
 import { describeOutage } from '../checker/health/outages.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
 import {
-  abbreviate,
   type CheckerResult,
   checkMarks,
   checkOutcome,
-  formatList,
   type HardCaseRecord,
   type Results,
   warningsOf,

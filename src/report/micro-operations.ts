@@ -1,4 +1,4 @@
-import { abbreviate } from '../checker/verdict.ts';
+import { abbreviate } from '../base/format.ts';
 import { previewValue } from './format.ts';
 
 const maxElements = 8;

@@ -52,7 +52,7 @@ export interface HookedMachine extends SimulatedMachine {
   readonly runScoped: <Resource>(create: () => Resource, dispose: (resource: Resource) => void) => Resource;
   readonly trace: HookedTraceWriter | null;
   /**
-   * If a system sets `raftLibrary`, the harness loads a probe (`src/probe/`) into its program. The
+   * If a system sets `raftLibrary`, the harness loads a probe (`node/probe/`) into its program. The
    * probe writes its trace here, where clock and disk faults do not affect it.
    */
   readonly probeTrace?: TraceWriter;

@@ -15,7 +15,7 @@ import { type LibrarySetup, type ProbedSnapshot, probePort } from './probe-proto
 import type { TestedNode } from './tested-node.ts';
 
 /** The path of the bundled probe. The bundle imports only built-in Node.js modules. */
-export const probeFile = join(builtFolder, 'probe', 'preload.cjs');
+export const probeFile = join(builtFolder, 'node', 'probe', 'preload.cjs');
 
 /** Makes Node.js load `file` before the program, and before the program's own preloads. */
 export function withPreload(environment: Readonly<Record<string, string>>, file: string): Record<string, string> {

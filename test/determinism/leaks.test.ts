@@ -33,7 +33,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'base/secrets/secrets.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/diagnostics.ts': 'publishes on a diagnostics channel, which calls its subscribers at once',
   'raft/local-application.ts': 'lifts the listener limit of a signal with node:events, which has no other effect',
-  'probe/creation.ts': 'subscribes to that channel',
+  'node/probe/creation.ts': 'subscribes to that channel',
   'system/raft-library.ts': 'computes SHA-256 with node:crypto, and joins a path',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',
   'simulator/tracing/traffic-explainer.ts': 'decodes URLs with node:querystring, which has no other effect',

@@ -5,7 +5,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { writeLibraryProgram } from '../probe/library-program.ts';
+import { writeLibraryProgram } from '../node/probe/library-program.ts';
 import { createRunner, expectVerdict } from '../settings/scenario.ts';
 import { needsDocker } from '../support/needs.ts';
 import { createProject } from './recipe-project.ts';

@@ -1,8 +1,8 @@
 import { toPromise } from '../../src/base/ports/clock.ts';
 import type { ApiResponse } from '../../src/base/ports/network.ts';
+import type { ApiError } from '../../src/node/probe/responses.ts';
 import { startNode } from '../../src/node/program/node.ts';
 import { clientPort, type NodeSettings } from '../../src/node/program/settings.ts';
-import type { ApiError } from '../../src/probe/responses.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 
 /** Nodes n1, n2 and so on in a simulated world, and a client beside them. */

@@ -4,7 +4,7 @@ import { expect } from 'vitest';
 import type { ClusterChanges } from '../../src/system/actions.ts';
 import type { Readiness, SystemDefinition } from '../../src/system/definition.ts';
 import type { HookedDependency } from '../../src/system/dependencies.ts';
-import { writeLibraryProgram } from '../probe/library-program.ts';
+import { writeLibraryProgram } from '../node/probe/library-program.ts';
 import { compileAddOn } from '../support/add-on.ts';
 import {
   type Case,

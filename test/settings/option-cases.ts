@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import type { Latencies } from '../../src/controller/scenarios/scenario.ts';
 import type { raftOptions } from '../../src/node/options.ts';
-import type { Latencies } from '../../src/planning/scenario.ts';
 import { run } from '../cli/command-line.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { type Case, expectUsageError, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';

@@ -2,9 +2,9 @@
 
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { abruptExitWarning } from '../../src/controller/services/checks/shutdowns.ts';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadSystem } from '../../src/controller/spec/user-module.ts';
-import { abruptExitWarning } from '../../src/services/checks/shutdowns.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
 import { needsSimulatedRedis } from '../support/needs.ts';
 import { drawnSpecOf } from '../support/spec.ts';

@@ -1,4 +1,5 @@
-import { type Anomaly, abbreviate, formatList } from '../verdict.ts';
+import { abbreviate, formatList } from '../../base/format.ts';
+import type { Anomaly } from '../verdict.ts';
 import { operationIndices, txnName } from './analysis.ts';
 import type { Transactions } from './transactions.ts';
 import { none } from './versions.ts';

@@ -11,11 +11,11 @@
 //   keys       0   1   1    x is key 0, and y is key 1
 //   operands   0   1   1    x = 5 is version 0, and y = 6 is version 1
 
+import { IntList } from '../../base/int-list.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
-import { IntList } from '../int-list.ts';
 import { parseRevision, type Revision } from '../revision.ts';
 import { rejectVersion } from '../vocabulary.ts';
 import { none, toValue, Versions } from './versions.ts';

@@ -1,5 +1,5 @@
+import { IntList } from '../../base/int-list.ts';
 import { stringify } from '../../base/stringify.ts';
-import { IntList } from '../int-list.ts';
 import { swapNumericType, truncateMiddle } from '../linearizability/values.ts';
 
 /** A sentinel for a missing version, micro-operation, transaction or position. */

@@ -2,10 +2,10 @@
 // A failed action is no anomaly, but it tests nothing. A fault can be injected *inside* an action,
 // when the node reaches a breakpoint.
 
-import { formatCount, plural } from '../../base/format.ts';
+import { formatCount, formatList, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import type { FaultDeclaration } from '../../history/fault-events.ts';
-import { type FaultRecord, formatList, type HardCaseRecord } from '../verdict.ts';
+import type { FaultRecord, HardCaseRecord } from '../verdict.ts';
 
 /**
  * Whether a record is an action without a fault inside it. Such actions are stored as

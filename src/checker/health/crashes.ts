@@ -1,17 +1,10 @@
-import { plural } from '../../base/format.ts';
+import { formatList, plural } from '../../base/format.ts';
 import type { IntervalIndex } from '../../base/interval-index.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import type { ExitCause, NodeCrashValue } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import {
-  type Anomaly,
-  type CheckerResult,
-  type FaultRecord,
-  formatList,
-  lastOutputLine,
-  type Results,
-} from '../verdict.ts';
+import { type Anomaly, type CheckerResult, type FaultRecord, lastOutputLine, type Results } from '../verdict.ts';
 import { indexFaults, noticedFaults } from './timeline.ts';
 
 /**

@@ -1,6 +1,7 @@
 // Says what a run did not test: nodes and leaders that no fault hit, and states that it never
 // reached. None of this changes the verdict. It tells the user how much a valid verdict means.
 
+import { formatList } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
@@ -8,7 +9,7 @@ import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type FaultRecord, formatList, toWarnings, type Warning } from '../verdict.ts';
+import { type FaultRecord, toWarnings, type Warning } from '../verdict.ts';
 import { actionWarnings } from './actions.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import { affectedNodes } from './timeline.ts';

@@ -1,6 +1,7 @@
+import { formatList } from '../../base/format.ts';
 import { declarationOf, evidenceOf, type FaultDeclaration, faultEventOf } from '../../history/fault-events.ts';
 import { indicesOf, type Operation, type Pair, pairOperations } from '../../history/operation.ts';
-import { type FaultRecord, formatList } from '../verdict.ts';
+import type { FaultRecord } from '../verdict.ts';
 import { extractJepsenFaults } from './jepsen-faults.ts';
 
 /**

@@ -1,8 +1,8 @@
+import { formatList } from '../../base/format.ts';
 import type { IntervalIndex } from '../../base/interval-index.ts';
 import type { MachineLoadValue } from '../../history/event-values.ts';
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, pairOperations } from '../../history/operation.ts';
-import { formatList } from '../verdict.ts';
 import { indexPeriods } from './timeline.ts';
 
 /**

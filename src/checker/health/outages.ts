@@ -8,14 +8,14 @@
 // index in the run's list of faults.
 
 import { binarySearch } from '../../base/binary-search.ts';
-import { formatDuration, formatElapsed, plural } from '../../base/format.ts';
+import { abbreviate, formatDuration, formatElapsed, formatList, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { quantile } from '../../base/quantile.ts';
+import type { TimeList } from '../../base/time-list.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { nameIncidents } from '../incidents.ts';
-import type { TimeList } from '../time-list.ts';
-import { abbreviate, type FaultRecord, type Finding, formatList, type Outage, type Results } from '../verdict.ts';
+import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
 import { affectedNodes, indexFaults, preserveQuorum } from './timeline.ts';

@@ -2,13 +2,13 @@
 // responses. A gap alone proves nothing, because clients may have been idle: several attempts must
 // also have failed in it.
 
-import { formatElapsed, plural } from '../../base/format.ts';
+import { formatElapsed, formatList, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
-import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import { describeRole } from './fault-coverage.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';

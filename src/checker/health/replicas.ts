@@ -2,10 +2,11 @@
 // state, and the log index up to which it has applied entries. Clients alone may never notice a
 // divergence, for example if all their reads go to the leader.
 
+import { formatList } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type CheckerResult, formatList } from '../verdict.ts';
+import type { CheckerResult } from '../verdict.ts';
 import { checkSettled, waitsOf } from './settle.ts';
 
 /**

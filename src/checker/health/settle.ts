@@ -7,13 +7,14 @@
 //
 // A system that does not recover is invalid, no matter how consistent it is.
 
+import { formatList } from '../../base/format.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { SettleCheck } from '../../history/settlement.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
-import { type CheckerResult, formatList, type Results } from '../verdict.ts';
+import type { CheckerResult, Results } from '../verdict.ts';
 import { requestsOf } from './failed-requests.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import { toAnomaly } from './gaps.ts';

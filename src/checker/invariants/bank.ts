@@ -1,7 +1,7 @@
-import { plural } from '../../base/format.ts';
+import { formatList, plural } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
-import { type Anomaly, AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
+import { type Anomaly, AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {

@@ -3,12 +3,12 @@
 // checkers of sets, queues, counters and banks report missing data through this class, which makes
 // it an anomaly if the nodes had their time to converge, and an unknown verdict otherwise.
 
-import { formatDuration } from '../../base/format.ts';
+import { formatDuration, formatList } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import { isEvent, isEventEnd, precedesFinalReads } from '../../history/events.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
 import type { ConvergenceOutcome } from '../../history/settlement.ts';
-import { type Anomaly, type AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
+import { type Anomaly, type AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { isMarkedFinal, isOk, recoveryIndex, type Success } from './values.ts';
 
 /**

@@ -1,9 +1,9 @@
-import { plural } from '../../base/format.ts';
+import { formatList, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
-import { AnomalyCollector, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
 

@@ -1,7 +1,7 @@
-import { plural } from '../../base/format.ts';
+import { abbreviate, capitalize, formatList, plural } from '../../base/format.ts';
 import { quantile } from '../../base/quantile.ts';
 import type { Operation } from '../../history/operation.ts';
-import { AnomalyCollector, abbreviate, type CheckerResult, formatList, sortedIndices } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
 import {
@@ -373,7 +373,7 @@ function describeStale({ attempt, known, absent, present }: TrackedElement, labe
 
 /** Formats an element's name for use in a message, such as `Element 5`. */
 function elementName({ element }: Attempt, { noun }: SetLabels): string {
-  return `${noun.charAt(0).toUpperCase()}${noun.slice(1)} ${displayValue(element)}`;
+  return `${capitalize(noun)} ${displayValue(element)}`;
 }
 
 /** Computes quantiles with the nearest-rank method. Returns null if there are no values. */

@@ -7,7 +7,7 @@
 // - Its *id* is its position among all calls on the object (`witness.ids[index]`).
 // - Its *operation index* is its position in the history. Users see only this number.
 
-import { formatCount, plural } from '../../base/format.ts';
+import { capitalize, formatCount, formatList, plural } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import {
   indicesOf,
@@ -18,7 +18,7 @@ import {
   sessionOf,
   writtenValue,
 } from '../../history/operation.ts';
-import { type Anomaly, formatList } from '../verdict.ts';
+import type { Anomaly } from '../verdict.ts';
 import type { ObjectCalls } from './calls.ts';
 import { describeDoubleAcquire } from './double-acquire.ts';
 import type { Problem } from './model.ts';
@@ -219,7 +219,7 @@ function summarize(
 
   const { name, outcome } = model.describe(call.action);
   const keySuffix = part.key === undefined ? '' : ` of ${stringify(part.key)}`;
-  const subject = `${name[0]?.toUpperCase()}${name.slice(1)}${keySuffix} by ${actorOf(pair)}`;
+  const subject = `${capitalize(name)}${keySuffix} by ${actorOf(pair)}`;
   const observation = `${subject} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) {
     return `${observation}, but that value was never written.`;

@@ -11,7 +11,7 @@
 // An `Entry` is a record. Its `invoked` is the history index at which its send began, and its
 // `delivery` is a poll that returned it. A witness is such a poll's completion.
 
-import { abbreviate } from '../verdict.ts';
+import { abbreviate } from '../../base/format.ts';
 import { type Entry, quote } from './log.ts';
 import type { PolledEntry, Transaction } from './transaction.ts';
 

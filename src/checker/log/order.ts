@@ -10,8 +10,8 @@
 // earlier claim. The fields `index`, `invoked` and `failed` are history indices, and `none` marks a
 // missing index or position.
 
+import { formatList } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { formatList } from '../verdict.ts';
 import { type Claim, claimsOf, type Entry, type Log, none, quote, type Witness } from './log.ts';
 
 /** Reports what is wrong with the claims about a log. Returns the entries reported as lost. */

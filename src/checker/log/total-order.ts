@@ -6,12 +6,12 @@
 // `broadcast` submits a message once, whereas `send` may be retried with the same message.
 // `read-end` returns the log's last position.
 
-import { formatCount, plural } from '../../base/format.ts';
+import { formatCount, formatList, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { DeliveriesValue, Operation } from '../../history/operation.ts';
 import { isMarkedFinal } from '../invariants/values.ts';
-import { AnomalyCollector, type CheckerResult, formatList } from '../verdict.ts';
+import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import type { Vocabulary } from '../vocabulary.ts';
 import { type Cursor, Readers } from './agreement.ts';
 import { ifOk, isIntegerFrom, malformed, type OnCompletion, streamCalls } from './calls.ts';

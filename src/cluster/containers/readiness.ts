@@ -1,6 +1,6 @@
 import { ChaosError } from '../../base/errors.ts';
+import { formatList } from '../../base/format.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
-import { formatList } from '../../checker/verdict.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { SystemDefinition } from '../../system/definition.ts';

@@ -6,6 +6,7 @@
 // those states, because later writes or a restart may hide damage. Its second argument is true if a
 // valid history has only valid prefixes, which then need no check.
 
+import { asSentence } from '../../base/format.ts';
 import { distinctBy } from '../../base/multimap.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { stringify } from '../../base/stringify.ts';
@@ -31,7 +32,7 @@ import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { mask } from '../../checker/mask.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
-import { asSentence, type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
+import { type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';

@@ -2,22 +2,14 @@
 // it has no anomalies. But a shrunk run is short by design, so it owes only one fault, if it has
 // any.
 
-import { formatElapsed, plural } from '../../base/format.ts';
+import { asSentence, formatElapsed, formatList, plural } from '../../base/format.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import { coverageWarnings, notTried } from '../../checker/health/fault-coverage.ts';
 import { extractFaults } from '../../checker/health/faults.ts';
 import type { MachineLoad } from '../../checker/health/machine.ts';
 import { type RequestedLoad, requireMinSuccesses } from '../../checker/health/min-successes.ts';
 import { missedRateWarnings } from '../../checker/health/missed-rate.ts';
-import {
-  asSentence,
-  type CheckerResult,
-  type FaultRecord,
-  formatList,
-  type Results,
-  toWarnings,
-  type Warning,
-} from '../../checker/verdict.ts';
+import { type CheckerResult, type FaultRecord, type Results, toWarnings, type Warning } from '../../checker/verdict.ts';
 import { isRoleStep } from '../../history/episode.ts';
 import { eventsOf, findMalformedEvent, isEvent, lastEvent } from '../../history/events.ts';
 import { evidenceOf, faultEventOf } from '../../history/fault-events.ts';

@@ -1,11 +1,11 @@
 // Chooses a checker and a model from a history's operations, if the user has named none.
 
 import { UsageError } from '../../base/errors.ts';
+import { formatList } from '../../base/format.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import { invariants } from '../../checker/invariants/registry.ts';
 import { acceptsHistory, models } from '../../checker/linearizability/check.ts';
 import type { SequentialModel } from '../../checker/linearizability/model.ts';
-import { formatList } from '../../checker/verdict.ts';
 import { renamingHint } from '../../checker/vocabulary.ts';
 import { type Operation, RejectedOperationError } from '../../history/operation.ts';
 import { flagsSupporting, namedCheckers } from './named-checkers.ts';

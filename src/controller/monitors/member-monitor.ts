@@ -10,10 +10,9 @@
 // entry that either of them had when the dispute began. If their members stay unchanged for a long
 // time after that, while no fault affects them, the dispute is a violation.
 
-import { formatMember } from '../../base/format.ts';
+import { formatList, formatMember } from '../../base/format.ts';
 import type { Deadline } from '../../base/ports/clock.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
-import { formatList } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 
 /** By default, a node has this long to apply a configuration that it has committed. */

@@ -10,10 +10,10 @@ import { Player } from '../../nemesis/player/player.ts';
 import type { PlayerDeps } from '../../nemesis/ports.ts';
 import { sources } from '../../nemesis/sources/sources.ts';
 import { createNemesis } from '../../nemesis/spec.ts';
-import { hasSpareReplica } from '../../planning/scenario.ts';
 import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
+import { hasSpareReplica } from '../scenarios/scenario.ts';
 import { isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
 

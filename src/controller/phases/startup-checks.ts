@@ -1,10 +1,11 @@
 // The requests that a run sends to its nodes before its history begins.
 
 import { asChaosError } from '../../base/errors.ts';
+import { asSentence } from '../../base/format.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
-import { asSentence, lastOutputLine } from '../../checker/verdict.ts';
+import { lastOutputLine } from '../../checker/verdict.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import { fetchSetup, requireProbeable } from '../../system/raft-library.ts';
 import { TestedNode } from '../../system/tested-node.ts';

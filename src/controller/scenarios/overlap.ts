@@ -9,14 +9,7 @@ import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { assumedUnitMs } from '../../nemesis/sources/overlap.ts';
 import { damagesFiles, isModule, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
-import {
-  allowedFaults,
-  allows,
-  isLimitedCrash,
-  mayUse,
-  plainActions,
-  withNemesisOptions,
-} from '../../planning/allowed-faults.ts';
+import { allowedFaults, allows, isLimitedCrash, mayUse, plainActions, withNemesisOptions } from './allowed-faults.ts';
 import {
   hasStatus,
   type Need,
@@ -27,8 +20,8 @@ import {
   type Scenario,
   type ScenarioContext,
   type ScenarioRun,
-} from '../../planning/scenario.ts';
-import { oneShotSchedule } from '../../planning/schedules.ts';
+} from './scenario.ts';
+import { oneShotSchedule } from './schedules.ts';
 
 /**
  * The alternative options of each nemesis. A run picks one entry at random. Here and in the lists

@@ -4,7 +4,8 @@ import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { allowsAbsence, stepsOf } from '../../nemesis/player/fault-steps.ts';
 import { assumedElectionMs } from '../../nemesis/sources/source.ts';
-import { allowedFaults, mayChooseSize } from '../../planning/allowed-faults.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import { allowedFaults, mayChooseSize } from './allowed-faults.ts';
 import {
   hasStatus,
   need,
@@ -13,8 +14,7 @@ import {
   type Scenario,
   type ScenarioContext,
   type ScenarioRun,
-} from '../../planning/scenario.ts';
-import { existingNodesOf } from '../../system/image.ts';
+} from './scenario.ts';
 
 /**
  * With fewer episodes, much of a swarm's CPU time would go to the start and the end of its runs.

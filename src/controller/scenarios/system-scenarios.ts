@@ -4,7 +4,11 @@
 import { UsageError } from '../../base/errors.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { parseNemesis } from '../../nemesis/spec.ts';
-import { allows, fitsCluster } from '../../planning/allowed-faults.ts';
+import type { ScenarioDefinition } from '../../system/definition.ts';
+import { kindOf } from '../../system/kind.ts';
+import { listedScenarios } from '../../system/scenarios.ts';
+import { allows, fitsCluster } from './allowed-faults.ts';
+import { hasStartTimes, overlapPlan } from './overlap.ts';
 import {
   need,
   needsReplicas,
@@ -14,11 +18,7 @@ import {
   type ScenarioContext,
   type ScenarioRun,
   type SystemConfig,
-} from '../../planning/scenario.ts';
-import type { ScenarioDefinition } from '../../system/definition.ts';
-import { kindOf } from '../../system/kind.ts';
-import { listedScenarios } from '../../system/scenarios.ts';
-import { hasStartTimes, overlapPlan } from './overlap.ts';
+} from './scenario.ts';
 import { builtInScenarios } from './table.ts';
 
 /** Throws a UsageError if a name is used twice, or is that of a default scenario. */

@@ -9,6 +9,9 @@ import { pausesThread } from '../../nemesis/faults/thread-pause.ts';
 import { casesOf } from '../../nemesis/hard-cases/cases.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { getNemesisKind } from '../../nemesis/spec.ts';
+import { existingNodesOf } from '../../system/image.ts';
+import type { SystemKind } from '../../system/kind.ts';
+import { commonRules, rulesOf } from '../kinds.ts';
 import {
   allowedActions,
   allowedDamage,
@@ -17,22 +20,12 @@ import {
   allowsThreadPauses,
   mayUse,
   withNemesisOptions,
-} from '../../planning/allowed-faults.ts';
-import { mixed } from '../../planning/mixed.ts';
-import {
-  hasStatus,
-  need,
-  needsReplicas,
-  needsStatus,
-  type Scenario,
-  type ScenarioContext,
-} from '../../planning/scenario.ts';
-import { repeatSchedule } from '../../planning/schedules.ts';
-import { existingNodesOf } from '../../system/image.ts';
-import type { SystemKind } from '../../system/kind.ts';
-import { commonRules, rulesOf } from '../kinds.ts';
+} from './allowed-faults.ts';
+import { mixed } from './mixed.ts';
 import { longOutageScenario, overlapScenario } from './overlap.ts';
 import { mayResize, otherNodeCount } from './random.ts';
+import { hasStatus, need, needsReplicas, needsStatus, type Scenario, type ScenarioContext } from './scenario.ts';
+import { repeatSchedule } from './schedules.ts';
 import {
   catchUp,
   catchUpPeriodS,

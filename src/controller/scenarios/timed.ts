@@ -5,11 +5,11 @@ import { nodeNames } from '../../base/node-names.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { nemesisSpec } from '../../nemesis/spec.ts';
-import { allowedActions, allows, plainActions, withNemesisOptions } from '../../planning/allowed-faults.ts';
-import type { Plan, ScenarioRun } from '../../planning/scenario.ts';
-import { oneShotSchedule, repeatSchedule } from '../../planning/schedules.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { commonRules } from '../kinds.ts';
+import { allowedActions, allows, plainActions, withNemesisOptions } from './allowed-faults.ts';
+import type { Plan, ScenarioRun } from './scenario.ts';
+import { oneShotSchedule, repeatSchedule } from './schedules.ts';
 
 /**
  * Plans a heavy load, because it takes many transactions to hit a race condition. Some races occur

@@ -2,7 +2,7 @@
 // fault needs a *feature* that the machine lacks, such as a packet filter. That is discovered only
 // when the cluster starts, so `api/run.ts` then plans the run again without the fault.
 
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { Feature, MissingFeature } from '../../cluster/features.ts';
 import { action, demandsStrikes } from '../../nemesis/faults/action.ts';
 import type { NemesisSpec, UserNemeses } from '../../nemesis/nemesis.ts';

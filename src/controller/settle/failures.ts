@@ -1,5 +1,4 @@
-import { formatCount, formatElapsed, plural } from '../../base/format.ts';
-import { abbreviate, formatList } from '../../checker/verdict.ts';
+import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../../base/format.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import type { FailingOperation } from '../../history/settlement.ts';
 import type { ClientCall } from '../monitors/call-monitor.ts';

@@ -4,9 +4,10 @@
 // others.
 
 import { UsageError } from '../../base/errors.ts';
+import { formatList } from '../../base/format.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
-import { formatList, lastOutputLine } from '../../checker/verdict.ts';
+import { lastOutputLine } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { areAllVoters, restoreMembership } from '../../cluster/membership.ts';
 import { isUnsent } from '../../history/operation-traits.ts';

@@ -1,10 +1,10 @@
 // Says what is wrong with a cluster whose nodes did not all serve clients again, and the likeliest
 // reason.
 
-import { formatMember } from '../../base/format.ts';
+import { formatList, formatMember } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { declinedAdvice } from '../../checker/health/gaps.ts';
-import { formatList, lastOutputLine } from '../../checker/verdict.ts';
+import { lastOutputLine } from '../../checker/verdict.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { Observation } from '../../history/settlement.ts';
 

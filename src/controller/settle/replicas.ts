@@ -1,9 +1,9 @@
 // The conditions that the nodes' `status` decides. Clients alone would miss a stuck node that
 // forwards or redirects its requests.
 
+import { formatList } from '../../base/format.ts';
 import { formatIndexes } from '../../checker/health/replicas.ts';
 import { describeBehind } from '../../checker/health/settle.ts';
-import { formatList } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { Run } from '../run-state.ts';
 import type { Condition, Poll } from './settle.ts';

@@ -8,13 +8,13 @@ import { type Random, seededRandom } from '../../base/random.ts';
 import type { NamedPlan } from '../../controller/scenarios/choice.ts';
 import { plainOptions } from '../../controller/spec/run-options.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
-import { mayChooseSize } from '../../planning/allowed-faults.ts';
-import { type Plan, type Scenario, type ScenarioContext, unmetNeedOf } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { broadcast } from '../../workload/catalog/broadcast.ts';
 import { sessions } from '../../workload/catalog/sessions.ts';
 import { defaultWorkload, getWorkload, supportedWorkloads } from '../../workload/workloads.ts';
+import { mayChooseSize } from '../scenarios/allowed-faults.ts';
 import { contextFor } from '../scenarios/choice.ts';
+import { type Plan, type Scenario, type ScenarioContext, unmetNeedOf } from '../scenarios/scenario.ts';
 import type { RunRequest } from './run-request.ts';
 
 /**

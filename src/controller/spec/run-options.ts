@@ -30,10 +30,10 @@ import type { NemesisDefinition } from '../../nemesis/define-nemesis.ts';
 import { type FaultInput, parseFault } from '../../nemesis/fault-input.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { formatNemeses, parseNemesis } from '../../nemesis/spec.ts';
-import type { ClientCount, Latencies } from '../../planning/scenario.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
+import type { ClientCount, Latencies } from '../scenarios/scenario.ts';
 
 export const maxNodes = 100;
 export const maxClients = 10_000;

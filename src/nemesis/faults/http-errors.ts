@@ -1,8 +1,7 @@
 // This nemesis makes stubs answer with an error status, either without handling the request
 // (`before`) or after they have handled it (`after`).
 
-import { plural } from '../../base/format.ts';
-import { formatList } from '../../checker/verdict.ts';
+import { formatList, plural } from '../../base/format.ts';
 import { stubsOf } from '../../system/stubs.ts';
 import { counted, type NemesisKind } from '../nemesis.ts';
 import { allowedChoices, parseChoice, parseNumberOption, ShuffledCycle } from '../options.ts';

@@ -1,6 +1,5 @@
 import { present } from '../../base/assert.ts';
-import { plural } from '../../base/format.ts';
-import { formatList } from '../../checker/verdict.ts';
+import { formatList, plural } from '../../base/format.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, survives } from '../../system/dependencies.ts';
 import { counted, type NemesisKind } from '../nemesis.ts';

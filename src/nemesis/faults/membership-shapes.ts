@@ -1,6 +1,5 @@
-import { plural } from '../../base/format.ts';
+import { formatList, plural } from '../../base/format.ts';
 import type { Random } from '../../base/random.ts';
-import { formatList } from '../../checker/verdict.ts';
 import type { MemberNames } from '../../cluster/membership.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
 import { UsageError } from '../../base/errors.ts';
+import { formatList } from '../../base/format.ts';
 import { type LinkCondition, type LinkTraffic, type ResetFault, resetFaults } from '../../base/ports/conditions.ts';
-import { formatList } from '../../checker/verdict.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { type Cluster, type EchoStats, type Link, type NetworkFaults, servingNodes } from '../../cluster/cluster.ts';
 import type { Feature } from '../../cluster/features.ts';

@@ -1,4 +1,4 @@
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { Link } from '../../cluster/cluster.ts';
 
 /**

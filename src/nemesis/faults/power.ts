@@ -1,6 +1,6 @@
 import { present } from '../../base/assert.ts';
+import { abbreviate } from '../../base/format.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import { abbreviate } from '../../checker/verdict.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { parseChoice, parseNumberOption } from '../options.ts';

@@ -1,5 +1,5 @@
 import { UsageError } from '../../base/errors.ts';
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { plannedNodes } from '../../cluster/membership.ts';
 import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';

@@ -3,8 +3,7 @@
 // hard-case.ts describes the tools that they use.
 
 import { present } from '../../base/assert.ts';
-import { plural } from '../../base/format.ts';
-import { formatList } from '../../checker/verdict.ts';
+import { formatList, plural } from '../../base/format.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites } from '../player/watch.ts';
 import { Campaign, unseenCampaign } from './campaign.ts';

@@ -2,7 +2,7 @@
 // numbers refer to the Raft paper.
 // hard-case.ts describes the tools that they use.
 
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import { fewWrites, logEndOf } from '../player/watch.ts';
 import {

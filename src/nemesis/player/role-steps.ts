@@ -1,7 +1,7 @@
 // Takes the steps that name roles. Each resolves to what was done, or to null if it was impossible.
 
+import { formatList } from '../../base/format.ts';
 import { faultTitle } from '../../checker/health/faults.ts';
-import { formatList } from '../../checker/verdict.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { FaultStepKind, RoleStep } from '../../history/episode.ts';
 import { getNemesisKind } from '../spec.ts';

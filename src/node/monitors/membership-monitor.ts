@@ -14,13 +14,13 @@
 
 import { formatMember } from '../../base/format.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
-import type { MembershipCall } from '../../probe/context.ts';
-import { differingMembers } from '../../probe/members.ts';
 import { finalConfiguration, isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { MembershipCall } from '../probe/context.ts';
+import { differingMembers } from '../probe/members.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
 import { followersOf } from './followers.ts';
 

@@ -1,6 +1,6 @@
 import type { ApiRequest, ApiResponse } from '../../base/ports/network.ts';
-import type { ProbeContext } from '../../probe/context.ts';
 import { RaftError } from '../../raft/errors.ts';
+import type { ProbeContext } from '../probe/context.ts';
 import type { ChangeResult, ProcedureCall, ProcedureResult } from './commands.ts';
 import type { NodeState } from './node-state.ts';
 import type { StateAccess } from './state-access.ts';

@@ -4,9 +4,9 @@
 import { assert } from '../../base/assert.ts';
 import { asChaosError } from '../../base/errors.ts';
 import { type ApiHandler, type ApiRequest, type ApiResponse, rejectionResponse } from '../../base/ports/network.ts';
-import { errorResponse, okResponse } from '../../probe/responses.ts';
-import { probeRoutes } from '../../probe/routes.ts';
 import { RaftError } from '../../raft/errors.ts';
+import { errorResponse, okResponse } from '../probe/responses.ts';
+import { probeRoutes } from '../probe/routes.ts';
 import { type ApiContext, type ProcedureExecutor, queryOf, type Route, readState } from './api-context.ts';
 import { type Change, encodeCommand, isScalar, type MicroOperation } from './commands.ts';
 import type { NodeObserver } from './node-observer.ts';

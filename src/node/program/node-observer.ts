@@ -2,7 +2,6 @@
 // the wrappers that call them. A node in a container has no observer.
 
 import type { Network } from '../../base/ports/network.ts';
-import type { MembershipListener } from '../../probe/context.ts';
 import { type Awaitable, andThen, isPromiseLike } from '../../raft/awaitable.ts';
 import type { LeaderChange } from '../../raft/config.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
@@ -15,6 +14,7 @@ import type { RaftPorts } from '../../raft/member.ts';
 import type { NoticeCode } from '../../raft/notices.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../raft/state-machine.ts';
+import type { MembershipListener } from '../probe/context.ts';
 import type { NodeSettings } from './settings.ts';
 
 /** Observes a node's protocol steps, its client API requests and its state machine. */

@@ -1,4 +1,4 @@
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { CitedEntries } from './cited-entries.ts';
 import type { ClusterView, NodeView } from './cluster-view.ts';
 

@@ -12,7 +12,7 @@
 //
 // The *view* is the state of all nodes, as reconstructed from the events so far.
 
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';

@@ -9,7 +9,7 @@
 // `last`, `durable` and `commit` are the indexes of its last, last synced and last committed entry.
 // `stall.lagging` names the nodes that served clients but lacked data.
 
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 import type { StallCause } from '../../system/explanation.ts';
 import type { NodeView } from './cluster-view.ts';
 import type { StallActivity } from './stall-activity.ts';

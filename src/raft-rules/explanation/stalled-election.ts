@@ -1,5 +1,5 @@
+import { formatList } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { formatList } from '../../checker/verdict.ts';
 import type { StallCause } from '../../system/explanation.ts';
 import type { NodeView } from './cluster-view.ts';
 import type { StallActivity } from './stall-activity.ts';

@@ -13,9 +13,9 @@
 // `missing` says by how much a read fell short, as of a counter, and `id` is a supposedly unique ID
 // that was handed out twice.
 
-import { plural } from '../../base/format.ts';
+import { formatList, plural } from '../../base/format.ts';
 import { anomalyKind } from '../../checker/anomaly-kinds.ts';
-import { type Anomaly, formatList } from '../../checker/verdict.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { isNumber, type StoredLostWrite, wordsIn } from '../../controller/store/lost-writes.ts';
 import { nodeOf, type Pair, writtenValue } from '../../history/operation.ts';

@@ -7,11 +7,11 @@
 // - The node repeats an id of its own. This rules out collisions between different nodes.
 // - No id in the run repeats without a restart in between. This rules out races and coarse clocks.
 
-import { formatElapsed } from '../../base/format.ts';
+import { formatElapsed, formatList } from '../../base/format.ts';
 import { type Request, requestsOf } from '../../checker/health/failed-requests.ts';
 import { indexPeriods, noticedFaults, type Period } from '../../checker/health/timeline.ts';
 import { displayValue, type Identity, identityOf } from '../../checker/invariants/values.ts';
-import { type Anomaly, formatList } from '../../checker/verdict.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';

@@ -3,11 +3,10 @@
 // none of these, it reports what the traces or else the nodes' statuses suggest, together with the
 // clients' most common error.
 
-import { truncateText } from '../../base/format.ts';
+import { formatList, truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
-import { formatList } from '../../checker/verdict.ts';
 import { eventsOf, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';

@@ -10,11 +10,11 @@
 // A cell shows the facts about its position, usually which entry is there. Rows that are not cited
 // give context. `unit` is the system's word for a position, such as `offset` or `revision`.
 
-import { truncateText } from '../../base/format.ts';
+import { abbreviate, truncateText } from '../../base/format.ts';
 import { ownValue, recordOf } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { quote } from '../../checker/log/log.ts';
-import { type Anomaly, abbreviate } from '../../checker/verdict.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { type Html, html } from '../html.ts';
 import { describeClient } from '../sections/cited-operations.ts';

@@ -6,11 +6,11 @@
 // call's `unit` is the system's word for a position, such as `offset` or `revision`.
 
 import { isDeepStrictEqual } from 'node:util';
-import { formatCount } from '../../base/format.ts';
+import { abbreviate, formatCount } from '../../base/format.ts';
 import { quote } from '../../checker/log/log.ts';
 import { parseMicroOps } from '../../checker/log/micro-ops.ts';
 import { transactionFunctions } from '../../checker/log/offsets.ts';
-import { type Anomaly, abbreviate } from '../../checker/verdict.ts';
+import type { Anomaly } from '../../checker/verdict.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { type Fact, formatEntry, type LogCall, logKey, parseLogCall, unlessMalformed } from './log-calls.ts';

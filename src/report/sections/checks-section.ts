@@ -1,7 +1,8 @@
+import { abbreviate, formatList } from '../../base/format.ts';
 import { describeThroughput } from '../../checker/figures.ts';
 import { describePlainActions } from '../../checker/health/actions.ts';
 import { describeErrors } from '../../checker/health/failed-requests.ts';
-import { abbreviate, type CheckOutcome, checkMarks, formatList, warningsOf } from '../../checker/verdict.ts';
+import { type CheckOutcome, checkMarks, warningsOf } from '../../checker/verdict.ts';
 import { type CheckLine, faultlessOutages, type RunDigest, untestedFaults } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { RunData } from '../input.ts';

@@ -1,9 +1,9 @@
 // Draws the system as an SVG. Each node or dependency is a *box*, and two boxes are joined by a
 // *wire* if one connected to the other.
 
+import { abbreviate } from '../../base/format.ts';
 import { addToList, addToSet } from '../../base/multimap.ts';
 import { recordedConnections } from '../../checker/health/fault-coverage.ts';
-import { abbreviate } from '../../checker/verdict.ts';
 import type { Link } from '../../cluster/cluster.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { NodeConnection } from '../../history/event-values.ts';

@@ -10,7 +10,7 @@
 // the client request that the node was handling. The *subject* of an anomaly is the key or element
 // that it is about, and a statement that mentions it is *relevant*.
 
-import { abbreviate } from '../../checker/verdict.ts';
+import { abbreviate } from '../../base/format.ts';
 import { effectOf } from './content.ts';
 import { isWrite, mayHaveChangedData, type Transmission } from './traffic-cause.ts';
 

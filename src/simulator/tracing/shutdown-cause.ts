@@ -2,7 +2,7 @@
 // after closing its server, it adds a `shutdown` entry to its trace. The explanation comes from
 // that entry.
 
-import { formatList } from '../../checker/verdict.ts';
+import { formatList } from '../../base/format.ts';
 
 /**
  * The `shutdown` entry of a trace. A *place* is a line of code, perhaps with its caller:

@@ -7,9 +7,8 @@
 // jobs. Requests and calls are both `Transmission`s, and a call's `parent` is the request that the
 // node was handling when it made the call.
 
-import { formatElapsed, plural } from '../../base/format.ts';
+import { formatElapsed, formatList, plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { formatList } from '../../checker/verdict.ts';
 import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
 import { hasStatusClass } from './content.ts';
 import type { Transmission } from './traffic-cause.ts';

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { notTried } from '../../../src/checker/health/fault-coverage.ts';
 import { atEachFinalState } from '../../../src/checker/health/final-restart.ts';
 import { watchSnapshots } from '../../../src/controller/monitors/role-monitor.ts';
+import { finalPowerCutOf, survivesFullRestart } from '../../../src/controller/scenarios/allowed-faults.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { parseNemesis } from '../../../src/nemesis/spec.ts';
-import { finalPowerCutOf, survivesFullRestart } from '../../../src/planning/allowed-faults.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
 
 const runJournal = (style: string, more = '') =>

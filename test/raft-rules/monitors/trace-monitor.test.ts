@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it, type TestOptions } from 'vitest';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
-import { Tracer } from '../../../src/probe/tracer.ts';
+import { Tracer } from '../../../src/node/probe/tracer.ts';
 import type { Step } from '../../../src/raft/protocol/events.ts';
 import type { NodeId } from '../../../src/raft/protocol/messages.ts';
 import { TraceMonitor } from '../../../src/raft-rules/monitors/trace-monitor.ts';

@@ -1,4 +1,4 @@
-import { groupInts } from '../../int-groups.ts';
+import { groupInts } from '../../../base/int-groups.ts';
 import { none } from '../versions.ts';
 import { type Graph, targetOf } from './graph.ts';
 

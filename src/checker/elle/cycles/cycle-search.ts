@@ -17,9 +17,9 @@
 // only bundle edges (`graph.ts`): a path from one transaction through helpers to the next counts as
 // one edge.
 
+import { IntList } from '../../../base/int-list.ts';
 import { addToList } from '../../../base/multimap.ts';
 import type { Budget } from '../../budget.ts';
-import { IntList } from '../../int-list.ts';
 import { none } from '../versions.ts';
 import { findComponents } from './components.ts';
 import { type CycleClass, requiredEdge, type Scope, scopeEdges } from './cycle-classes.ts';

@@ -4,8 +4,9 @@
 // order explains the history. For example, if T1 reads x = [] and appends to y, while T2 reads
 // y = [] and appends to x, each missed the other's append: T1 -rw-> T2 -rw-> T1, a G2-item.
 
+import { abbreviate, formatList } from '../../../base/format.ts';
 import { type Budget, unlimited } from '../../budget.ts';
-import { type Anomaly, abbreviate, formatList } from '../../verdict.ts';
+import type { Anomaly } from '../../verdict.ts';
 import { type Analysis, explainTimeEdge, operationIndices, transactionId, txnName } from '../analysis.ts';
 import { withImplied } from '../anomalies.ts';
 import type { ResolvedOptions } from '../request.ts';

@@ -1,8 +1,8 @@
 // Directed graphs of dependencies between transactions. A history may have millions of edges, so a
 // graph is two integer arrays (compressed sparse rows), and is immutable once built.
 
-import { groupInts } from '../../int-groups.ts';
-import { IntList } from '../../int-list.ts';
+import { groupInts } from '../../../base/int-groups.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { none } from '../versions.ts';
 
 /**

@@ -5,7 +5,7 @@
 // example, with the edges A -> C, B -> C and B -> D, and the bits A = 01 and B = 10, the sweep
 // leaves C = 11 and D = 10. So A reaches C, but not D.
 
-import { groupInts, type IntGroups } from '../../int-groups.ts';
+import { groupInts, type IntGroups } from '../../../base/int-groups.ts';
 import { findComponents } from './components.ts';
 import { type Graph, reverseGraph, targetOf } from './graph.ts';
 

@@ -1,4 +1,4 @@
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { InvalidValueError } from '../transactions.ts';
 import { none, toValue, type Value, type Versions } from '../versions.ts';
 

@@ -2,8 +2,8 @@
 // `Transactions`, `owners[mop]` is a mop's transaction, and `operands[mop]` is the version that it
 // read or wrote.
 
-import { groupInts, type IntGroups } from '../../int-groups.ts';
-import { IntList } from '../../int-list.ts';
+import { groupInts, type IntGroups } from '../../../base/int-groups.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { isCommitted } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';

@@ -11,8 +11,8 @@
 // The graph's first nodes are the transactions. Any further nodes only connect them.
 
 import { binarySearch } from '../../../base/binary-search.ts';
-import { groupInts, type IntGroups } from '../../int-groups.ts';
-import { IntList } from '../../int-list.ts';
+import { groupInts, type IntGroups } from '../../../base/int-groups.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { type Graph, targetOf } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
 import type { Accesses } from './accesses.ts';

@@ -2,7 +2,7 @@
 // transactions' reads and writes (the *events*) that explains a history. Events are graph nodes,
 // and an edge means that one event must precede another.
 
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { type Edge, edgeKindOf, type Graph, packEdge, targetOf, withEdges } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
 

@@ -1,4 +1,4 @@
-import { abbreviate, formatList } from '../../verdict.ts';
+import { abbreviate, formatList } from '../../../base/format.ts';
 import { explainTimeEdge, txnName } from '../analysis.ts';
 import { edgeKinds } from '../cycles/graph.ts';
 import type { Transactions } from '../transactions.ts';

@@ -13,7 +13,7 @@
 // Among states, the initial values have the highest IDs. `Choices` is an ascending list of the
 // search's guesses, each given by its index among the added edges.
 
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { edgeKinds, shortestPath } from '../cycles/graph.ts';
 import { none } from '../versions.ts';
 import { type CycleEdge, type InferredEdge, toCycleEdges } from './cycle-edges.ts';

@@ -15,7 +15,7 @@
 // of transaction t begin at `readStarts[t]`. `writes` and `writeStarts` do the same for versions.
 
 import { binarySearch } from '../../../base/binary-search.ts';
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 import { none } from '../versions.ts';
 import type { Accesses } from './accesses.ts';
 

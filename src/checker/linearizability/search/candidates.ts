@@ -6,7 +6,7 @@
 // Calls, actions and states are represented by numbers. `config` is the point that the search has
 // reached: its position in the history, the object's state, and the open calls.
 
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 import type { SequentialModel } from '../model.ts';
 import type { SearchConfiguration } from './configuration.ts';
 import type { Lookahead } from './lookahead.ts';

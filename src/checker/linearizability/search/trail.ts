@@ -1,4 +1,4 @@
-import { IntList } from '../../int-list.ts';
+import { IntList } from '../../../base/int-list.ts';
 
 /**
  * The kinds of entries in the undo log of the linearizability search.

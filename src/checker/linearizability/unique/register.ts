@@ -1,6 +1,6 @@
 import { binarySearch } from '../../../base/binary-search.ts';
-import { groupInts } from '../../int-groups.ts';
-import { IntList } from '../../int-list.ts';
+import { groupInts } from '../../../base/int-groups.ts';
+import { IntList } from '../../../base/int-list.ts';
 import type { BudgetCheck, Decision, Problem, RegisterAction } from '../model.ts';
 import { areCompletedCallsRequired, selectCalls, sortByTime } from './common.ts';
 

@@ -10,7 +10,7 @@ import type Docker from 'dockerode';
 import { present } from '../../../base/assert.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import { shellQuote } from '../../../base/escape.ts';
-import { formatList } from '../../../checker/verdict.ts';
+import { formatList } from '../../../base/format.ts';
 import { requireInterception } from '../create-pods.ts';
 import { type Labels, labelNames } from '../engine.ts';
 import type { BaseImage } from '../images/base-image.ts';

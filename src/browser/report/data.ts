@@ -1,5 +1,0 @@
-import type { ReportData } from '../../report/page-data.ts';
-import { pageData } from '../dom.ts';
-
-/** The data of this report's charts and timeline. */
-export const data = pageData<ReportData>();
