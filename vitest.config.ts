@@ -118,7 +118,7 @@ export default defineConfig(({ mode }) => ({
       { name: 'slow', description: 'Too slow for every commit. These run nightly.', timeout: slowTimeoutMs },
     ],
     globalSetup: ['test/support/skipped-setup.ts', 'test/support/seed-setup.ts'],
-    setupFiles: ['test/support/fast-check-setup.ts'],
+    setupFiles: ['test/support/fast-check-setup.ts', 'test/support/coverage-setup.ts'],
     // Many tests wait for containers, sockets or timers, which leaves room for more workers.
     maxWorkers: availableParallelism() + 1,
     // Tests provoke the library's warnings on purpose.

@@ -6,10 +6,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { connectEngine } from '../dist/cluster/docker/engine.js';
-import { baseImage } from '../dist/cluster/docker/images/base-image.js';
-import { podImages } from '../dist/cluster/docker/images/images.js';
-import { raft } from '../dist/node/raft.js';
+import { connectEngine } from '#dist/cluster/docker/engine.js';
+import { baseImage } from '#dist/cluster/docker/images/base-image.js';
+import { podImages } from '#dist/cluster/docker/images/images.js';
+import { raft } from '#dist/node/raft.js';
 
 const [kind, tag, tarball] = process.argv.slice(2);
 const { docker } = await connectEngine();

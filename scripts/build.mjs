@@ -30,7 +30,11 @@ const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const compiler = 'node_modules/typescript-native/bin/tsc';
 const stampFile = 'dist/.build-stamp';
 
-/** Maps an output file to its source. The first pattern that matches applies. */
+/**
+ * Maps an output file to its source. The first pattern that matches applies.
+ *
+ * @type {[output: RegExp, source: string][]}
+ */
 const sourcePatterns = [
   [/^dist\/types\/(.+)\.d\.m?ts$/, 'src/$1.ts'],
   [/^dist\/browser\/(.+)\.js$/, 'src/report/browser/$1/main.ts'],
@@ -145,21 +149,24 @@ function write(path, content) {
 async function bundlePages() {
   const rolldown = await import('rolldown');
   const pages = readdirSync('src/report/browser').filter((name) => existsSync(`src/report/browser/${name}/main.ts`));
-  await rolldown.build(
-    pages.map((name) => ({
+  for (const name of pages) {
+    await rolldown.build({
       input: `src/report/browser/${name}/main.ts`,
       platform: 'browser',
       output: { file: `dist/browser/${name}.js`, format: 'iife', name: 'raftChaos', minify: true },
-    })),
-  );
+    });
+  }
   cpSync('src/report/browser/styles', 'dist/browser', { recursive: true });
 }
 
 /** The probe is preloaded into users' programs and images, so it must be one CommonJS file. */
 async function bundleProbe() {
   const rolldown = await import('rolldown');
-  const output = { file: 'dist/node/probe/preload.cjs', format: 'cjs' };
-  await rolldown.build({ input: 'src/node/probe/preload.ts', platform: 'node', output });
+  await rolldown.build({
+    input: 'src/node/probe/preload.ts',
+    platform: 'node',
+    output: { file: 'dist/node/probe/preload.cjs', format: 'cjs' },
+  });
 }
 
 /**

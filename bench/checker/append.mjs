@@ -9,14 +9,15 @@
  * transactions, once from an array of operations, and once through `raft-chaos check`, which
  * streams them. That time includes startup, and is shown next to the time for parsing alone.
  */
+
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkListAppend } from '../../dist/checker/index.js';
-import { readHistory, streamHistory } from '../../dist/history/read-file.js';
+import { checkListAppend } from '#dist/checker/index.js';
+import { readHistory, streamHistory } from '#dist/history/read-file.js';
 
 const generator = join(import.meta.dirname, 'generate-append.mjs');
 
@@ -70,7 +71,7 @@ async function measure({ kind, path, rounds, count }) {
     return { cpuMs: timed(() => passOver(path)).cpuMs };
   }
   if (kind === 'command') {
-    const { runCommandLine } = await import('../../dist/cli/program.js');
+    const { runCommandLine } = await import('#dist/cli/program.js');
     const status = await runCommandLine(['check', path]);
     const { userCPUTime, systemCPUTime, maxRSS } = process.resourceUsage();
     const cpuMs = (userCPUTime + systemCPUTime) / 1000;
@@ -175,7 +176,8 @@ async function main() {
 }
 
 if (process.argv.includes('--child')) {
-  process.once('message', async (job) => process.send(await measure(job), () => process.disconnect()));
+  const [job] = await once(process, 'message');
+  process.send(await measure(job), undefined, {}, () => process.disconnect());
 } else {
   await main();
 }

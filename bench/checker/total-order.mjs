@@ -10,7 +10,7 @@
  * ratio.
  */
 import { parseArgs } from 'node:util';
-import { checkTotalOrder } from '../../dist/checker/log/total-order.js';
+import { checkTotalOrder } from '#dist/checker/log/total-order.js';
 
 const nodes = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const batchSize = 100;

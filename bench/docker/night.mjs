@@ -19,7 +19,11 @@ const args = given.length > 0 ? given : defaultCommand.split(' ');
 const ticksPerSecond = 100;
 const sum = (numbers) => numbers.reduce((total, each) => total + Number(each), 0);
 
-/** The files with a container's CPU time, and their units per second, for each cgroup layout. */
+/**
+ * The files with a container's CPU time, for each cgroup layout.
+ *
+ * @returns {[path: string, unitsPerSecond: number][]}
+ */
 const usageFiles = (id) => [
   [`/sys/fs/cgroup/cpuacct/${id}/cpuacct.usage`, 1e9],
   [`/sys/fs/cgroup/${id}/cpu.stat`, 1e6],
@@ -91,7 +95,7 @@ function countRun(runFolder) {
 }
 
 const cpuS = await measureCpu();
-const runs = readdirSync(folder, { recursive: true })
+const runs = readdirSync(folder, { recursive: true, encoding: 'utf8' })
   .filter((path) => basename(path) === 'results.json' && !path.includes('latest'))
   .map((path) => join(folder, dirname(path)))
   .filter((runFolder) => existsSync(join(runFolder, 'nodes')))

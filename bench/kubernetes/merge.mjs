@@ -5,8 +5,8 @@ import { spawnSync } from 'node:child_process';
 import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { listFilesRecursive } from '../../dist/base/real/folder-files.js';
-import { createNightly, readNightly, writeBatches } from '../../dist/nightly/folder.js';
+import { listFilesRecursive } from '#dist/base/real/folder-files.js';
+import { createNightly, readNightly, writeBatches } from '#dist/nightly/folder.js';
 
 const shardCount = 1000;
 const batchesPerShard = 5;
@@ -44,7 +44,7 @@ function measure(template, rate) {
 function generateShard({ folder: source, manifest, batches: [batch] }, shardIndex, rate) {
   const { shrunk: _, ...failure } = batch.runs.find(({ valid, folder }) => valid === false && folder !== null);
   const shard = { number: shardIndex + 1, count: shardCount };
-  const { folder } = createNightly(join(directory, 'shards'), { ...manifest, id: `shard-${shard.number}`, shard });
+  const nightly = createNightly(join(directory, 'shards'), { ...manifest, id: `shard-${shard.number}`, shard });
   const invalid = rate * batchSize;
   const batches = Array.from({ length: batchesPerShard }, (_, round) => {
     const index = round * shardCount + shardIndex;
@@ -53,9 +53,9 @@ function generateShard({ folder: source, manifest, batches: [batch] }, shardInde
     });
     return { ...batch, index, valid: batchSize - invalid, invalid, inconclusive: [], runs };
   });
-  writeBatches({ folder, batches });
+  writeBatches({ ...nightly, batches });
   for (const { path } of listFilesRecursive(join(source, failure.folder))) {
-    const copy = join(folder, failure.folder, path);
+    const copy = join(nightly.folder, failure.folder, path);
     mkdirSync(dirname(copy), { recursive: true });
     linkSync(join(source, failure.folder, path), copy);
   }
@@ -65,8 +65,8 @@ function generateShard({ folder: source, manifest, batches: [batch] }, shardInde
 function nightly(...args) {
   const startMs = performance.now();
   const command = ['--import', printMemory, program, 'nightly', ...args, '--json'];
-  const options = { cwd: directory, encoding: 'utf8', maxBuffer: 2 ** 28 };
-  const { status, stdout, stderr } = spawnSync(process.execPath, command, options);
+  const options = { cwd: directory, maxBuffer: 2 ** 28 };
+  const { status, stdout, stderr } = spawnSync(process.execPath, command, { ...options, encoding: 'utf8' });
   assert.equal(status, 1, stderr);
   const megabytes = (Number(/^rss (\d+)$/m.exec(stderr)[1]) * 1024) / 1e6;
   return { record: JSON.parse(stdout), seconds: (performance.now() - startMs) / 1000, megabytes };

@@ -7,8 +7,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Kubectl } from '../../dist/cluster/kubernetes/kubectl.js';
-import { readNightly, timeUsedMs } from '../../dist/nightly/folder.js';
+import { Kubectl } from '#dist/cluster/kubernetes/kubectl.js';
+import { readNightly, timeUsedMs } from '#dist/nightly/folder.js';
 
 const [seeds = '800'] = process.argv.slice(2);
 const root = join(import.meta.dirname, '../..');

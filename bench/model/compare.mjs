@@ -87,7 +87,7 @@ function measure(command) {
   const wall = Number(process.hrtime.bigint() - started) / 1e9;
   const lines = output.trim().split('\n');
   const processor = [...lines.at(-1).matchAll(/(\d+)m([\d.]+)s/g)].reduce(
-    (sum, [, m, s]) => sum + 60 * m + Number(s),
+    (sum, [, m, s]) => sum + 60 * Number(m) + Number(s),
     0,
   );
   return { ...JSON.parse(lines.slice(0, -2).join('\n')), wall, processor };

@@ -32,7 +32,7 @@ export async function startEtcd(directory, link) {
 
   const status = async ({ clientPort }) => {
     const response = await fetch(`http://${host}:${clientPort}/v3/maintenance/status`, { method: 'POST', body: '{}' });
-    return await response.json();
+    return JSON.parse(await response.text());
   };
   try {
     const leaderIndex = await until('etcd has a leader', async () => {
@@ -173,7 +173,7 @@ export function freePort() {
   return new Promise((resolve) => {
     const server = createServer();
     server.listen(0, host, () => {
-      const { port } = server.address();
+      const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
       server.close(() => resolve(port));
     });
   });

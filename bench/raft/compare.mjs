@@ -150,7 +150,7 @@ async function measure(system, { pids, placements, term }, { bytes, clients, pla
   const result = await new Promise((resolve, reject) => {
     let before = null;
     let result = null;
-    generator.on('message', (message) => {
+    generator.on('message', (/** @type {{ kind: string, measured?: { operations: number } }} */ message) => {
       if (message.kind === 'begin') {
         before = spent();
         return;
@@ -180,10 +180,10 @@ function summary() {
 
 function report() {
   print(`${availableParallelism()} cores, the median of ${rounds} rounds of ${seconds} s, alternating\n`);
-  for (const [variant, timesMs] of [
-    ['at the end of a growing file', disk.appendMs],
-    ['inside a file', disk.overwriteMs],
-  ]) {
+  for (const [variant, timesMs] of Object.entries({
+    'at the end of a growing file': disk.appendMs,
+    'inside a file': disk.overwriteMs,
+  })) {
     const sorted = timesMs.toSorted((a, b) => a - b);
     const p99 = sorted[Math.floor(0.99 * sorted.length)];
     print(`bare disk: write and fdatasync ${variant}: p50 ${median(sorted).toFixed(2)} ms, p99 ${p99.toFixed(2)} ms`);

@@ -6,7 +6,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
   const leaving = [];
   const measured = { since: 0, latenciesMs: [], failed: 0, measuring: false };
   let stopped = false;
-  let reportBroken = () => {};
+  let reportBroken;
   const broken = new Promise((_, reject) => {
     reportBroken = (error) => stopped || reject(error);
   });
@@ -15,6 +15,7 @@ export async function startLoad(connect, addresses, clientCount, payload) {
   const startClient = (at) =>
     new Promise((resolve) => {
       let sentMs = 0;
+      /** @type {(value?: unknown) => void} */
       let left = () => {};
       const send = () => {
         sentMs = performance.now();

@@ -5,7 +5,7 @@
  */
 import { createServer } from 'node:net';
 import { crc32 } from 'node:zlib';
-import { Raft } from '../../dist/raft/index.js';
+import { Raft } from '#dist/raft/index.js';
 import { requestHeaderBytes, responseBytes } from './raft-client.mjs';
 
 const { id, peers, path, clientPort, config } = JSON.parse(process.argv[2]);

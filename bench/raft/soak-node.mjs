@@ -70,7 +70,7 @@ const commands = {
     applyMs = (5 * load.intervalMs) / load.batch;
   },
   hangDisk: () => {
-    fs.write = (...args) => hungWrites.push(args);
+    Object.assign(fs, { write: (...args) => hungWrites.push(args) });
     syncBuiltinESMExports();
   },
   sample: async () => ({ liveBytes: await liveBytes(), writtenBytes, role: raft.status().role, notices: [...notices] }),

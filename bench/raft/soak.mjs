@@ -62,7 +62,8 @@ process.on('exit', () => {
 async function freeAddresses(count) {
   const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
   await Promise.all(servers.map((server) => once(server, 'listening')));
-  const addresses = servers.map((server) => `127.0.0.1:${server.address().port}`);
+  const ports = servers.map((server) => /** @type {import('node:net').AddressInfo} */ (server.address()).port);
+  const addresses = ports.map((port) => `127.0.0.1:${port}`);
   await Promise.all(servers.map((server) => once(server.close(), 'close')));
   return addresses;
 }
@@ -85,7 +86,8 @@ async function startNode(scenario, self, peers) {
   return { self, child, call, baselineBytes, samples: [] };
 }
 
-async function soak(name, [n1, n2, n3]) {
+async function soak(name, addresses) {
+  const [n1, n2, n3] = addresses;
   const { victim, fault, isActive } = scenarios[name];
   const peers = { n1, n2, n3 };
   const nodes = await Promise.all(Object.keys(peers).map((self) => startNode(name, self, peers)));

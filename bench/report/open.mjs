@@ -58,7 +58,7 @@ function msToOpen(path, javaScriptEnabled) {
     await page.goto(pathToFileURL(path).href);
     if (javaScriptEnabled) {
       await page.waitForFunction(
-        () => document.querySelector('body:not([aria-busy]) #operations output:not(:empty)') !== null,
+        "document.querySelector('body:not([aria-busy]) #operations output:not(:empty)') !== null",
       );
     }
     await draw();

@@ -11,7 +11,10 @@ const maxProcesses = 10_000;
 /** Writes an unchecked run of at least `seconds` to `target`. It has no traces and no logs. */
 export function tileRun(source, target, seconds) {
   const test = JSON.parse(readFileSync(join(source, 'test.json'), 'utf8'));
-  const history = readFileSync(join(source, 'history.jsonl'), 'utf8').trim().split('\n').map(JSON.parse);
+  const history = readFileSync(join(source, 'history.jsonl'), 'utf8')
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
   // After the first final reads, no call is open and the whole log is known.
   const tile = history
     .slice(

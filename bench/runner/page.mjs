@@ -31,7 +31,8 @@ of your CI, commit the two files in the nightly run's \`benchmarks\` artifact.
 `;
 }
 
-function describeConditions({ date, commit, isModified, cores, processor, node, load }) {
+function describeConditions(conditions) {
+  const { date, commit, isModified, cores, processor, node, load } = conditions;
   const busy = load > cores ? ' **The machine was busy, so even the ratios are rough.**' : '';
   return `on ${date}, at commit ${commit}${isModified ? ' with uncommitted changes' : ''}:
 ${cores} cores (${processor}), Node.js ${node}, load average ${load} at the start.${busy}`;

@@ -23,7 +23,7 @@ function figure(name, unit, ours, peer, exactRatio) {
 
 const cost = (name, unit, ours, peer) => figure(name, unit, ours, peer, peer / ours);
 const rate = (name, unit, ours, peer) => figure(name, unit, ours, peer, ours / peer);
-const unwatched = ({ expected: _, ...rest }) => rest;
+const unwatched = (figure) => ({ ...figure, expected: undefined });
 const alone = (name, unit, ours) => ({ name, unit, ours: rounded(ours) });
 
 const histories = {
@@ -55,7 +55,7 @@ wrote Porcupine's models.`,
     const figures = Object.entries(histories).flatMap(([words, name]) => {
       const { ours, peer } = results.find((result) => result.words === words);
       if (peer.gaveUp) {
-        return { ...unwatched(cost(`${name}: cold`, 'ms', ours.first, 1000 * porcupineTimeoutS)), timedOut: true };
+        return [{ ...unwatched(cost(`${name}: cold`, 'ms', ours.first, 1000 * porcupineTimeoutS)), timedOut: true }];
       }
       return [cost(`${name}: cold`, 'ms', ours.first, peer.first), cost(`${name}: warm`, 'ms', ours.best, peer.best)];
     });

@@ -13,21 +13,21 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { Interrupt } from '../../dist/base/interrupt.js';
-import { seededRandom } from '../../dist/base/random.js';
-import { executeRun } from '../../dist/controller/run.js';
-import { createSimulation } from '../../dist/controller/simulation.js';
-import { resolveSpec } from '../../dist/controller/spec/resolve.js';
-import { loadCode } from '../../dist/controller/spec/user-module.js';
-import { HistoryWriter } from '../../dist/history/writer.js';
-import { parseNemesis } from '../../dist/nemesis/spec.js';
-import { raft } from '../../dist/node/raft.js';
-import { EventQueue } from '../../dist/simulator/world/event-queue.js';
+import { Interrupt } from '#dist/base/interrupt.js';
+import { seededRandom } from '#dist/base/random.js';
+import { executeRun } from '#dist/controller/run.js';
+import { createSimulation } from '#dist/controller/simulation.js';
+import { resolveSpec } from '#dist/controller/spec/resolve.js';
+import { loadCode } from '#dist/controller/spec/user-module.js';
+import { HistoryWriter } from '#dist/history/writer.js';
+import { parseNemesis } from '#dist/nemesis/spec.js';
+import { raft } from '#dist/node/raft.js';
+import { EventQueue } from '#dist/simulator/world/event-queue.js';
 
 // The faults and the load are fixed, so that figures of different commits can be compared.
 const nemeses = 'partition pause kill power network disk clock membership transfer upgrade restart'.split(' ');
 const workload = { workload: 'broadcast', options: {} };
-const broadcast = (node) => ({ ...raft.clients.broadcast(node), readEnd: undefined });
+const broadcast = (node, context) => ({ ...raft.clients.broadcast(node, context), readEnd: undefined });
 const definitions = { system: { ...raft, clients: { broadcast } } };
 const load = { rate: 200, concurrency: { perNode: 2 }, systemOptions: { 'snapshot-every': '1000' } };
 

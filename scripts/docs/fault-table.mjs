@@ -10,15 +10,15 @@ import { availableParallelism, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { Interrupt } from '../../dist/base/interrupt.js';
-import { seededRandom } from '../../dist/base/random.js';
-import { connectEngine, labelNames } from '../../dist/cluster/docker/engine.js';
-import { createCluster } from '../../dist/controller/backend.js';
-import { executeRun } from '../../dist/controller/run.js';
-import { resolveSpec } from '../../dist/controller/spec/resolve.js';
-import { loadCode } from '../../dist/controller/spec/user-module.js';
-import { createNemesis, parseNemesis } from '../../dist/nemesis/spec.js';
-import { withDriverErrors } from '../../dist/system/driver-errors.js';
+import { Interrupt } from '#dist/base/interrupt.js';
+import { seededRandom } from '#dist/base/random.js';
+import { connectEngine, labelNames } from '#dist/cluster/docker/engine.js';
+import { createCluster } from '#dist/controller/backend.js';
+import { executeRun } from '#dist/controller/run.js';
+import { resolveSpec } from '#dist/controller/spec/resolve.js';
+import { loadCode } from '#dist/controller/spec/user-module.js';
+import { createNemesis, parseNemesis } from '#dist/nemesis/spec.js';
+import { withDriverErrors } from '#dist/system/driver-errors.js';
 
 const root = join(import.meta.dirname, '../..');
 const systems = {
@@ -114,7 +114,7 @@ async function underLoad(name, nemeses, work) {
 
   let enter;
   const running = new Promise((resolve) => {
-    enter = (phase) => phase === 'running' && resolve();
+    enter = (phase) => phase === 'running' && resolve(undefined);
   });
   const load = { ...options, nemeses: [], recoveryTimeoutMs: 10_000 };
   const ended = executeRun({
@@ -199,10 +199,10 @@ function timedCluster(cluster) {
     new Proxy(part, {
       get: (target, name) => {
         const member = target[name];
-        if (member && ['disks', 'power', 'clocks'].includes(name)) {
+        if (member && ['disks', 'power', 'clocks'].includes(String(name))) {
           return wrapped(member);
         }
-        if (!acting.includes(name)) {
+        if (!acting.includes(String(name))) {
           return typeof member === 'function' ? member.bind(target) : member;
         }
         return async (...given) => {

@@ -5,11 +5,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { simulateRun } from '../../dist/controller/simulation.js';
-import { resolveSpec } from '../../dist/controller/spec/resolve.js';
-import { defaultLatencyUs } from '../../dist/controller/spec/run-options.js';
-import { definitionsOf, loadCode } from '../../dist/controller/spec/user-module.js';
-import { parseNemesis } from '../../dist/nemesis/spec.js';
+import { simulateRun } from '#dist/controller/simulation.js';
+import { resolveSpec } from '#dist/controller/spec/resolve.js';
+import { defaultLatencyUs } from '#dist/controller/spec/run-options.js';
+import { definitionsOf, loadCode } from '#dist/controller/spec/user-module.js';
+import { parseNemesis } from '#dist/nemesis/spec.js';
 import { print } from './measure.mjs';
 import { plantProbed, probedCases, probeRun } from './subjects/textbook-probe.mjs';
 

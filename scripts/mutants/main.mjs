@@ -6,8 +6,8 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { loadCode } from '../../dist/controller/spec/user-module.js';
-import { swarm } from '../../dist/search/swarm/swarm.js';
+import { loadCode } from '#dist/controller/spec/user-module.js';
+import { swarm } from '#dist/search/swarm/swarm.js';
 import { measure, print } from './measure.mjs';
 import { parseCommandLine } from './options.mjs';
 import { summarizeSingleRuns, writeMechanical, writeMistakes, writeSingleRuns } from './page.mjs';

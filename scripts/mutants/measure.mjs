@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Interrupt } from '../../dist/base/interrupt.js';
+import { Interrupt } from '#dist/base/interrupt.js';
 import { Search } from './search.mjs';
 import { buildWithSwitches } from './switches.mjs';
 import { Workers } from './workers.mjs';

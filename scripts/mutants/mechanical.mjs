@@ -15,7 +15,7 @@ const notSimulated = ['certificates', 'environment'];
  * a small change to the library leaves most of a sample as it was.
  */
 export async function sampleMutants(root, seed, size) {
-  const files = readdirSync(join(root, 'dist/raft'), { recursive: true })
+  const files = readdirSync(join(root, 'dist/raft'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.js'))
     .map((path) => path.slice(0, -'.js'.length).replaceAll('\\', '/'))
     .filter((file) => !notSimulated.includes(file));
@@ -27,7 +27,8 @@ export async function sampleMutants(root, seed, size) {
 }
 
 async function listMutants(file, content) {
-  const silentLogger = { debug() {}, info() {}, warn() {}, isDebugEnabled: () => false };
+  /** @type {ConstructorParameters<typeof Instrumenter>[0]} */
+  const silentLogger = new Proxy(Object.create(null), { get: () => () => false });
   const options = { plugins: null, excludedMutations: [], ignorers: [{ shouldIgnore: () => 'only listed' }] };
   const input = { name: `${file}.js`, content, mutate: true };
   const { mutants } = await new Instrumenter(silentLogger).instrument([input], options);

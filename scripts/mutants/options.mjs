@@ -5,7 +5,13 @@ const subjects = readdirSync(new URL('./subjects', import.meta.url))
   .filter((file) => file.endsWith('.mjs'))
   .map((file) => file.slice(0, -'.mjs'.length));
 
-/** Returns the options, and the `names` of the mutants to measure. Exits if they are invalid. */
+/**
+ * Returns the options, and the `names` of the mutants to measure. Exits if they are invalid.
+ *
+ * @returns {{ names: string[], sample: number, size: number, groups: number, subject: string | undefined,
+ *   set?: string, firstSeeds: number[] | undefined, cpuS: number | undefined, keepGoing?: boolean,
+ *   page?: string, singleRuns?: boolean, docker?: number, jobs?: number, runsDir?: string }}
+ */
 export function parseCommandLine() {
   const integers = (text) => text.split(',').map(positiveInteger);
   const command = new Command('npm run mutants --')

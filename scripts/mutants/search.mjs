@@ -1,7 +1,7 @@
 // Estimates what one swarm for each mutant would find, at little more than the cost of one swarm,
 // by letting mutants share runs. The text in page.mjs explains the method and its limits.
 
-import { seededRandom } from '../../dist/base/random.js';
+import { seededRandom } from '#dist/base/random.js';
 import { overlap } from './switches.mjs';
 
 /** How many of the runs that reach a mutant it gets for itself, before it shares them. */

@@ -9,7 +9,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { loadSystem } from '../../dist/controller/spec/user-module.js';
+import { loadSystem } from '#dist/controller/spec/user-module.js';
 import { print } from './measure.mjs';
 import { subjectRowOf, writeSubjectRow } from './page.mjs';
 import { root } from './planted.mjs';

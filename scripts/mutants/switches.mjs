@@ -14,7 +14,7 @@ export function readLibraryFile(root, file) {
 }
 
 /** Converts an entry of planted.mjs to a mutant. Throws if its text no longer applies. */
-export function mutantOf(root, { name, what, like, also, ...change }) {
+export function mutantOf(root, { name, what, like = undefined, also = undefined, ...change }) {
   const edits = [change, also ?? []].flat().flatMap(({ file, from, to, occurrences = 1 }) => {
     const parts = readLibraryFile(root, file).split(from);
     if (parts.length !== occurrences + 1) {

@@ -13,7 +13,7 @@ const result = await (budgetS === undefined ? runOnce() : runSwarm()).catch((err
   verdict: 'error',
   summary: error.message,
 }));
-process.send({ seed: options.seed, ...result }, () => process.disconnect());
+process.send({ seed: options.seed, ...result }, undefined, {}, () => process.disconnect());
 
 async function runOnce() {
   const { valid, summary, details } = await runChaos(options);

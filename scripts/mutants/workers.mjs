@@ -3,8 +3,8 @@
 // mutants has a process of its own.
 
 import { fork } from 'node:child_process';
-import { expectedLoadMs } from '../../dist/controller/spec/run-spec.js';
-import { workerFlags } from '../../dist/search/pool.js';
+import { expectedLoadMs } from '#dist/controller/spec/run-spec.js';
+import { workerFlags } from '#dist/search/pool.js';
 
 const maxProcesses = 12;
 const warmUpRuns = 3;

@@ -178,6 +178,7 @@ const killCases = {
   },
 };
 
+/** @type {Record<string, Record<string, { mistake: { name: string }, arose: Function, otherNemeses?: string[] }>>} */
 export const probedCases = { partition: partitionCases, pause: pauseCases, kill: killCases };
 
 /** Like `plant`, but with the probe and the `settings`. The system states its election timeout. */

@@ -2,12 +2,12 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { readJsonFile, readNightly } from '../../../dist/nightly/folder.js';
+import { readNightly } from '#dist/nightly/folder.js';
 
 /** The result has the first find of each row, and the invalid runs that match none. */
 export function matchNightly(nightlyDir, { version, rows }) {
   const { folder, manifest, batches } = readSingleNightly(nightlyDir, version);
-  const { valid, startedAt, endedAt, tests } = readJsonFile(folder, 'nightly.json');
+  const { valid, startedAt, endedAt, tests } = JSON.parse(readFileSync(join(folder, 'nightly.json'), 'utf8'));
   const minutesUntil = (time) => (Date.parse(time) - Date.parse(startedAt)) / 60_000;
   const invalidRuns = batches.flatMap((batch) => {
     const minute = Math.ceil(minutesUntil(batch.startedAt) + batch.seconds / 60);
