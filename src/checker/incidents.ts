@@ -29,7 +29,6 @@ export interface Incident {
    * while a fault is unhealed.
    */
   readonly endNs: number;
-  readonly isHardCase: boolean;
   /** A line for each step. Only an episode has steps. */
   readonly steps?: readonly string[];
   /**
@@ -118,7 +117,6 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
-      isHardCase: hardCase !== undefined,
       kind: hardCase === undefined ? kindOf(first) : hardCase.title + hardCase.outcome,
       title: titleOf(first, hardCase),
       outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, clients),
@@ -148,7 +146,6 @@ function episodeIncident(
     index,
     startNs,
     endNs,
-    isHardCase: false,
     steps: steps.map(describeStep),
     kind: `episode ${number}`,
     title: `episode ${number}, about ${focus}: ${plural(steps.length, 'step')} with ${kinds}`,

@@ -1,7 +1,6 @@
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { twoPhaseCommit } from '../../examples/models/two-phase-commit.ts';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
-import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import type { Model } from '../../src/model/model.ts';
 import { dieHard, hanoi, increment, lamps, permutations, slidingPuzzle } from './small-models.ts';
 import { withProperties } from './with-properties.ts';
@@ -17,9 +16,7 @@ const large: [string, Model<unknown, unknown>, number][] = [
 
 function testCounts(cases: typeof large, options: TestOptions = {}): void {
   it.each(cases)('%s', options, (_, model, unique) => {
-    const breadth = searchBreadthFirst(model);
-    expect(breadth).toMatchObject({ unique, stopReason: null });
-    expect(searchDepthFirst(model)).toMatchObject({ unique, states: breadth.states, stopReason: null });
+    expect(searchBreadthFirst(model)).toMatchObject({ unique, stopReason: null });
   });
 }
 

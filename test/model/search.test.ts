@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
-import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import type { Property } from '../../src/model/model.ts';
 import { fingerprintsOf, pathOfFingerprints, stateFingerprint } from '../../src/model/path.ts';
 import { outcomeOf } from '../../src/model/search.ts';
@@ -39,9 +38,8 @@ describe('eventually', () => {
     expect(outcome({ 0: [1], 1: [0] }, 2).outcome).toBe('holds');
   });
 
-  it('is also checked by depth-first searches and walks', () => {
+  it('is also checked by walks', () => {
     const model = graph({ 0: [1, 2], 1: [3] }, [reaches(3)]);
-    expect(searchDepthFirst(model).findings[0]?.path?.steps).toHaveLength(1);
     expect(simulate(model, 1, 100).findings[0]?.path?.steps).toHaveLength(1);
   });
 });
@@ -68,10 +66,6 @@ describe('limits', () => {
   it('an undecided property is open', () => {
     const result = searchBreadthFirst(hanoi(5), { depth: 10 });
     expect(result.findings.map((finding) => outcomeOf(result, finding))).toEqual(['open']);
-  });
-
-  it('a depth-limited depth-first search has a completed depth of 0', () => {
-    expect(searchDepthFirst(lamps(10), { depth: 4 })).toMatchObject({ stopReason: 'depth', completeDepth: 0 });
   });
 });
 

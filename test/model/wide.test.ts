@@ -2,7 +2,6 @@
 
 import { describe, expect, it, type TestOptions } from 'vitest';
 import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
-import { searchDepthFirst } from '../../src/model/depth-first.ts';
 import { loadModel } from '../../src/model/parallel/load-model.ts';
 import { searchInParallel } from '../../src/model/parallel/search-in-parallel.ts';
 
@@ -62,9 +61,7 @@ describe.each([
 ])('a model with %s', { tags: 'slow' }, (_, parameters) => {
   it('is searched on this thread', async () => {
     const { model, count } = await wide(parameters);
-    const all = { states: count, unique: count, stopReason: null };
-    expect(searchBreadthFirst(model)).toMatchObject(all);
-    expect(searchDepthFirst(model)).toMatchObject(all);
+    expect(searchBreadthFirst(model)).toMatchObject({ states: count, unique: count, stopReason: null });
   });
 
   it.each([

@@ -111,6 +111,11 @@ class ParallelSearch<State, Action> {
     return this.#result(this.#local.completeDepth);
   }
 
+  /**
+   * Uses little memory and reaches long paths early, but they need not be the shortest. With a
+   * depth limit it may miss states, because one that a long path reached first is not expanded
+   * again.
+   */
   async depthFirst(): Promise<SearchResult<State, Action>> {
     this.#local.advance();
     this.#queueLevel();

@@ -8,7 +8,6 @@
 import { parentPort, workerData } from 'node:worker_threads';
 import { present, unreachable } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
-import { expandDepthFirst } from '../depth-first.ts';
 import { Expander } from '../expander.ts';
 import { type FrontierEntry, FrontierReader, FrontierWriter } from '../frontier.ts';
 import { isTooLarge } from '../search.ts';
@@ -136,4 +135,20 @@ function searchDepthFirstFrom(reader: FrontierReader): void {
     writer.flush();
   }
   stack.length = 0;
+}
+
+/**
+ * Expands up to `count` states from the top of the stack. Stops early if the visited set is full.
+ */
+function expandDepthFirst(expander: Expander<unknown, unknown>, stack: FrontierEntry[], count: number): void {
+  for (let remaining = count; remaining > 0; remaining--) {
+    const entry = stack.pop();
+    if (entry === undefined) {
+      return;
+    }
+    if (!expander.expand(entry)) {
+      stack.push(entry);
+      return;
+    }
+  }
 }

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { twoPhaseCommit } from '../../../examples/models/two-phase-commit.ts';
 import { builtModule } from '../../../src/base/real/built-module.ts';
 import { searchBreadthFirst } from '../../../src/model/breadth-first.ts';
-import { searchDepthFirst } from '../../../src/model/depth-first.ts';
 import { type ParallelOptions, searchInParallel } from '../../../src/model/parallel/search-in-parallel.ts';
 import { fingerprintsOf } from '../../../src/model/path.ts';
 import { defaultScope, type RaftScope, raftLiteScope } from '../../../src/model/raft/scope.ts';
@@ -45,14 +44,26 @@ describe('a search on several threads', () => {
     );
   });
 
-  it('visits the same states depth-first', { tags: 'slow' }, async () => {
+  it('visits the same states depth-first', async () => {
     const parameters = { managers: 5, symmetry: false };
     const model = { ...twoPhaseCommit(parameters), properties: [] };
     const module = new URL('../../../dist/examples/models/two-phase-commit.js', import.meta.url).href;
     const source = { module, factory: twoPhaseCommit.name, parameters };
     const parallel = await searchInParallel(model, source, { ...two, strategy: 'dfs' });
-    const { states, unique } = searchDepthFirst(model);
+    const { states, unique } = searchBreadthFirst(model);
     expect(parallel).toMatchObject({ states, unique, stopReason: null });
+  });
+
+  it('finds a planted bug depth-first', async () => {
+    const { model, source } = raft({ ...defaultScope, broadcasts: 0, crashes: 0, maxTerm: 1 }, 'forgotten-vote');
+    const { findings } = await searchInParallel(model, source, { ...two, strategy: 'dfs' });
+    expect(findings.find(({ property }) => property.name === 'Election Safety')?.path?.steps).toBeDefined();
+  });
+
+  it('claims no completed depth for a depth-first search that its limit cut off', async () => {
+    const { model, source } = raft(defaultScope);
+    const result = await searchInParallel(model, source, { ...two, strategy: 'dfs', depth: 4 });
+    expect(result).toMatchObject({ stopReason: 'depth', completeDepth: 0 });
   });
 
   it('finds a planted bug by a path of the same length', { tags: 'slow' }, async () => {

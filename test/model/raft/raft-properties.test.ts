@@ -131,6 +131,24 @@ describe('the examples of a scope', () => {
   });
 });
 
+describe("raft-lite's properties", () => {
+  it.each([
+    ['Election Safety', 'two-votes'],
+    ['State Machine Safety', 'not-truncated'],
+  ])('%s is violated by %s, and holds without it', (name, mutant) => {
+    const { scope, protocol } = mutantNamed(mutant);
+    const outcomeWith = (tested: Protocol, limits = {}) => {
+      const model = raftModel({ ...scope, compat: 'raft-lite' }, tested);
+      const only = model.properties.filter((property) => property.name === name);
+      const result = searchBreadthFirst(withProperties(model, only), limits);
+      return { outcome: outcomeOf(result, result.findings[0]!), depth: result.findings[0]?.path?.steps.length };
+    };
+    const { outcome, depth } = outcomeWith(protocol);
+    expect(outcome).toBe('violated');
+    expect(outcomeWith({ step, recover }, { depth }).outcome).not.toBe('violated');
+  });
+});
+
 it('a stopped node is a violation, also in the scope of raft-lite', { tags: 'slow' }, () => {
   const scope = { ...raftLiteScope(3, 'unordered-nonduplicating', true), broadcasts: 0 };
   expect(violated(scope, mutantNamed('old-leader-followed').protocol).names).toContain('No Assertion Failure');

@@ -242,3 +242,27 @@ describe('fast backtracking (section 5.3)', () => {
     expect(rejections).toBe(1);
   });
 });
+
+describe('a connection with a backlog', () => {
+  const reportBacklog = (cluster: ProtocolCluster, name: string) =>
+    cluster.event(name, { type: 'backlog', to: 'c', nowMs: cluster.clock(name) });
+
+  it('gets a heartbeat without entries, and no commit index beyond what the follower has', () => {
+    const cluster = led(three);
+    cluster.broadcast('a', 1);
+    cluster.settle(['c']);
+    expect(cluster.state('a').commitIndex).toBe(2);
+
+    reportBacklog(cluster, 'a');
+    expect(cluster.network.map(({ message }) => message)).toMatchObject([
+      { kind: 'append-entries', entries: [] },
+      { kind: 'commit', commitIndex: 1 },
+    ]);
+  });
+
+  it('gets nothing from a follower', () => {
+    const cluster = led(three);
+    reportBacklog(cluster, 'b');
+    expect(cluster.network).toEqual([]);
+  });
+});

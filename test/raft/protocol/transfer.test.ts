@@ -60,6 +60,19 @@ describe('the leadership is transferred (dissertation, section 3.10)', () => {
     expect(cluster.replies.get(1)).toEqual({ ok: false, code: 'leadership-lost', definite: false });
   });
 
+  it('but not while that request may still be waiting for bandwidth', () => {
+    const cluster = led(three, { config: cautious });
+    cluster.broadcast('b', 1);
+    cluster.drop(() => true);
+    transfer(cluster, 'a', 100, 'c');
+    cluster.pass(90);
+    cluster.event('b', { type: 'backlog', to: 'a', nowMs: cluster.clock('b') });
+    cluster.pass(60);
+    expect(cluster.replies.has(1)).toBe(false);
+    cluster.pass(90);
+    expect(cluster.replies.get(1)).toMatchObject({ code: 'leadership-lost' });
+  });
+
   it('to one node only, if the leader is being removed as well', () => {
     const cluster = led(three, { config: cautious });
     cluster.request('a', 1, forcedChange(members('b', 'c')));
