@@ -59,7 +59,7 @@ function generateShard({ folder: source, manifest, batches: [batch] }, shardInde
     mkdirSync(dirname(copy), { recursive: true });
     linkSync(join(source, failure.folder, path), copy);
   }
-  return folder;
+  return nightly.folder;
 }
 
 function nightly(...args) {
