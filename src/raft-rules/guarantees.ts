@@ -4,8 +4,7 @@
 // broad category, which several checks share.
 
 import { formatList } from '../base/format.ts';
-import type { Verdict } from './invariants.ts';
-import { missingMajority } from './invariants.ts';
+import { missingMajority, type Verdict } from './invariants.ts';
 import type { TracedMember } from './trace.ts';
 
 /**
@@ -88,7 +87,7 @@ export function overlappingLeaseViolation(node: string, term: number, next: stri
  * `earlier` is the position of its previous delivery, if any.
  */
 export function checkDeliveredOnce(node: string, position: number, earlier: number | undefined): Verdict {
-  if (earlier === undefined || earlier === position) {
+  if (earlier === undefined) {
     return null;
   }
   const problem = `${node} delivers a session message at position ${position}`;

@@ -588,6 +588,10 @@ export function missingMajority(
   return missing.includes(null) ? null : (missing[0] ?? null);
 }
 
+export function hasMajority(configuration: readonly TracedMember[], nodes: Iterable<string>): boolean {
+  return votersWithoutMajority(configuration, [...nodes]) === null;
+}
+
 function votersWithoutMajority(configuration: readonly TracedMember[], replicas: readonly string[]): string | null {
   // In a joint configuration, an `incoming` member is only among the new voters, and an `outgoing`
   // member only among the old ones. A `voter` is among both.

@@ -1,3 +1,5 @@
+import { formatMember } from '../base/format.ts';
+
 /**
  * A line in a node's `trace.jsonl` file. Each line is a JSON object. `time` is in nanoseconds, read
  * from the node's monotonic clock or the simulated clock.
@@ -8,8 +10,6 @@ export interface TraceLine {
   /** The number of times this node has been started (1 on the first boot). */
   readonly boot: number;
 }
-
-import { formatMember } from '../base/format.ts';
 
 /** The node has started. `wallMs` is its wall-clock time in milliseconds since the Unix epoch. */
 export interface StartTrace extends TraceLine {

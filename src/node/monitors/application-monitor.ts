@@ -9,7 +9,7 @@ import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { AppliedState } from '../../raft/protocol/state.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { Access, ApplicationObserver } from '../program/node-observer.ts';
 
 /** The table of docs/raft/library.md, stated independently of the library's lock. */

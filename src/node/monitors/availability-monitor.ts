@@ -23,8 +23,8 @@ import { hasWriteBacklog } from '../../raft/protocol/requests.ts';
 import { type Leader, leaderOf, type Progress, type State } from '../../raft/protocol/state.ts';
 import { linkTimeouts, pingIntervalMs } from '../../raft/transport/limits.ts';
 import { isUrgent } from '../../raft/transport/transport.ts';
-import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { hasMajority } from '../../raft-rules/invariants.ts';
+import { installsSnapshot, isElectionTimeout, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { ActiveFaults, MonitorContext } from '../../system/observer.ts';
 import type { ApplicationObserver, CallObserver, ProtocolObserver } from '../program/node-observer.ts';
 import { applyDelayMsAt, isBlockedByApply, type NodeSettings, nodeTimeouts } from '../program/settings.ts';
@@ -337,7 +337,7 @@ export class AvailabilityMonitor {
     if (hasNewConfiguration) {
       this.#lastEventsOf(node).membershipChangeMs = nowMs;
     }
-    const hasInstalledSnapshot = after.logStart.index > before.commitIndex;
+    const hasInstalledSnapshot = installsSnapshot(before, after);
     if (hasInstalledSnapshot) {
       this.#lastEventsOf(node).snapshotInstallMs = nowMs;
     }
@@ -353,7 +353,7 @@ export class AvailabilityMonitor {
       this.#lastSnapshotMs = nowMs;
     }
 
-    if (events.some((event) => event.type === 'timeout' && event.timer === 'election')) {
+    if (events.some(isElectionTimeout)) {
       this.#checkElectionTimeout(node, before);
     }
     this.#trackEffects(node, effects);

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { Progress } from '../../raft/protocol/state.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import { followersOf } from './followers.ts';
 
 /**

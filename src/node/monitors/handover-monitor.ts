@@ -2,7 +2,7 @@ import { busyEntries } from '../../raft/driver/batch-delay.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { isElectionTimeout, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import { followersOf } from './followers.ts';
 
 /** A disk call counts as hung after this long, as documented in docs/raft/library.md. */
@@ -88,7 +88,7 @@ export class HandoverMonitor {
     const isBypassed = after.durableWrite === before.durableWrite && after.durableIndex < after.commitIndex;
     if (after.role.name !== 'leader' || !isBypassed) {
       this.#hungChecks = 0;
-    } else if (events.some((event) => event.type === 'timeout' && event.timer === 'election')) {
+    } else if (events.some(isElectionTimeout)) {
       const hasSuccessor = successorsOf(after).some(({ progress }) => progress.applyLag === null);
       this.#hungChecks = hasSuccessor ? this.#hungChecks + 1 : 0;
       if (this.#hungChecks > hungDiskMs / after.config.minElectionTimeoutMs + 3) {

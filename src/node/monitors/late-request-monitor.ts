@@ -3,7 +3,7 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import { u53 } from '../../raft/codec/values.ts';
 import type { ClientRequest, NodeId } from '../../raft/protocol/messages.ts';
 import { encodeFrame, FrameReader, headerBytes } from '../../raft/transport/frames.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 
 /**
  * Checks that a node never forwards a request that has already failed or timed out. It watches the

@@ -10,7 +10,7 @@ import type { LeaderChange } from '../../raft/config.ts';
 import type { Leadership } from '../../raft/driver/leadership.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../../raft/protocol/state.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { isElectionTimeout, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { LeadershipObserver } from '../program/node-observer.ts';
 
 type Job = Pick<Leadership, 'term' | 'signal'>;
@@ -87,7 +87,7 @@ export class LeadershipMonitor implements LeadershipObserver {
       if (handsOver && this.#job !== null) {
         this.#report('handover', `stops and hands over, although its job of term ${this.#job.term} has not ended`);
       }
-      if (event.type === 'timeout' && event.timer === 'election' && this.#retryWithinMs !== null) {
+      if (isElectionTimeout(event) && this.#retryWithinMs !== null) {
         this.#retryWithinMs -= before.config.minElectionTimeoutMs;
       }
     }

@@ -17,8 +17,8 @@ import type { RuleViolation } from '../../checker/protocol.ts';
 import { finalConfiguration, isJoint, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Configuration, NodeId } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
-import { hasMajority } from '../../raft-rules/monitors/liveness-monitor.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { hasMajority } from '../../raft-rules/invariants.ts';
+import { installsSnapshot, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { MembershipCall } from '../probe/context.ts';
 import { differingMembers } from '../probe/members.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
@@ -94,9 +94,8 @@ export class MembershipMonitor {
 
   stepped(node: NodeId, step: ObservedStep): void {
     const { before, after } = step;
-    // A log that now starts beyond the old commit index was replaced by a leader's snapshot. That
-    // snapshot must be restored if it has messages that the node has not applied.
-    if (after.logStart.index > before.commitIndex && (after.snapshot?.position ?? 0) > before.applied.position) {
+    // A leader's snapshot must be restored if it has messages that the node has not applied.
+    if (installsSnapshot(before, after) && (after.snapshot?.position ?? 0) > before.applied.position) {
       this.#unrestored.set(node, after.logStart.index);
     }
     if (after.commitIndex === this.#commitIndex && after.commitIndex > before.commitIndex) {

@@ -21,9 +21,9 @@
 
 import { checkDurableVote, type RuleViolation } from '../../checker/protocol.ts';
 import { nextSessionId } from '../../raft/protocol/applied.ts';
-import { latestConfiguration } from '../../raft/protocol/configuration.ts';
+import { finalConfiguration, latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
-import type { Configuration, Entry, NodeId } from '../../raft/protocol/messages.ts';
+import type { Entry, NodeId } from '../../raft/protocol/messages.ts';
 import { leaderOf, type Progress, type State } from '../../raft/protocol/state.ts';
 import { sameEntry } from '../../raft-rules/entries.ts';
 import { ProtocolHistory } from '../../raft-rules/facts.ts';
@@ -51,7 +51,8 @@ import {
 } from '../../raft-rules/invariants.ts';
 import { CallerMonitor } from '../../raft-rules/monitors/caller-monitor.ts';
 import { LivenessMonitor } from '../../raft-rules/monitors/liveness-monitor.ts';
-import { type ObservedStep, StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
+import { installsSnapshot, type ObservedStep, staysLeader } from '../../raft-rules/monitors/observed-step.ts';
+import { StepMonitor } from '../../raft-rules/monitors/step-monitor.ts';
 import { StateLog } from '../../raft-rules/state-log.ts';
 import type { NodeStatus } from '../../system/node-status.ts';
 import type { ProtocolObserver } from '../program/node-observer.ts';
@@ -280,8 +281,7 @@ export class ProtocolMonitor {
     if (after.log !== before.log) {
       this.#checkLog(node, before, after);
     }
-    const hasInstalledSnapshot = after.logStart.index > before.commitIndex;
-    if (hasInstalledSnapshot) {
+    if (installsSnapshot(before, after)) {
       this.#checkSnapshotBoundary(node, after);
     }
 
@@ -608,11 +608,6 @@ const entryKind = {
   membersOf: (entry: Entry) => (entry.kind === 'configuration' ? entry.configuration : null),
 };
 
-/** Whether the node was leader of the same term before and after a step. */
-function staysLeader(before: State, after: State): boolean {
-  return before.role.name === 'leader' && after.role.name === 'leader' && before.term === after.term;
-}
-
 const noProgress: readonly Progress[] = [];
 
 /**
@@ -630,17 +625,6 @@ function progressOf({ role }: State): readonly Progress[] {
 function matchIndexOf(leader: State, member: NodeId): number {
   const index = latestConfiguration(leader).findIndex(({ id }) => id === member);
   return progressOf(leader)[index]?.match ?? 0;
-}
-
-/** The configuration that follows a joint one. */
-function finalConfiguration(members: Configuration): Configuration {
-  return members.flatMap((member) => {
-    if (member.role === 'outgoing') {
-      return [];
-    }
-    const role = { incoming: 'voter', demoted: 'learner', voter: 'voter', learner: 'learner' } as const;
-    return [{ ...member, role: role[member.role] }];
-  });
 }
 
 /**

@@ -9,6 +9,7 @@ import type { Event } from '../../raft/protocol/events.ts';
 import type { Entry, NodeId } from '../../raft/protocol/messages.ts';
 import { hasWriteBacklog } from '../../raft/protocol/requests.ts';
 import type { Leader, Role, State } from '../../raft/protocol/state.ts';
+import { installsSnapshot } from '../../raft-rules/monitors/observed-step.ts';
 
 /** A single step taken by a node, along with the latest state of every node. */
 export interface NodeStep {
@@ -277,7 +278,7 @@ export function overwrittenEntries({
   before,
   after,
 }: Pick<NodeStep, 'before' | 'after'>): readonly { readonly entry: Entry; readonly index: number }[] {
-  if (after.log === before.log || after.logStart.index > before.commitIndex) {
+  if (after.log === before.log || installsSnapshot(before, after)) {
     return [];
   }
   const overwritten: { entry: Entry; index: number }[] = [];

@@ -4,7 +4,7 @@ import { payloadBytesOf } from '../../raft/protocol/messages.ts';
 import type { State } from '../../raft/protocol/state.ts';
 import { segmentNumbers } from '../../raft/storage/segments.ts';
 import { snapshotFileName, snapshotIndices } from '../../raft/storage/snapshot-files.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import { installsSnapshot, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { StoredFiles } from '../../system/observer.ts';
 import type { RaftSettings } from '../options.ts';
 import { simulatedDirectory } from '../simulated-log.ts';
@@ -147,7 +147,7 @@ export class ResourceMonitor {
    */
   #checkBackpressure({ before, after }: ObservedStep): void {
     const unapplied = this.unappliedIn(before);
-    if (unapplied <= this.#maxUnapplied || after.term !== before.term || after.logStart.index > before.commitIndex) {
+    if (unapplied <= this.#maxUnapplied || after.term !== before.term || installsSnapshot(before, after)) {
       this.#excessEntries = 0;
       return;
     }

@@ -3,7 +3,7 @@ import type { NodeId } from '../../raft/protocol/messages.ts';
 import { leaderOf, type State } from '../../raft/protocol/state.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { FollowerStatus } from '../../raft/status.ts';
-import type { ObservedStep } from '../../raft-rules/monitors/step-monitor.ts';
+import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import { followersOf } from './followers.ts';
 
 /**

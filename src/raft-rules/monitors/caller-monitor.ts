@@ -33,7 +33,7 @@ import {
   checkStopsAfterFailure,
   stuckRequestViolation,
 } from '../guarantees.ts';
-import type { ObservedStep } from './step-monitor.ts';
+import type { ObservedStep } from './observed-step.ts';
 
 /** The number of steps between two checks that a node has not forgotten a waiting request. */
 const stepsPerDropCheck = 16;

@@ -7,16 +7,12 @@
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
 import type { Effect, Event } from '../../raft/protocol/events.ts';
-import type { Configuration, Message, MessageOf, NodeId, RequestReply } from '../../raft/protocol/messages.ts';
+import type { Message, MessageOf, NodeId, RequestReply } from '../../raft/protocol/messages.ts';
 import { hasWriteBacklog } from '../../raft/protocol/requests.ts';
 import type { Leader, Progress, State } from '../../raft/protocol/state.ts';
-import { missingMajority } from '../invariants.ts';
+import { hasMajority } from '../invariants.ts';
 import { StateLog } from '../state-log.ts';
-import type { ObservedStep } from './step-monitor.ts';
-
-export function hasMajority(configuration: Configuration, nodes: Iterable<NodeId>): boolean {
-  return missingMajority([configuration], [...nodes]) === null;
-}
+import { isElectionTimeout, type ObservedStep, staysLeader } from './observed-step.ts';
 
 /**
  * Checks that one incarnation of a node makes progress when it can and causes no spurious
@@ -98,7 +94,7 @@ export class LivenessMonitor {
   }
 
   #recordEvent(event: Event, { before, after }: ObservedStep): void {
-    if (event.type === 'timeout' && event.timer === 'election') {
+    if (isElectionTimeout(event)) {
       if (before.role.name !== 'leader') {
         this.#lastLeaderContactMs = null;
       }
@@ -125,7 +121,7 @@ export class LivenessMonitor {
   }
 
   #checkReaction(event: Event, step: ObservedStep): void {
-    if (event.type === 'timeout' && event.timer === 'election') {
+    if (isElectionTimeout(event)) {
       this.#onQuorumCheck(step);
     }
     if (event.type !== 'receive') {
@@ -328,11 +324,7 @@ export class LivenessMonitor {
 
     // A node that stays leader has no reason to report `leadership-lost`. The exception is while it
     // is `draining`: still awaiting responses to requests that it forwarded to a former leader.
-    const hasSameLeader =
-      before.term === after.term &&
-      before.role.name === 'leader' &&
-      after.role.name === 'leader' &&
-      before.draining === null;
+    const hasSameLeader = staysLeader(before, after) && before.draining === null;
     const isOutcomeKnown = reply.code === 'leadership-lost' ? hasSameLeader : !indefiniteCodes.includes(reply.code);
     if (isOutcomeKnown) {
       const problem = `reports an unknown outcome (${reply.code}) for a request, although the outcome can be determined`;

@@ -21,20 +21,19 @@ import {
   staleTermViolation,
 } from '../invariants.ts';
 import { StateLog } from '../state-log.ts';
+import {
+  installsSnapshot,
+  isElectionTimeout,
+  type ObservedStep,
+  restartsElectionTimer,
+  staysLeader,
+} from './observed-step.ts';
 
 /**
  * A comparison with the disk reads the whole log. So beyond this index, one that is due waits until
  * the log has grown by a tenth since the last one, or by this many entries.
  */
 const shortLogEntries = 10_000;
-
-/** One step of a node's protocol: its state before and after, its input and its output. */
-export interface ObservedStep {
-  readonly before: State;
-  readonly after: State;
-  readonly events: readonly Event[];
-  readonly effects: readonly Effect[];
-}
 
 /**
  * Checks how one incarnation of a node handles its events. These rules involve no other node, so
@@ -136,8 +135,7 @@ export class StepMonitor {
       const hasLease = after.role.leaseUntilMs !== null && after.role.leaseUntilMs > 0;
       this.#check(checkNoLeaseAfterTransfer(this.#node, after.term, hasLease));
     }
-    const wasLeader = before.role.name === 'leader' && before.term === after.term;
-    if (wasLeader && latestConfigurationIndex(after) > latestConfigurationIndex(before)) {
+    if (staysLeader(before, after) && latestConfigurationIndex(after) > latestConfigurationIndex(before)) {
       // The list holds the last committed configuration, followed by the uncommitted ones.
       const uncommittedCount = after.configurations.length - 1;
       this.#check(checkSingleConfigChange(this.#node, after.term, uncommittedCount));
@@ -155,8 +153,7 @@ export class StepMonitor {
       }
     }
 
-    // The log starts beyond the old commit index if a leader's snapshot was installed.
-    if (after.logStart.index > before.commitIndex) {
+    if (installsSnapshot(before, after)) {
       this.#isDiskCheckDue = true;
     }
     if (after.snapshot !== before.snapshot && this.#snapshotsToCheck > 0) {
@@ -234,7 +231,7 @@ export class StepMonitor {
   #checkEventHandling(event: Event, step: ObservedStep): void {
     if (event.type === 'receive') {
       this.#checkMessage(event, step);
-    } else if (event.type === 'timeout' && event.timer === 'election' && step.before.role.name !== 'leader') {
+    } else if (isElectionTimeout(event) && step.before.role.name !== 'leader') {
       this.#checkElectionTimeout(step);
     }
   }
@@ -281,10 +278,6 @@ export class StepMonitor {
   #reportTimer({ term }: State, problem: string): void {
     this.#check(electionTimerViolation(this.#node, term, problem));
   }
-}
-
-function restartsElectionTimer(effects: readonly Effect[]): boolean {
-  return effects.some((effect) => effect.type === 'set-timer' && effect.timer === 'election');
 }
 
 function deniesVote(effects: readonly Effect[]): boolean {

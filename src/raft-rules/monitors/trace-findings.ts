@@ -1,7 +1,7 @@
 // Decides which of the violations found in traces are proven. A system may trace only some kinds of
 // events, and a missing acknowledgement, for example, proves nothing if acknowledgements are never
-// traced. So each violation is held back until the traces
-// contain every kind of event that it relies on.
+// traced. So each violation is held back until the traces contain every kind of event that it
+// relies on.
 
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { Verdict } from '../invariants.ts';
