@@ -18,7 +18,7 @@ if (process.platform === 'win32') {
 
 /** Quick tests that load nothing from dist/, so that they can run from source without a build. */
 const pure =
-  /^test\/(raft|raft-rules|simulator\/world|checker|history)\/(?!.*\b(convergence|corpus|generated|mutants|samples|field-names|maelstrom)\.test)/;
+  /^test\/(raft|raft-rules|node\/monitors|simulator\/world|checker|history)\/(?!.*\b(convergence|corpus|generated|mutants|samples|field-names|maelstrom)\.test)/;
 
 const slowTimeoutMs = 1_200_000;
 

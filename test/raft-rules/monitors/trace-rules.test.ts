@@ -63,6 +63,13 @@ const change = (index: number) => ({ event: 'append', index, entries: [{ term: 3
 const forwarded = receive('n2', 'forward-read', 3, { requestId: 7 });
 const readIndex = send('n2', 'read-index', 3, { requestId: 7, index: 5 });
 const start = { event: 'start', hasLeases: false };
+const committedIn = (term: number, index: number) => ({ ...commit(index), term });
+const command = (summary: string) => ({ event: 'append', index: 6, entries: [{ term: 3, summary }] });
+/** The log has 6 entries, and term 2 begins at `index`. */
+const recoveredWithTerm2From = (index: number) => ({
+  ...recovered(2, 6),
+  terms: [...recovered(2, 6).terms, [index, 2]],
+});
 const alone = { event: 'members', members: voters('n1') };
 
 describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
@@ -84,6 +91,34 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
   ],
   ['votes for a rival', { before: candidate, wrong: vote(), allowed: [[recovered(3, 5), ...vote()]] }],
   ['votes twice', { before: vote(), wrong: [send('n3', 'vote', 3, granted)], allowed: [vote()] }],
+  [
+    'votes twice after a gap in its trace',
+    { before: [recovered(2, 5), ...vote(), append(9, 1)], wrong: [send('n3', 'vote', 3, granted)], allowed: [vote()] },
+  ],
+  [
+    'campaigns after it has voted',
+    { before: vote(), wrong: [send('n3', 'request-vote', 3)], allowed: [[send('n3', 'request-vote', 4)]] },
+  ],
+  [
+    'grants a request of an earlier term',
+    {
+      before: [recovered(3, 5), role('follower', 3)],
+      wrong: [receive('n2', 'request-vote', 2), send('n2', 'vote', 3, granted)],
+      allowed: [vote()],
+    },
+  ],
+  [
+    'leads the term of another',
+    { before: on('n2', role('leader', 3)), wrong: [role('leader', 3)], allowed: [[role('leader', 4)]] },
+  ],
+  [
+    'leads without a committed entry',
+    {
+      before: on('n2', recovered(2, 5), append(6, 2)),
+      wrong: [...on('n2', committedIn(2, 6)), ...leader],
+      allowed: [[...on('n2', committedIn(2, 5)), ...leader]],
+    },
+  ],
   [
     'forgets its vote',
     {
@@ -115,6 +150,22 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
     },
   ],
   [
+    'commits an entry of an earlier term alone',
+    {
+      before: [...leader, append(6, 3), ackFrom('n2', 4)],
+      wrong: [commit(5)],
+      allowed: [[...on('n2', recovered(2, 5), committedIn(2, 5)), commit(5)]],
+    },
+  ],
+  [
+    'loses the copy that it counted',
+    {
+      before: [...on('n2', send('n1', 'append-accepted', 3, { index: 6 })), ...leader, append(6, 3), ackFrom('n2', 6)],
+      wrong: [commit(6), recovered(3, 5, 'n1')],
+      allowed: [[ackFrom('n3', 6), commit(6), recovered(3, 5, 'n1')]],
+    },
+  ],
+  [
     'counts a stale acknowledgement',
     {
       before: [...leader, append(6, 3)],
@@ -139,6 +190,46 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
       before: [...leader, append(6, 3)],
       wrong: [truncate(5)],
       allowed: [[offer(6, 4), truncate(5), role('follower', 4)]],
+    },
+  ],
+  [
+    'appends another command',
+    {
+      before: [...on('n2', recovered(3, 5), command('a')), recovered(3, 5)],
+      wrong: [command('b')],
+      allowed: [[command('a')], [append(6, 3)]],
+    },
+  ],
+  [
+    'recovers another log',
+    {
+      before: on('n2', recovered(2, 5), append(6, 2)),
+      wrong: [recoveredWithTerm2From(5)],
+      allowed: [[recoveredWithTerm2From(6)]],
+    },
+  ],
+  [
+    'truncates a committed entry',
+    { before: [recovered(3, 5), commit(4)], wrong: [truncate(3)], allowed: [[truncate(4)]] },
+  ],
+  [
+    'commits another entry',
+    {
+      before: [...on('n2', recovered(3, 5), append(6, 2), commit(6)), recovered(3, 5)],
+      wrong: [append(6, 3), commit(6)],
+      allowed: [[append(6, 2), commit(6)]],
+    },
+  ],
+  [
+    'has a snapshot of another term',
+    { before: [recovered(3, 5), commit(5)], wrong: [snapshot(5, 2, false)], allowed: [[snapshot(5, 1, false)]] },
+  ],
+  [
+    'has a snapshot of more messages',
+    {
+      before: [...on('n2', recovered(3, 5), commit(5, 3)), recovered(3, 2)],
+      wrong: [Object.assign(snapshot(5, 1, true), { position: 4 })],
+      allowed: [[Object.assign(snapshot(5, 1, true), { position: 3 })]],
     },
   ],
   ['commits stale entries', { before: follower, wrong: [commit(7)], allowed: [[commit(5), commit(3)]] }],
@@ -226,7 +317,7 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
   [
     'reads before it knows what is committed',
     {
-      before: [...on('n2', recovered(1, 5), Object.assign(commit(5), { term: 1 })), ...leader, append(6, 3), read()],
+      before: [...on('n2', recovered(1, 5), committedIn(1, 5)), ...leader, append(6, 3), read()],
       wrong: [read(4, true)],
       allowed: [[read(6, true)]],
     },
@@ -240,8 +331,8 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
     },
   ],
 ])('a node that %s', (_, { before, wrong, allowed }) => {
-  // These lines show that the system traces its log.
-  const bystander = on('n3', recovered(0, 0), append(1, 1));
+  // These lines show that the system traces its log and its roles.
+  const bystander = on('n3', recovered(0, 0), role('follower', 1), append(1, 1));
 
   it('is reported, unlike a correct one', () => {
     const [cause] = check([...bystander, ...before, ...wrong]);
@@ -313,7 +404,24 @@ it('lets a candidate vote for a rival if restarts are not traced', () => {
 
 it('refuses an unknown role of a member', () => {
   const line = { event: 'members', members: [{ id: 'n1', role: 'nonvoter' }] };
-  expect(() => check([line])).toThrow('wrong fields');
+  expect(() => check([line])).toThrow('has a line with missing or wrong fields: ');
+});
+
+it('refuses an unknown name of a node', () => {
+  expect(() => check([send('7', 'vote', 3)])).toThrow(`calls a node "7", but must use the run's names: n1, n2, n3`);
+});
+
+it('reports a violation before the traces end, once it is a whole interval old', () => {
+  const rules: string[] = [];
+  const monitor = new TraceMonitor(({ rule }) => rules.push(rule), threeNodes);
+  const add = (seconds: number, node: string, line: Line) =>
+    monitor.addEvent(parseTraceLine(JSON.stringify({ time: 0, ...line }), node)!, seconds * 1e9);
+  add(0, 'n1', role('leader', 3));
+  add(0, 'n2', role('leader', 3));
+  add(1, 'n3', role('follower', 3));
+  expect(rules).toEqual([]);
+  add(2, 'n3', role('follower', 3));
+  expect(rules).toEqual(['election-safety']);
 });
 
 describe('the members of nodes with the same committed log', () => {
