@@ -48,7 +48,10 @@ export class Player {
   async play(episodes: Iterable<Episode>): Promise<void> {
     const { record, load, loadShares } = this.#deps;
     load.throttle(loadShares.idle);
-    for (const episode of episodes) {
+    for (const given of episodes) {
+      // The parsed copy is what a replay gets: its fields are ordered, and no two steps are the
+      // same object, even if the source has repeated one.
+      const episode = v.parse(episodeSchema, given);
       const number = this.played.length + 1;
       const stage = createStage(episode, number, this.#deps, this.#countdown.fork());
       if (stage.countdown.isOver) {
@@ -58,8 +61,7 @@ export class Player {
         this.#routine ??= await learnRoutine(stage);
       }
 
-      // Parsing orders the fields, so that a replay of the stored episode has the same history.
-      beginEvent(record, 'episode', { number, episode: v.parse(episodeSchema, episode) });
+      beginEvent(record, 'episode', { number, episode });
       const played = { number, ...(await new EpisodePlayer(stage, this.#routine ?? [], this.#faultCounts).play()) };
       endEvent(record, 'episode', played);
       this.played.push(played);

@@ -103,7 +103,7 @@ it('crashes the focus at another sync or rename each time it returns', async () 
   expect(transcript.slice(3)).toMatchInlineSnapshot(`
     [
       "FOCUS returns",
-      "kill FOCUS, just before "sync /data/snapshot.built"",
+      "kill FOCUS, just before "sync /data/snapshot.received"",
       "FOCUS returns",
       "kill FOCUS, just before "rename /data/wal"",
       "FOCUS returns",

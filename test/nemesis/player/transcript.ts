@@ -85,8 +85,11 @@ export async function transcriptOf(setting: Setting, ...episodes: readonly Episo
   return `\n${lines.join('\n')}\n`;
 }
 
-function describeResult({ taken, hardCase, failoversMs, isCutShort }: PlayedEpisode): string[] {
+function describeResult({ focus, taken, hardCase, failoversMs, isCutShort }: PlayedEpisode): string[] {
   return [
+    ...(focus === undefined
+      ? []
+      : taken.map(({ index, sentence }) => `#${index} ${sentence.replaceAll(focus, 'FOCUS')}`)),
     `steps taken: ${[...new Set(taken.map(({ index }) => index))].join(', ') || 'none'}`,
     ...failoversMs.map(() => 'measured a failover'),
     ...(hardCase ? [`${hardCase.name} ${hardCase.reached ? 'reached' : 'missed'}: ${hardCase.outcome}`] : []),
