@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { FaultRecord } from '../../../src/checker/verdict.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
 import { TriggerFeed } from '../../../src/cluster/triggers.ts';
@@ -7,9 +7,11 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { withPlayedEpisodes } from '../../../src/controller/spec/run-spec.ts';
 import { prepareSystem } from '../../../src/controller/spec/user-module.ts';
 import { triggerKinds } from '../../../src/history/episode.ts';
+import { overlap } from '../../../src/nemesis/sources/overlap.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import type { Trigger } from '../../../src/system/observer.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
+import { drain, type Setting } from './drain.ts';
 import { overlapSpecOf } from './overlap-spec.ts';
 
 const systemOptions = { heartbeat: '20ms', 'election-timeout': '60ms..120ms', 'snapshot-every': '10' };
@@ -21,6 +23,57 @@ function lightSpec(nemeses: readonly string[], request: TestRequest = { backend:
 function durationMs({ injectedTime, stopTime }: FaultRecord): number {
   return (stopTime! - injectedTime!) / 1e6;
 }
+
+describe('the episodes', () => {
+  const timeLimitMs = 10_000;
+  /** Returns the faults of several runs. An election timeout is 100 to 200 ms. */
+  const faultsOf = (...nemeses: string[]) =>
+    [1, 2, 3]
+      .flatMap((seed) => drain(overlap, { nemeses, timeLimitMs, seed }))
+      .flatMap(({ steps }) => steps.filter((step) => step.kind === 'nemesis'));
+
+  it('have faults in the order of time, and only the last one lasts until the time limit', () => {
+    const episodes = drain(overlap, { nemeses: ['kill', 'transfer'], timeLimitMs });
+    const ends = episodes.map(({ steps }) => steps.at(-1)?.wait?.for);
+    expect(ends.indexOf('end')).toBe(episodes.length - 1);
+    expect(episodes.length).toBeGreaterThan(1);
+    for (const { steps } of episodes) {
+      const times = steps.flatMap((step) => ('atMs' in step ? step.atMs : []));
+      expect(times).toEqual(times.toSorted((a, b) => a - b));
+    }
+  });
+
+  it('are a single one if no status shows when the cluster has settled', () => {
+    expect(drain(overlap, { nemeses: ['kill'], timeLimitMs, hasStatus: false })).toHaveLength(1);
+  });
+
+  it('let only outages overlap, and most of them must leave a quorum', () => {
+    const outages = faultsOf('kill');
+    const share = outages.filter(({ quorum }) => quorum === 'required').length / outages.length;
+    expect(outages.every(({ mayOverlap }) => mayOverlap)).toBe(true);
+    expect(share).toBeGreaterThan(0.5);
+    expect(share).toBeLessThan(1);
+    expect(faultsOf('transfer', 'network').filter(({ mayOverlap, quorum }) => mayOverlap || quorum)).toEqual([]);
+  });
+
+  it('strike at the repair of a log even if that leaves no quorum', () => {
+    const atRepair = faultsOf('kill').filter(({ trigger }) => trigger?.kind === 'truncation');
+    expect(new Set(atRepair.map(({ quorum }) => quorum))).toEqual(new Set([undefined]));
+  });
+
+  it('have no fault that is longer than its for=', () => {
+    expect(Math.max(...faultsOf('pause:for=20ms').map(({ forMs }) => forMs!))).toBe(20);
+  });
+
+  it.each([
+    ['a measured failover', [400], 800],
+    ['at least 50 ms', [10], 100],
+    ['at most a tenth of the remaining time', [5000], 1800],
+  ])('are scaled to %s, if the system states no election timeout', (_, failoversMs, electionMs) => {
+    const setting: Setting = { nemeses: ['kill'], timeLimitMs, electionTimeoutMs: undefined };
+    expect(drain(overlap, { ...setting, resultOf: () => ({ failoversMs }) })[1]?.electionMs).toBe(electionMs);
+  });
+});
 
 it('injects many short faults that mostly leave a majority, some of them right after a step', {
   tags: 'integration',
