@@ -14,10 +14,11 @@ import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
 import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
+import { ErrorResponses } from './error-responses.ts';
 import { restoreTimeZone } from './locale.ts';
 import { HostAddresses } from './modules/host-addresses.ts';
+import { OpenRequests } from './open-requests.ts';
 import { Refusals } from './refusals.ts';
-import { ServerRecorder } from './server-recorder.ts';
 import { sourceLocation } from './source-maps.ts';
 import { Waits } from './waits.ts';
 
@@ -120,8 +121,8 @@ export class SimProcess {
   readonly waits: Waits | null;
   /** Tracks the program's attempts to use features that are not simulated. */
   readonly refusals: Refusals;
-  /** Records the unanswered requests and 5xx responses of the program's HTTP servers. */
-  readonly servers: ServerRecorder | undefined;
+  readonly openRequests: OpenRequests | undefined;
+  readonly errorResponses: ErrorResponses | undefined;
   readonly #project: string;
   /** The open connections, including TLS connections. */
   readonly streams = new Set<object>();
@@ -176,7 +177,8 @@ export class SimProcess {
       machine.trace && this.callSites && exitsWhenIdle ? new Waits(this, this.callSites, machine.trace) : null;
     this.refusals = new Refusals(this, project, { isRestart: start > 1 });
     this.#exitsWhenIdle = exitsWhenIdle;
-    this.servers = machine.serverLog && new ServerRecorder(machine.serverLog, project, this.#activeHandles);
+    this.openRequests = machine.serverLog && new OpenRequests(machine.serverLog, this.#activeHandles);
+    this.errorResponses = machine.serverLog && new ErrorResponses(machine.serverLog, project);
     this.random = machine.random.fork(`program of ${machine.node}, start ${start}`);
     this.addresses = new HostAddresses(machine);
     this.builtinChanges = new BuiltinChanges({ isProgram });
@@ -197,7 +199,7 @@ export class SimProcess {
   /** If the program has closed a server, traces what was still open when the process ended. */
   #traceShutdown(): void {
     const { callSites, machine, name } = this;
-    const shutdown = callSites && this.servers?.describeShutdown(callSites, callSites.recall(this));
+    const shutdown = callSites && this.openRequests?.describeShutdown(callSites, callSites.recall(this));
     if (shutdown && machine.trace) {
       const line: TracedShutdown = { time: machine.trace.nowNs(), what: 'shutdown', node: name, ...shutdown };
       machine.trace.append(`${JSON.stringify(line)}\n`);
@@ -247,6 +249,7 @@ export class SimProcess {
    * ("Turn" in this method's name means that one event, not a whole turn of the event loop.)
    */
   endTurn(): void {
+    this.errorResponses?.endTurn();
     if (this.callSites !== null) {
       // The event is over, so stop attributing the program's calls to the event's connection.
       this.callSites.connection = undefined;
@@ -279,10 +282,7 @@ export class SimProcess {
     const currentIndex = phases.indexOf(this.phase);
     // From `timers`, even a later phase is a whole turn away, because the loop polls for I/O first.
     const isLaterInThisTurn = currentIndex >= phases.indexOf('sockets') && phases.indexOf(phase) > currentIndex;
-    this.schedule(isLaterInThisTurn ? phaseMs : turnMs, () => {
-      this.phase = phase;
-      action();
-    });
+    this.#continueAfter(isLaterInThisTurn ? phaseMs : turnMs, phase, action);
   }
 
   /**
@@ -290,11 +290,20 @@ export class SimProcess {
    * before the next turn's socket events.
    */
   scheduleSoon(action: () => void): void {
-    const { phase } = this;
-    this.schedule(phaseMs, () => {
+    this.#continueAfter(phaseMs, this.phase, action);
+  }
+
+  #continueAfter(delayMs: number, phase: Phase, action: () => void): void {
+    const continuation = this.continuation(action);
+    this.schedule(delayMs, () => {
       this.phase = phase;
-      action();
+      continuation();
     });
+  }
+
+  /** Marks `action` as caused by the current event; see error-responses.ts. */
+  continuation(action: () => void): () => void {
+    return this.errorResponses?.continueIn(action) ?? action;
   }
 
   /**
@@ -370,7 +379,7 @@ export class SimProcess {
       return;
     }
     this.refusals.onOutput(text);
-    this.servers?.onOutput(text);
+    this.errorResponses?.onOutput(text);
     const lines = (this.#partialLine + text).split('\n');
     this.#partialLine = lines.pop() ?? '';
     const log = this.#outputTrace?.log ?? this.machine.log;

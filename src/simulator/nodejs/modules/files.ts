@@ -239,7 +239,8 @@ function runStepsAsync(simProcess: SimProcess, disk: FileSystem, steps: FileStep
     }
     const { name, args } = step.value;
     if (isStdioFd(args[0])) {
-      simProcess.schedule(stdioLatencyMs, () => resume(() => steps.next(stdioCall(simProcess, name, args))));
+      const perform = () => resume(() => steps.next(stdioCall(simProcess, name, args)));
+      simProcess.schedule(stdioLatencyMs, simProcess.continuation(perform));
       return;
     }
     disk.callAsync(name, args as Parameters<FileSyscalls[typeof name]>, (outcome) =>

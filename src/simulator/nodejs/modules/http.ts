@@ -88,8 +88,7 @@ export function createHttpServerClass(
     }
 
     override close(done?: (error?: Error) => void): this {
-      // `servers` records unanswered requests and 5xx responses for the harness.
-      simProcess.servers?.onClose(this.address());
+      simProcess.openRequests?.onClose(this.address());
       return super.close(done);
     }
 
@@ -142,7 +141,8 @@ export function createHttpServerClass(
     #trackRequest(connection: TrackedConnection, request: IncomingMessage, response: http.ServerResponse): void {
       connection.request = request;
       connection.isResponding = true;
-      simProcess.servers?.onRequest(request, response, getTransport(request.socket) ?? request.socket);
+      simProcess.errorResponses?.onRequest(request, response);
+      simProcess.openRequests?.onRequest(request, response, getTransport(request.socket) ?? request.socket);
       response.once('close', () => {
         connection.isResponding = false;
         if (!this.listening) {
@@ -261,11 +261,11 @@ export function withHttpClients(
  * A subclass of Node's `ServerResponse` that uses virtual time for the `Date` header. It can be
  * called without `new`, because some frameworks inherit from it with `ServerResponse.call(this)`.
  */
-function createResponseClass({ machine, servers }: SimProcess): object {
+function createResponseClass({ machine, errorResponses }: SimProcess): object {
   const writeHead = http.ServerResponse.prototype.writeHead as (...args: readonly unknown[]) => unknown;
   class ServerResponse extends http.ServerResponse {
     override writeHead(...args: readonly unknown[]): this {
-      servers?.onResponse(this, Number(args[0]));
+      errorResponses?.onResponse(this, Number(args[0]));
       const headers = args.at(-1);
       const hasHeaders = typeof headers === 'object' && headers !== null;
       const hasDate =

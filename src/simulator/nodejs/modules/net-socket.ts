@@ -522,7 +522,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   #onData(bytes: Uint8Array): void {
     this.trace('received', bytes);
-    this.#host.simProcess.servers?.onData(this, bytes);
+    this.#host.simProcess.errorResponses?.onData(this, bytes);
     this.#host.activeSocket = this;
     this.#refreshTimers();
     this.#receivedNs = this.#host.simProcess.machine.clock.nowNs();

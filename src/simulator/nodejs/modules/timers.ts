@@ -236,8 +236,8 @@ class Immediate {
  */
 class ImmediateQueue {
   readonly #process: SimProcess;
-  #thisTurn: Immediate[] = [];
-  #nextTurn: Immediate[] = [];
+  #thisTurn: (() => void)[] = [];
+  #nextTurn: (() => void)[] = [];
 
   constructor(process: SimProcess) {
     this.#process = process;
@@ -245,7 +245,7 @@ class ImmediateQueue {
 
   add(immediate: Immediate): void {
     const wasEmpty = this.#thisTurn.length === 0 && this.#nextTurn.length === 0;
-    this.#nextTurn.push(immediate);
+    this.#nextTurn.push(this.#process.continuation(() => immediate.run()));
     if (wasEmpty) {
       this.#process.scheduleInPhase('immediates', this.#runNext);
     }
@@ -257,7 +257,7 @@ class ImmediateQueue {
       this.#thisTurn = this.#nextTurn;
       this.#nextTurn = [];
     }
-    const immediate = this.#thisTurn.shift();
+    const run = this.#thisTurn.shift();
 
     // Schedule the next callback first, because the current one may throw.
     if (this.#thisTurn.length > 0) {
@@ -265,7 +265,7 @@ class ImmediateQueue {
     } else if (this.#nextTurn.length > 0) {
       this.#process.scheduleInPhase('immediates', this.#runNext);
     }
-    immediate?.run();
+    run?.();
   };
 }
 
