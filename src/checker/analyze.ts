@@ -1,21 +1,21 @@
 // Runs checkers on a history and combines their results into one `Results`: the verdict, its
 // summary, the findings and the statistics. One more checker always runs, `sanity`, so that a
 // history in which nothing was tested is never valid.
-//
-// An `Overview` holds a history's faults and operation counts.
 
 import { abbreviate, asSentence, formatList } from '../base/format.ts';
 import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
+import { anomalyKind } from './anomaly-kinds.ts';
 import { type Checker, checkSafely } from './compose.ts';
 import { groupFindings } from './findings.ts';
 import { isPlainAction } from './health/actions.ts';
+import { extractFaults } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
 import { findOutages, withPauses } from './health/outages.ts';
 import { truncateMiddle } from './linearizability/values.ts';
-import { buildOverview, Overview } from './overview.ts';
+import { buildOverview, type Overview, OverviewBuilder } from './overview.ts';
 import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {
   type Anomaly,
@@ -52,7 +52,7 @@ export type StreamChecker = (history: Iterable<Operation>) => CheckerResult;
  * kept in memory.
  */
 export function analyzeStream(history: Iterable<Operation>, name: string, checker: StreamChecker): Results {
-  const overview = new Overview();
+  const overview = new OverviewBuilder();
   const source = history[Symbol.iterator]();
   const next = (): IteratorResult<Operation> => {
     const step = source.next();
@@ -67,7 +67,7 @@ export function analyzeStream(history: Iterable<Operation>, name: string, checke
   // If the checker failed early, read the rest of the history anyway to collect its faults and
   // statistics.
   while (!next().done) {}
-  return buildResults({ [name]: result }, overview);
+  return buildResults({ [name]: result }, overview.finish());
 }
 
 function buildResults(
@@ -75,13 +75,15 @@ function buildResults(
   overview: Overview,
   machine?: MachineLoad,
 ): Results {
+  const { calls } = overview;
+  const events = [...overview.nemesis.values()];
   // Add to each fault the longest time for which no request was served during it.
-  const faults = withPauses(overview.faults(), overview.requests);
-  const hardCases = extractHardCases([...overview.nemesis.values()], faults);
+  const faults = withPauses(extractFaults(events), calls.requests);
+  const hardCases = extractHardCases(events, faults);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults, checked['progress']));
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
   // enforces that minimum itself.
-  const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, overview);
+  const sanityResult = 'progress' in checked ? baseResult : requireMinSuccessesInHistory(baseResult, calls);
   const rawResults = { ...checked, sanity: sanityResult };
   const valid = mergeValidity(Object.values(rawResults).map((result) => result.valid));
 
@@ -108,11 +110,8 @@ function buildResults(
     findings,
     faults,
     hardCases: hardCases.length > 0 ? hardCases : undefined,
-    outages: findOutages(overview.requests, faults),
-    stats: {
-      ...overview.stats(),
-      machineTooBusyNs: machine?.stalledNs(),
-    },
+    outages: findOutages(calls.requests, faults),
+    stats: { ...calls.summarize(), machineTooBusyNs: machine?.stalledNs() },
   };
 }
 
@@ -148,14 +147,16 @@ const maxErrorLength = 160;
 /**
  * Describes the first refused operation in an anomaly. Returns an empty string if there is none.
  */
-function describeRefusal({ operations }: Anomaly, { refusals }: Overview): string {
+function describeRefusal({ kind, operations }: Anomaly, { refusals }: Overview): string {
   const refused = operations.find((index) => refusals.has(index));
   const refusal = refused === undefined ? undefined : refusals.get(refused);
   if (refusal === undefined) {
     return '';
   }
 
-  const { name, node, error } = refusal;
+  const { node, error } = refusal;
+  // The sentences about isolation name a transaction as Elle does.
+  const name = anomalyKind(kind).family === 'isolation' ? `T${refused}` : `Operation #${refused}`;
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
   const quoted = `"${truncateMiddle(error.message, maxErrorLength)}"${code}`;
@@ -186,13 +187,24 @@ function summarizeReasons(
   if (valid === true) {
     return { summary: validReasons(results).join(' ') };
   }
-  const emptyReason = overview.emptyReason();
+  const emptyReason = describeEmptiness(overview);
   const quoted = emptyReason ? [] : Object.entries(results).filter(([, result]) => result.valid === valid);
   const reasons = quoted.map(([name, { reason }]) => (name === 'sanity' ? reason : `${name}: ${reason}`));
   return {
     summary: `${asSentence(emptyReason ?? reasons.join('; '))} ${machine?.describe() ?? ''}`.trim(),
     quotedCheckers: quoted.map(([name]) => name).filter((name) => name !== 'sanity'),
   };
+}
+
+/** Explains why a history cannot be checked. Returns null if a client's call has completed. */
+function describeEmptiness({ calls, nemesis }: Overview): string | null {
+  if (calls.completed > 0) {
+    return null;
+  }
+  if (calls.operations > 0) {
+    return 'the history contains only invocations and no completions';
+  }
+  return nemesis.size > 0 ? 'the history contains only nemesis operations' : 'the history is empty';
 }
 
 /**
@@ -227,7 +239,7 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
     .filter((fault) => !fault.effective && recordsEffect(fault, overview))
     .map((fault) => `${fault.nemesis} (${fault.description})`);
   const named = formatList(abbreviate(ineffective, 20, String));
-  const { succeeded, attempted } = overview;
+  const { succeeded, attempted, hasSucceededBeforeHeal } = overview.calls.underLoad;
   const stats = {
     succeeded,
     attempted,
@@ -238,7 +250,7 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   };
   const result = (valid: true | 'unknown', reason: string) => ({ valid, reason, anomalies: [], stats });
 
-  if (!overview.hasSucceededBeforeHeal) {
+  if (!hasSucceededBeforeHeal) {
     return result(
       'unknown',
       'no operation succeeded before the faults were healed (operations that a node serves locally do not count)',
@@ -256,7 +268,8 @@ function evaluateSanity(overview: Overview, faults: readonly FaultRecord[], prog
   }
 
   const ineffectiveNote = ineffective.length === 0 ? '' : `; without effect: ${named}`;
-  const count = `${succeeded} of ${attempted}${overview.describeAttempted()}${ineffectiveNote}`;
+  const scope = attempted === overview.calls.operations ? '' : ' sent under load';
+  const count = `${succeeded} of ${attempted}${scope}${ineffectiveNote}`;
   if (progress !== undefined && progress.valid !== true) {
     return result(true, `some operations succeeded: ${count}`);
   }

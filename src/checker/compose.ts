@@ -4,6 +4,7 @@
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
 import { getOrCreate } from '../base/multimap.ts';
+import { sumOf } from '../base/numbers.ts';
 import { isRoutineEvent } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
@@ -178,6 +179,7 @@ function mergeKeyResults(all: readonly KeyResult[]): CheckerResult {
   for (const { key, result } of all) {
     findings.addAll({ ...result, anomalies: result.anomalies.map((anomaly) => withKey(key, anomaly)) });
   }
+  findings.acknowledgedWrites = sumOf(all, ({ result }) => result.acknowledgedWrites ?? 0);
 
   const ignoredCount = all.length - deciding.length;
   const ignoredNote = ignoredCount === 0 ? '' : `; nothing was acknowledged on ${plural(ignoredCount, 'other key')}`;

@@ -7,7 +7,6 @@
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
-import { isEventEnd } from '../history/events.ts';
 import { anomalyKind, countAnomalies, type Family } from './anomaly-kinds.ts';
 import { episodeAt } from './health/episodes.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
@@ -101,14 +100,9 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
 }
 
 /** The times at which the proofs were complete, in ascending order. */
-function provenTimes(proofs: readonly (readonly number[])[], { nemesis, times }: Overview): number[] {
-  // A violation in a trace is recorded after the run, but has the time at which it happened.
-  const timeOf = (index: number) => {
-    const event = nemesis.get(index);
-    return (event && isEventEnd(event, 'broken-rule') ? event.value.timeNs : undefined) ?? times.at(index) ?? [];
-  };
+function provenTimes(proofs: readonly (readonly number[])[], overview: Overview): number[] {
   const ascending = (a: number, b: number) => a - b;
-  return proofs.flatMap((proof) => proof.flatMap(timeOf).sort(ascending).slice(-1)).sort(ascending);
+  return proofs.flatMap((proof) => timesAt(proof, overview).sort(ascending).slice(-1)).sort(ascending);
 }
 
 /** For each anomaly of these kinds, the indices of the operations that prove it. */
@@ -223,33 +217,30 @@ export function markKind({ kind, related = {} }: Finding): string {
  * Returns a finding's title. Its number counts the things that the title names, such as reads or
  * replicas, each of which may have several anomalies.
  */
-function countedTitle(kind: string, { listed, all, overview: { acknowledged } }: Evidence): string {
+function countedTitle(kind: string, { listed, all }: Evidence): string {
   const count = all.count(kind);
   const examples = listed.filter((anomaly) => anomaly.kind === kind);
+  const { title, countsReads } = anomalyKind(kind);
+
+  if (kind === 'lost' && count <= all.acknowledgedWrites) {
+    const writes = plural(all.acknowledgedWrites, 'acknowledged write');
+    return `${formatCount(count)} of ${writes} ${count === 1 ? 'was' : 'were'} lost`;
+  }
 
   // Count distinct replicas, because each checker and each key may report the same one. Unlisted
   // anomalies do not name their replica, so the count may be a lower bound.
   if (kind === 'not-converged' && count > 1) {
     const nodes = examples.flatMap((anomaly) => anomaly.nodes ?? []);
-    const title = titleOf(kind, Math.max(1, new Set(nodes).size), acknowledged);
-    return nodes.length < count ? `At least ${title}` : title;
+    return `${nodes.length < count ? 'At least ' : ''}${title(Math.max(1, new Set(nodes).size), kind)}`;
   }
 
   // The title of `stale-read` counts keys, because registers report that anomaly once per key. The
   // log checker instead reports every stale read of a log's last position (`end`), so it needs the
   // title of `stale`, which counts reads.
   const isOfLog = kind === 'stale-read' && examples.some(({ details }) => 'end' in recordOf(details));
-  const marks = anomalyKind(kind).countsReads ? all.marks(kind) : [];
+  const marks = countsReads ? all.marks(kind) : [];
   const repeatCount = marks.length - new Set(marks).size;
-  return titleOf(isOfLog ? 'stale' : kind, count - repeatCount, acknowledged);
-}
-
-function titleOf(kind: string, count: number, acknowledged: number): string {
-  if (kind === 'lost' && count <= acknowledged) {
-    const verb = count === 1 ? 'was' : 'were';
-    return `${formatCount(count)} of ${plural(acknowledged, 'acknowledged write')} ${verb} lost`;
-  }
-  return anomalyKind(kind).title(count, kind);
+  return (isOfLog ? anomalyKind('stale').title : title)(count - repeatCount, kind);
 }
 
 /**

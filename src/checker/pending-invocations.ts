@@ -8,8 +8,9 @@ export class PendingInvocations<Value> {
     this.#byProcess.set(process, value);
   }
 
-  has({ process }: Operation): boolean {
-    return this.#byProcess.get(process) !== undefined;
+  /** The values of the calls that have not completed. */
+  values(): Value[] {
+    return [...this.#byProcess.values()].filter((value) => value !== undefined);
   }
 
   /** Returns and forgets the value of the call that this operation completes, if any. */

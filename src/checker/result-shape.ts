@@ -25,6 +25,7 @@ export const checkerResultSchema = v.pipe(
     anomalies: v.array(anomalySchema),
     unlisted: v.optional(v.pipe(plainObject, v.record(v.string(), v.number()))),
     marks: v.optional(v.pipe(plainObject, v.record(v.string(), indices))),
+    acknowledgedWrites: v.optional(v.number()),
     stats: v.optional(plainObject),
   }),
 );

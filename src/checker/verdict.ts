@@ -66,6 +66,8 @@ export interface CheckerResult {
   readonly hasCaveat?: true | undefined;
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>> | undefined;
+  /** The number of acknowledged writes, elements or messages, out of which some may be `lost`. */
+  readonly acknowledgedWrites?: number | undefined;
   /**
    * An anomaly's *mark* is the history index of the operation at which a timeline shows it. These
    * are the marks by kind of anomaly, beginning with those of the entries in `anomalies`. If
@@ -281,11 +283,6 @@ export interface OutcomeCounts {
 export interface HistoryStats extends Readonly<OutcomeCounts> {
   /** All operations, including final reads: `ok + fail + info`. */
   readonly operations: number;
-  /**
-   * The writes, elements and messages in `ok` operations. A transaction counts once for each of its
-   * writes.
-   */
-  readonly acknowledged: number;
   /** `ok / operations`, or null without operations. */
   readonly okRate: number | null;
   /**
@@ -421,8 +418,12 @@ export function lastOutputLine(output: string): string | null {
 
 export const maxListedPerKind = 10;
 
+type Collected = Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks' | 'acknowledgedWrites'>;
+
 /** Collects anomalies, listing the first few of each kind and only counting the rest. */
 export class AnomalyCollector {
+  /** See `CheckerResult.acknowledgedWrites`. */
+  acknowledgedWrites = 0;
   readonly anomalies: Anomaly[] = [];
   readonly #counts = new Map<string, number>();
   readonly #marks = new Map<string, number[]>();
@@ -447,7 +448,9 @@ export class AnomalyCollector {
    * Adds all anomalies from another checker's result, including those that it only counted and did
    * not describe.
    */
-  addAll({ anomalies, unlisted = {}, marks }: Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'>): void {
+  addAll({ anomalies, unlisted = {}, marks, acknowledgedWrites = 0 }: Collected): void {
+    // Checkers of one history count the same writes.
+    this.acknowledgedWrites = Math.max(this.acknowledgedWrites, acknowledgedWrites);
     for (const anomaly of anomalies) {
       // If the result has `marks`, they cover its listed anomalies too, and are copied below.
       this.add(anomaly.kind, marks ? undefined : anomaly.operations.at(-1), () => anomaly);
@@ -492,7 +495,7 @@ export class AnomalyCollector {
    * Returns the listed anomalies and the per-kind counts of unlisted ones, in the shape that
    * `CheckerResult` uses.
    */
-  result(): Pick<CheckerResult, 'anomalies' | 'unlisted' | 'marks'> {
+  result(): Collected {
     const unlisted = new Map<string, number>();
     for (const [kind, count] of this.#counts) {
       const listed = this.anomalies.filter((anomaly) => anomaly.kind === kind).length;
@@ -504,6 +507,7 @@ export class AnomalyCollector {
       anomalies: this.anomalies,
       unlisted: unlisted.size === 0 ? undefined : Object.fromEntries(unlisted),
       marks: this.#marks.size === 0 ? undefined : Object.fromEntries(this.#marks),
+      acknowledgedWrites: this.acknowledgedWrites || undefined,
     };
   }
 
@@ -519,7 +523,7 @@ export class AnomalyCollector {
       return { valid: false, reason: `anomalies: ${this.formatCounts()}`, ...this.result(), stats };
     }
     const [valid, reason] = defaultVerdict();
-    return { valid, reason, anomalies: [], stats };
+    return { valid, reason, ...this.result(), stats };
   }
 
   /** Formats the count for each kind, such as `2 lost writes, 1 stale read`. */

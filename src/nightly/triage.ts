@@ -13,7 +13,7 @@
 
 import { asSentence, formatCount, formatList, plural } from '../base/format.ts';
 import { addToSet } from '../base/multimap.ts';
-import { quantile } from '../base/quantile.ts';
+import { quantile } from '../base/numbers.ts';
 import { situationKey } from '../search/swarm/situations.ts';
 import { maxUnknownRatio } from '../search/swarm/swarm.ts';
 import type { BatchRecord } from './batch-record.ts';

@@ -110,7 +110,6 @@ test('counts operations by name, by outcome, and during faults', () => {
     operations: 5,
     fail: 1,
     info: 2,
-    acknowledged: 1,
     ok: 2,
     okRate: 0.4,
     byFunction: { broadcast: { ok: 1, fail: 1, info: 2 }, deliveries: { ok: 1, fail: 0, info: 0 } },
@@ -126,14 +125,17 @@ test('checks a whole run', () => {
   expect(analyzeHistory(script.history, { 'total-order': checkTotalOrder }).valid).toBe(true);
 });
 
-test('the summary begins with the share of lost writes', () => {
+test('the summary begins with the share of lost writes, if the checker knows their number', () => {
   const history: Operation[] = [1, 2, 3].flatMap((value) => [
     { index: 2 * value - 2, type: 'invoke', process: value, f: 'add', value },
     { index: 2 * value - 1, type: 'ok', process: value, f: 'add', value },
   ]);
   const anomaly = { kind: 'lost', sentence: 'Element 2 is gone.', operations: [3] };
-  const { summary } = analyzeHistory(history, { set: () => ({ valid: false, reason: '', anomalies: [anomaly] }) });
-  expect(summary).toMatchSnapshot();
+  const summaryWith = (acknowledgedWrites?: number) =>
+    analyzeHistory(history, { set: () => ({ valid: false, reason: '', anomalies: [anomaly], acknowledgedWrites }) })
+      .summary;
+  expect(summaryWith(3)).toBe('1 of 3 acknowledged writes was lost. Element 2 is gone.');
+  expect(summaryWith()).toBe('1 write was lost. Element 2 is gone.');
 });
 
 test('an anomaly that depends on a refused operation quotes the error', () => {

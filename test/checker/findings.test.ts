@@ -50,7 +50,8 @@ describe('findings', () => {
   function findingsOf(...kinds: readonly string[]) {
     const history = historyOf(...kinds.flatMap((_, index) => call(2 * index)));
     const anomalies = kinds.map((kind, index) => ({ kind, sentence: `A ${kind}.`, operations: [2 * index + 1] }));
-    return analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies }) });
+    const acknowledgedWrites = kinds.length;
+    return analyzeHistory(history, { a: () => ({ valid: false, reason: '', anomalies, acknowledgedWrites }) });
   }
 
   it.each([

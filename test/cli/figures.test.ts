@@ -41,11 +41,10 @@ function countFigures(history: readonly Operation[]) {
     ok,
     fail,
     info: operations - ok - fail,
-    acknowledged: acks.length,
     throughput: load.filter(({ type }) => type === 'ok').length / loadSeconds,
     latencyNs: { p50: rank(0.5), p95: rank(0.95), p99: rank(0.99), max: rank(1) },
   };
-  return { stats, lost: acks.filter(({ value }) => !delivered.has((value as { message: string }).message)) };
+  return { stats, acks, lost: acks.filter(({ value }) => !delivered.has((value as { message: string }).message)) };
 }
 
 it('all outputs of a run have the figures of its history, and every partition that lost writes is marked', async () => {
@@ -56,9 +55,9 @@ it('all outputs of a run have the figures of its history, and every partition th
     const read = (name: string): string => readFileSync(join(runs, 'latest', name), 'utf8');
     const lines = read('history.jsonl').trim().split('\n');
     const history = lines.map((line) => JSON.parse(line) as Operation);
-    const { stats, lost } = countFigures(history);
+    const { stats, acks, lost } = countFigures(history);
     const results = JSON.parse(read('results.json')) as Results;
-    const title = `${format(lost.length)} of ${format(stats.acknowledged)} acknowledged writes were lost`;
+    const title = `${format(lost.length)} of ${format(acks.length)} acknowledged writes were lost`;
     expect(results.stats).toMatchObject(stats);
     expect(results.findings).toMatchObject([{ title, count: lost.length, operations: lost.map(({ index }) => index) }]);
 

@@ -158,7 +158,7 @@ describe('a run on a machine that was too busy', () => {
     const document = {
       valid: 'unknown',
       summary,
-      stats: { ...buildOverview([]).stats(), machineTooBusyNs: 31.2e9 },
+      stats: { ...buildOverview([]).calls.summarize(), machineTooBusyNs: 31.2e9 },
       folder: 'nightly-runs/3/runs/a',
     } as const;
     expect(summarizeBatch(document, test('a'), 'nightly-runs/3')).toMatchObject({

@@ -97,7 +97,7 @@ export function emptyRun(): RunData {
       findings: [],
       faults: [],
       outages: [],
-      stats: buildOverview([]).stats(),
+      stats: buildOverview([]).calls.summarize(),
     },
   };
 }
@@ -139,7 +139,7 @@ export function hostileRun(hostile: string): RunData {
     results: {
       ...(replaceTexts(run.results) as RunData['results']),
       valid: false,
-      stats: buildOverview(operations).stats(),
+      stats: buildOverview(operations).calls.summarize(),
     },
     operations,
   };
@@ -206,7 +206,7 @@ function validResults(operations: readonly Operation[]): Results {
     findings: [],
     faults: FAULTS,
     outages: [],
-    stats: buildOverview(operations).stats(),
+    stats: buildOverview(operations).calls.summarize(),
   };
 }
 

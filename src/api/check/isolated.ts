@@ -91,7 +91,7 @@ function unknownResult(error: ErrorJson): CheckResult {
     findings: [],
     faults: [],
     outages: [],
-    stats: buildOverview([]).stats(),
+    stats: buildOverview([]).calls.summarize(),
     fileWarnings: [],
     error,
   };

@@ -25,7 +25,7 @@ import {
   type SearchEffort,
 } from './analysis.ts';
 import { type Cycle, type Cycles, describeCycle, findCycles, isRedundant, noCycles } from './cycles/cycles.ts';
-import { checkDurability, type Durability } from './durability.ts';
+import { checkDurability } from './durability.ts';
 import { analyzeLists } from './lists/list-append.ts';
 import { boundaryOf, modelsRuledOutBy } from './models.ts';
 import { analyzeRegisters } from './registers/rw-register.ts';
@@ -99,7 +99,7 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   const skipped = mayHaveSkipped ? analysis.skippedWrites?.() : undefined;
   const durability = request.hasModel ? checkDurability(analysis, skipped) : null;
 
-  const stats = collectStats({ analysis, request, found, cycles: searches.cycles, durability });
+  const stats = collectStats({ analysis, request, found, cycles: searches.cycles });
   const others =
     found.unrequested.total === 0 ? '' : `; other anomalies (not requested): ${found.unrequested.formatCounts()}`;
   const ruledOut = stats.not.length === 0 ? '' : `; so it is not ${stats.not.join(', not ')}`;
@@ -180,18 +180,17 @@ interface FinishedCheck {
   readonly request: ResolvedOptions;
   readonly found: FoundAnomalies;
   readonly cycles: Cycles;
-  readonly durability: Durability | null;
 }
 
 /**
  * Returns the `stats` of a result. Fields that do not apply are omitted rather than undefined,
  * because reports list every field.
  */
-function collectStats({ analysis, request, found, cycles, durability }: FinishedCheck) {
+function collectStats({ analysis, request, found, cycles }: FinishedCheck) {
   // `not` lists the weakest models that the anomalies rule out, and `alsoNot` the stronger ones.
   const boundary = boundaryOf(found.kinds);
   // Leave out `marks`, the anomalies' places on the report's timeline.
-  const { marks: _, ...unrequested } = found.unrequested.result();
+  const { anomalies, unlisted } = found.unrequested.result();
   return {
     requested: request.description,
     not: boundary.not,
@@ -201,8 +200,7 @@ function collectStats({ analysis, request, found, cycles, durability }: Finished
     dependencies: cycles.dependencies,
     components: cycles.components,
     largestComponent: cycles.largest,
-    ...(durability === null ? {} : { acknowledgedWrites: durability.acknowledged }),
-    ...(found.unrequested.total === 0 ? {} : { unrequested }),
+    ...(found.unrequested.total === 0 ? {} : { unrequested: { anomalies, unlisted } }),
   };
 }
 

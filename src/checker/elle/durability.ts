@@ -20,8 +20,6 @@ import { none } from './versions.ts';
 export interface Durability {
   /** The acknowledged writes that are missing at the end, reported as `lost` anomalies. */
   readonly findings: AnomalyCollector;
-  /** The number of writes by committed transactions. */
-  readonly acknowledged: number;
   /**
    * A clause that describes the checked writes, for use in the verdict's reason. Empty if no write
    * was acknowledged.
@@ -74,7 +72,8 @@ export function checkDurability(analysis: Analysis, skipped?: ReadonlyMap<number
 
   const checkedText = checked === 0 ? '' : `; none of ${plural(checked, 'acknowledged write')} was lost`;
   const uncheckedText = unchecked === 0 ? '' : `; no final read covers ${plural(unchecked, 'acknowledged write')}`;
-  return { findings, acknowledged: checked + unchecked, summary: `${checkedText}${uncheckedText}` };
+  findings.acknowledgedWrites = checked + unchecked;
+  return { findings, summary: `${checkedText}${uncheckedText}` };
 }
 
 function describeLostWrite(analysis: Analysis, write: number, finalRead: number) {

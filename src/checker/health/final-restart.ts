@@ -39,7 +39,8 @@ export function atEachFinalState(checker: Checker, isPrefixClosed: boolean): Che
     const earlier = ends.map((index) => checker(history.slice(0, index)));
     const firstThatIs = (verdict: Validity) => [...earlier, whole].find(({ valid }) => valid === verdict);
     const decisive = firstThatIs(false) ?? firstThatIs('unknown') ?? whole;
-    const result = withOtherFinalStates(decisive, [...earlier, whole]);
+    const { acknowledgedWrites } = whole;
+    const result = { ...withOtherFinalStates(decisive, [...earlier, whole]), acknowledgedWrites };
     // Blame the final restart only if the final state just before it was valid, and the reported
     // result comes from after it. Without a final restart, `untilRestart` is empty.
     const untilRestart = earlier.slice(0, ends.indexOf(finalRestartIndex(history)) + 1);

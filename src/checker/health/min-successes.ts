@@ -4,7 +4,7 @@
 // An operation also counts as a success if a working system *declined* it, as with a
 // compare-and-set that found another value. `answered` is the number of successes of both kinds.
 
-import type { Overview } from '../overview.ts';
+import type { CallStats } from '../call-stats.ts';
 import type { CheckerResult } from '../verdict.ts';
 
 /**
@@ -68,11 +68,12 @@ export function requireMinSuccesses(progress: CheckerResult, load: RequestedLoad
  * valid, it becomes `unknown` if too few operations succeeded, or if a frequently attempted kind of
  * operation never succeeded.
  */
-export function requireMinSuccessesInHistory(sanityResult: CheckerResult, overview: Overview): CheckerResult {
-  const { attempted, succeeded, declined, byFunction, startTime = 0, endTime } = overview;
+export function requireMinSuccessesInHistory(sanityResult: CheckerResult, calls: CallStats): CheckerResult {
+  const { declined, byFunction, span } = calls;
+  const { attempted, succeeded } = calls.underLoad;
   const answered = [...declined.values()].reduce((sum, count) => sum + count, succeeded);
   // The requested rate is unknown, so it must not lower the minimum.
-  const load = { seconds: ((endTime ?? 0) - startTime) / 1e9, rate: Number.MAX_VALUE, isMachineTooBusy: false };
+  const load = { seconds: span ? (span.toNs - span.fromNs) / 1e9 : 0, rate: Number.MAX_VALUE, isMachineTooBusy: false };
   const { valid, reason } = requireMinSuccesses({ ...sanityResult, stats: { attempted, answered } }, load);
 
   const neverSucceeded = [...byFunction].find(

@@ -10,7 +10,7 @@
 import { binarySearch } from '../../base/binary-search.ts';
 import { abbreviate, formatDuration, formatElapsed, formatList, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { quantile } from '../../base/quantile.ts';
+import { quantile } from '../../base/numbers.ts';
 import type { TimeList } from '../../base/time-list.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';

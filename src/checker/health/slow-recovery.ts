@@ -1,7 +1,7 @@
 // Warnings about a cluster that has settled, but slowly.
 
 import { formatDuration } from '../../base/format.ts';
-import { quantile } from '../../base/quantile.ts';
+import { quantile } from '../../base/numbers.ts';
 import { type HarnessEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';

@@ -68,6 +68,7 @@ export function checkLongFork(history: readonly Operation[]): CheckerResult {
     checkForks(read, partialReads, findings);
   }
   checkLostWrites(history, transactions, writes, findings);
+  findings.acknowledgedWrites = [...writes.keys.values()].filter(({ acknowledged }) => acknowledged).length;
 
   const stats = { reads, keys: writes.keys.size, ...findings.counts() };
   return findings.verdict(stats, () => {

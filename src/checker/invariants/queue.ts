@@ -91,6 +91,7 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   const isComplete = ({ completion }: Success) => completion.index > lastArrival || dequeuedBy(completion).length > 0;
 
   const stats = { ...computeStats(queue), ...findings.counts() };
+  findings.acknowledgedWrites = stats.acknowledged;
   return convergence.verdict(stats, isComplete, () => {
     const times = options.atLeastOnce ? 'at least once' : 'once';
     if (count === 0) {

@@ -72,6 +72,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
   let ambiguous: Register | null = null;
   let steps = 0;
   for (const register of registers.values()) {
+    findings.acknowledgedWrites += [...register.writes.values()].filter(({ outcome }) => outcome === 'ok').length;
     if (register.duplicateValue !== null) {
       ambiguous ??= register;
       continue;

@@ -1,5 +1,5 @@
 import { abbreviate, capitalize, formatList, plural } from '../../base/format.ts';
-import { quantile } from '../../base/quantile.ts';
+import { quantilesOf } from '../../base/numbers.ts';
 import type { Operation } from '../../history/operation.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
@@ -57,6 +57,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
   const reads = filterCalls(calls, 'read').filter(isOk);
 
   const findings = new AnomalyCollector();
+  findings.acknowledgedWrites = calls.filter(isOk).length - reads.length;
   const elements = trackElements(attempts, reads, findings, labels);
   const convergence = new Convergence(history, filterCalls(calls, 'read'), findings, options);
   // `convergence.last` holds each node's last final read.
@@ -102,7 +103,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     stale: stable.filter(isStale).length,
     neverRead,
     vanished,
-    visibleAfterNs: quantilesOf(stable.flatMap((element) => delayOf(element) ?? [])),
+    visibleAfterNs: quantilesOf(Float64Array.from(stable.flatMap((element) => delayOf(element) ?? [])).sort()),
     ...findings.counts(),
   };
   const isComplete = (read: Success): boolean => missingFrom(read, knownBefore(read, required)).length === 0;
@@ -374,14 +375,4 @@ function describeStale({ attempt, known, absent, present }: TrackedElement, labe
 /** Formats an element's name for use in a message, such as `Element 5`. */
 function elementName({ element }: Attempt, { noun }: SetLabels): string {
   return `${capitalize(noun)} ${displayValue(element)}`;
-}
-
-/** Computes quantiles with the nearest-rank method. Returns null if there are no values. */
-function quantilesOf(values: readonly number[]) {
-  if (values.length === 0) {
-    return null;
-  }
-  const sorted = Float64Array.from(values).sort();
-  const at = (q: number): number => quantile(sorted, q)!;
-  return { min: at(0), p50: at(0.5), p95: at(0.95), p99: at(0.99), max: at(1) };
 }

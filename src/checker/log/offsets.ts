@@ -77,6 +77,7 @@ export function checkOffsets(history: Iterable<Operation>): CheckerResult {
   }
 
   const keys = topic.partitions.size;
+  topic.findings.acknowledgedWrites = acknowledged;
   return topic.findings.verdict({ acknowledged, unseen, keys, missing: Math.max(late, unseen) }, () => {
     const records = plural(acknowledged, 'acknowledged record');
     if (acknowledged === 0) {

@@ -51,6 +51,7 @@ export function checkTotalOrder(history: Iterable<Operation>): CheckerResult {
   const unread = incomplete.reduce((sum, member) => sum + member.unread, 0);
   const nodes = new Set(coverage.map(({ node }) => node)).size;
 
+  findings.acknowledgedWrites = stats.acknowledged;
   return findings.verdict({ ...stats, nodes, missing: Math.max(late, unread) }, () => {
     if (stats.acknowledged === 0) {
       return ['unknown', 'no broadcast was acknowledged, so there is nothing to check'];

@@ -56,7 +56,8 @@ export function checkWatch(history: Iterable<Operation>): CheckerResult {
     (operation) => store.noteAction(operation),
   );
   const late = store.check(cutShort);
-  const { delivered, compacted, unseen } = store.countAcknowledgedEvents();
+  const { delivered, compacted, unseen, updates } = store.countAcknowledgedEvents();
+  store.findings.acknowledgedWrites = updates;
 
   return store.findings.verdict({ delivered, compacted, unseen, missing: Math.max(late, unseen) }, () => {
     if (cutShort !== undefined) {
@@ -173,8 +174,9 @@ class WatchedStore {
   }
 
   /**
-   * Counts the events of acknowledged updates, apart from updates reported as lost. An event that
-   * no watcher received is `compacted` if a compaction may have removed it, and otherwise `unseen`.
+   * Counts the acknowledged updates, and the events of those that are not reported as lost. An
+   * event that no watcher received is `compacted` if a compaction may have removed it, and
+   * otherwise `unseen`.
    */
   countAcknowledgedEvents() {
     const counts = { delivered: 0, compacted: 0, unseen: 0 };
@@ -182,16 +184,14 @@ class WatchedStore {
       (max, { revision }) => Math.max(max, revision),
       this.#compacted().position,
     );
-    for (const entry of this.#log.entries) {
-      if (entry.acknowledged === none || this.#readers.isLost(entry)) {
-        continue;
-      }
+    const acknowledged = this.#log.entries.filter((entry) => entry.acknowledged !== none);
+    for (const entry of acknowledged.filter((candidate) => !this.#readers.isLost(candidate))) {
       const ifUndelivered = entry.position < oldest ? 'compacted' : 'unseen';
       for (const key of this.#revisions.keysOf(entry)) {
         counts[this.#revisions.wasDelivered(entry.position, key) ? 'delivered' : ifUndelivered]++;
       }
     }
-    return counts;
+    return { ...counts, updates: acknowledged.length };
   }
 
   /**

@@ -160,7 +160,6 @@ export const resultsSchema = v.object({
   stats: v.object({
     operations: number,
     ...outcomeCounts.entries,
-    acknowledged: number,
     throughput: v.nullable(number),
     latencyNs: v.nullable(v.object({ p50: number, p95: number, p99: number, max: number })),
     byFunction: v.record(v.string(), outcomeCounts),

@@ -1,6 +1,6 @@
 import { formatCount, formatDuration } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
-import { quantile } from '../../base/quantile.ts';
+import { quantile } from '../../base/numbers.ts';
 import type { HistoryStats, OutcomeCounts } from '../../checker/verdict.ts';
 import { formatCounts } from '../format.ts';
 import { type Content, type Html, html } from '../html.ts';

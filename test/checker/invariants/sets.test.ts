@@ -116,7 +116,7 @@ describe('set-full', () => {
     const history = sequential([0, 'add', 1, 1], [1, 'read', null, []], [0, 'add', 2, 2], [1, 'read', null, [1, 2]]);
     const result = checkSetFull(history);
     expect(result).toMatchObject({ valid: true, stats: { stable: 2, stale: 1, neverRead: 0 } });
-    expect(result.stats?.['visibleAfterNs']).toEqual({ min: 0, p50: 0, p95: 1e6, p99: 1e6, max: 1e6 });
+    expect(result.stats?.['visibleAfterNs']).toEqual({ p50: 0, p95: 1e6, p99: 1e6, max: 1e6 });
     expect(checkSetFull(history, { linearizable: true })).toMatchObject({
       valid: false,
       anomalies: [{ kind: 'stale', operations: [0, 1, 3, 7] }],

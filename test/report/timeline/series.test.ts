@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { quantile } from '../../../src/base/quantile.ts';
+import { quantile } from '../../../src/base/numbers.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { clientOperations } from '../../../src/report/outcomes.ts';
 import { decodePoints } from '../../../src/report/page-data.ts';

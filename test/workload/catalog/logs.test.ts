@@ -21,11 +21,18 @@ describe.each([
     'accepts a correct system with redirects and %i clients, and reads all nodes',
     async (concurrency) => {
       const settings = { concurrency, keyPrefix: 'run-' };
-      const { valid, summary, history, stats } = await runInMemory(workload, 1, redirectingOnN2(write), [], settings);
+      const { valid, summary, history, checkers } = await runInMemory(
+        workload,
+        1,
+        redirectingOnN2(write),
+        [],
+        settings,
+      );
 
       expect(valid, summary).toBe(true);
       expect(new Set(history.filter(({ final }) => final).map(({ node }) => node)).size).toBe(3);
-      expect(stats.acknowledged).toBe(history.filter(({ f, type }) => f === write && type === 'ok').length);
+      const writes = history.filter(({ f, type }) => f === write && type === 'ok');
+      expect(Object.values(checkers)[0]?.acknowledgedWrites).toBe(writes.length);
       expect(JSON.stringify(history)).not.toMatch(/"([ab]\.)?k\d|"prefix":"(?!run-)/);
     },
   );
@@ -42,10 +49,10 @@ it('counts each send of a committed transaction as an acknowledged write', async
     const ignore = async () => {};
     return (node: string) => ({ ...open(node), begin: ignore, commit: ignore, abort: ignore });
   };
-  const { history, stats } = await runInMemory(getWorkload('log'), 1, createSystem, ['transactions']);
+  const { history, checkers } = await runInMemory(getWorkload('log'), 1, createSystem, ['transactions']);
 
   const values = history.filter(({ type }) => type === 'ok').map(({ value }) => value);
-  expect(values.flat(2).filter((part) => part === 'send')).toHaveLength(stats.acknowledged);
+  expect(values.flat(2).filter((part) => part === 'send')).toHaveLength(checkers['log']!.acknowledgedWrites!);
 });
 
 it('tries only once to compact with a client that cannot', async () => {

@@ -3,7 +3,7 @@
 
 import type { TooltipItem } from 'chart.js';
 import { formatBytes } from '../../../base/format.ts';
-import { quantile } from '../../../base/quantile.ts';
+import { quantile } from '../../../base/numbers.ts';
 import {
   type ChartData,
   decodePoints,
