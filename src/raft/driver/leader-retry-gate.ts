@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../base/ports/clock.ts';
+import { setDeadline } from '../deadline.ts';
 import { leaderOf, type State } from '../protocol/state.ts';
 import type { RetryGate } from '../requests/retry.ts';
-import { Waiters } from '../requests/waiters.ts';
 
 /**
  * The number of held-back requests that are retried every 50 ms to probe whether the known leader
@@ -21,7 +21,8 @@ const probeIntervalMs = 50;
 export class LeaderRetryGate implements RetryGate {
   readonly #clock: Clock;
   readonly #probeIntervalMs: number;
-  readonly #waiters: Waiters;
+  /** The function that wakes each held-back request, oldest first. */
+  readonly #waiting = new Set<() => void>();
   /**
    * Counts the events that justify a retry: a new leader, a new term, or this node becoming ready
    * to serve as leader. If the count changed during a request's failed attempt, the request is
@@ -29,17 +30,11 @@ export class LeaderRetryGate implements RetryGate {
    */
   #generation = 0;
   #hasLeader = false;
-  /**
-   * True only while `#wakeWaiters` runs. That method makes waiting requests evaluate their `poll`
-   * function (see `waitForChange`), and this flag tells them to retry.
-   */
-  #mayRetry = false;
   #nextProbe: Timer | null = null;
 
   constructor(clock: Clock, timeScale = 1) {
     this.#probeIntervalMs = probeIntervalMs * timeScale;
     this.#clock = clock;
-    this.#waiters = new Waiters(clock);
   }
 
   onStep(before: State, after: State): void {
@@ -56,15 +51,20 @@ export class LeaderRetryGate implements RetryGate {
   }
 
   async waitForChange(generation: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
-    const poll = () => {
-      const isRetryDue = this.#mayRetry || generation !== this.#generation;
-      return isRetryDue ? true : null;
-    };
-    const waiting = this.#waiters.until(poll, { timeoutMs, signal, onTimeout: () => true });
-    if (this.#waiters.count > 0) {
+    await this.#clock.promise<void>((resolve) => {
+      if (generation !== this.#generation) {
+        resolve();
+        return;
+      }
+      const wake = (): void => {
+        timer.cancel();
+        this.#waiting.delete(wake);
+        resolve();
+      };
+      const timer = setDeadline(this.#clock, Math.max(0, timeoutMs), signal, wake);
+      this.#waiting.add(wake);
       this.#scheduleProbe();
-    }
-    await waiting;
+    });
   }
 
   onSuccess(): void {
@@ -81,10 +81,10 @@ export class LeaderRetryGate implements RetryGate {
     this.#wakeWaiters();
   }
 
-  #wakeWaiters(maxCount?: number): void {
-    this.#mayRetry = true;
-    this.#waiters.check(maxCount);
-    this.#mayRetry = false;
+  #wakeWaiters(maxCount = Number.POSITIVE_INFINITY): void {
+    for (const wake of [...this.#waiting].slice(0, maxCount)) {
+      wake();
+    }
   }
 
   #scheduleProbe(): void {
@@ -93,7 +93,7 @@ export class LeaderRetryGate implements RetryGate {
       if (this.#hasLeader) {
         this.#wakeWaiters(probeBatchSize);
       }
-      if (this.#waiters.count > 0) {
+      if (this.#waiting.size > 0) {
         this.#scheduleProbe();
       }
     });
