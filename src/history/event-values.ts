@@ -32,6 +32,7 @@ export type Caveat = ValueOf<typeof caveat>;
  * - `mayBlock`: it may wait for another client, so a timeout is no error.
  * - `releasedBy`: it locks its key, and the named operation unlocks the key.
  * - `declines`: the error codes that are normal results, such as `sold-out`.
+ * - `optional`: a client need not offer it.
  */
 export const operationTraits = v.object({
   f: v.string(),
@@ -40,6 +41,7 @@ export const operationTraits = v.object({
   mayBlock: v.optional(v.boolean()),
   releasedBy: v.optional(v.string()),
   declines: v.optional(strings),
+  optional: v.optional(v.boolean()),
 });
 
 const exitCause = v.picklist([

@@ -32,6 +32,8 @@ export interface OperationTraits {
    * one by throwing `Refused`. The codes `declined` and `conflict` are always normal.
    */
   readonly declines?: readonly string[] | undefined;
+  /** Whether a client need not offer it, so that its refusal as `not-supported` is no error. */
+  readonly optional?: boolean | undefined;
 }
 
 /**

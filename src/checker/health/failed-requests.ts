@@ -46,6 +46,8 @@ export interface Request {
   readonly outcome: CallOutcome;
   /** Whether the operation may wait for another client, so that a timeout is no error. */
   readonly mayBlock: boolean;
+  /** See `OperationTraits.optional`. */
+  readonly isOptional?: boolean | undefined;
   readonly node: string;
   readonly beginNs: number;
   readonly endNs: number;
@@ -82,7 +84,8 @@ export function requestsOf(history: readonly Operation[]): Request[] {
     const { node = '', time: endNs = 0 } = completion;
     const outcome = traits.outcomeOf(completion);
     const mayBlock = traits.mayBlock(invocation);
-    return { invocation, completion, outcome, mayBlock, node, beginNs: invocation.time ?? 0, endNs };
+    const isOptional = traits.of(invocation).optional;
+    return { invocation, completion, outcome, mayBlock, isOptional, node, beginNs: invocation.time ?? 0, endNs };
   });
   return requests.sort((a, b) => a.completion.index - b.completion.index);
 }
@@ -199,12 +202,9 @@ export function groupErrors(
   restartIndex: number,
   isExplained = (_: Request) => true,
 ): ErrorGroup[] {
-  // Leave out the calls by which a workload discovers that the client lacks the optional methods
-  // `readEnd` and `watchFromNow`.
-  const isProbe = ({ f, error }: Operation) => ['read-end', 'watch'].includes(f) && error?.code === 'not-supported';
   return mergeErrors(
     failures
-      .filter(({ completion }) => !isProbe(completion))
+      .filter(({ isOptional, completion }) => !isOptional || completion.error?.code !== 'not-supported')
       .map((failure) => {
         const { status, source, completion } = failure;
         const message = messagePattern(failure);

@@ -38,6 +38,8 @@ export interface ReportedOrder {
    */
   readonly source: number | null;
   readonly newer: number | null;
+  /** Those of all these operations that did nothing but return a value. */
+  readonly reads: readonly number[];
   /** The number of other valid orders of the same length. */
   readonly others: number;
 }
@@ -72,6 +74,9 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
   }
 
   const operationOf = (call: number): number | null => (call === none ? null : operationIndex(pairs[call]!));
+  const shown = new Set([...steps.slice(-maxSteps).map(({ call }) => call), ...blockedCalls, source, newer]);
+  const isRead = (call: number): boolean =>
+    pairs[call]?.completion?.type === 'ok' && full.model.withoutResult(full.calls[call]!.action) === null;
   return {
     earlier: Math.max(0, steps.length - maxSteps),
     steps: steps.slice(-maxSteps).map(({ call, state }) => ({
@@ -82,6 +87,7 @@ export function reportedOrder(part: ObjectCalls, { problem, ids, orders, unplace
     stuck: blockedCalls.map((call) => operationIndex(pairs[call]!)),
     source: operationOf(source),
     newer: operationOf(newer),
+    reads: [...shown].filter(isRead).map((call) => operationIndex(pairs[call]!)),
     others: orders.length - 1,
   };
 }

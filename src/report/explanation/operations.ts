@@ -21,12 +21,12 @@ export const maxValueLength = 80;
 const slowReadNs = 200e6;
 
 /** Returns the row in which a client sends its request, or null for a fast read. */
-export function requestRow({ invocation, completion }: Pair, { isRead }: Focus): DiagramRow | null {
+export function requestRow(pair: Pair, { isRead }: Focus): DiagramRow | null {
+  const { invocation, completion } = pair;
   const { index, node, time = 0 } = invocation;
-  // Calls that only move a reader's position in a log always get a row, because their response
-  // does not say what was requested.
-  const movesCursor = ['assign', 'seek', 'watch', 'compact'].includes(invocation.f);
-  if (isRead(invocation) && !movesCursor && completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs) {
+  const isFast = completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs;
+  // A read without a result, such as one that moves a cursor, needs the row to say what it was.
+  if (isRead(invocation) && isFast && hasResult(pair, true)) {
     return null;
   }
   return { ...operationRow(index, time, node), client: 'request', text: describeRequest(invocation) };
@@ -95,6 +95,16 @@ function describeResponse(pair: Pair, { anomaly, isRead }: Focus, showsPosition:
   return `${node} responds to client ${process}${subject} ${details}`;
 }
 
+/**
+ * Whether a completion's value says more than the request's. A read's request has the value null,
+ * so its result of null only seems to repeat it.
+ */
+function hasResult({ invocation, completion }: Pair, isRead: boolean): boolean {
+  const value = completion?.value;
+  const isEcho = JSON.stringify(value) === JSON.stringify(invocation.value);
+  return value !== undefined && (!isEcho || (isRead && value === null));
+}
+
 function formatResult({ invocation, completion }: Pair, isRead: boolean, showsPosition: boolean): string {
   const value = completion?.value;
   if (isDeliveries(value)) {
@@ -112,10 +122,7 @@ function formatResult({ invocation, completion }: Pair, isRead: boolean, showsPo
     return isRead ? logResult : `ok, ${logResult}`;
   }
 
-  // Omit a result that only repeats the request's value. Reads are exempt: their request has the
-  // value null, and a result of null is worth showing.
-  const isEcho = invocation.f !== 'read' && JSON.stringify(value) === JSON.stringify(invocation.value);
-  if (value === undefined || isEcho) {
+  if (!hasResult({ invocation, completion }, isRead)) {
     return 'ok';
   }
   return truncateText(

@@ -32,6 +32,7 @@ const captions: Readonly<Record<OperationRole, string | null>> = {
 interface LaneOperation {
   readonly pair: Pair;
   readonly role: OperationRole;
+  readonly isRead: boolean;
   /**
    * The operation's one-based position in the longest valid linearization that the checker found,
    * and the object's state after it. Null if the operation is not part of that linearization.
@@ -74,13 +75,14 @@ interface PartialLinearization {
   /** The history indices of the operations with the roles `source` and `newer`, or null. */
   readonly source: number | null;
   readonly newer: number | null;
+  readonly reads: readonly unknown[];
 }
 
 function parseLinearization({ order }: Readonly<Record<string, unknown>>): PartialLinearization | null {
   if (!isRecord(order)) {
     return null;
   }
-  const { earlier: skippedSteps, steps, stuck, source, newer } = order;
+  const { earlier: skippedSteps, steps, stuck, source, newer, reads } = order;
   return {
     skippedSteps: Number(skippedSteps),
     steps: (Array.isArray(steps) ? steps : []).filter(isRecord).map(({ operation, state }) => {
@@ -89,11 +91,12 @@ function parseLinearization({ order }: Readonly<Record<string, unknown>>): Parti
     stuck: (Array.isArray(stuck) ? stuck : []).map(Number),
     source: typeof source === 'number' ? source : null,
     newer: typeof newer === 'number' ? newer : null,
+    reads: Array.isArray(reads) ? reads : [],
   };
 }
 
 function laneOperations(
-  { skippedSteps, steps, stuck, source, newer }: PartialLinearization,
+  { skippedSteps, steps, stuck, source, newer, reads }: PartialLinearization,
   pairOf: PairLookup,
 ): LaneOperation[] {
   // If an operation has several roles, the later assignments below take precedence.
@@ -115,7 +118,7 @@ function laneOperations(
     const pair = pairOf(operation);
     const stepIndex = steps.findIndex((step) => step.operation === operation);
     const step = stepIndex < 0 ? null : { number: skippedSteps + stepIndex + 1, state: steps[stepIndex]!.state };
-    return pair === undefined ? [] : [{ pair, role, step }];
+    return pair === undefined ? [] : [{ pair, role, step, isRead: reads.includes(operation) }];
   });
 }
 
@@ -204,7 +207,7 @@ function assignLanes(operations: readonly LaneOperation[], axis: Axis): LaneOper
 function operationCell(operation: LaneOperation, columns: number): Html {
   const { pair, role, step } = operation;
   const number = step === null ? null : html`<b>${step.number}</b> `;
-  const call = html`<span class="code">${number}${formatCall(pair)}</span>`;
+  const call = html`<span class="code">${number}${formatCall(operation)}</span>`;
   const caption = captions[role];
   const note = caption === null ? null : html`<small>${caption}</small>`;
   const classes = definiteCompletion(pair) === null ? `call ${role} open` : `call ${role}`;
@@ -223,14 +226,14 @@ function tooltip({ pair: { invocation, completion }, step }: LaneOperation): str
 }
 
 /** Describes a call, such as `write(1)` or `read() → 1`. */
-function formatCall({ invocation: { f, value: input }, completion }: Pair): string {
+function formatCall({ pair: { invocation, completion }, isRead }: LaneOperation): string {
+  const { f, value: input } = invocation;
   const format = (value: unknown): string =>
     f === 'txn' ? formatTransaction(value) : truncateMiddle(previewValue(value), 28);
 
   // Show a value only once if the invocation and the completion both have it: as the result of a
   // read, or as the argument of any other operation.
   const isSame = JSON.stringify(completion?.value) === JSON.stringify(input);
-  const isRead = /^(read|get)/.test(f);
   const hasInput = input !== null && input !== undefined && !(isRead && isSame);
   const call = `${f}(${hasInput ? format(input) : ''})`;
 

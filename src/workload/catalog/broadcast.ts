@@ -37,7 +37,7 @@ export const broadcast: Workload<BroadcastClient> = {
       return expectResult('readEnd', await client.readEnd(), resultTypes.number);
     },
   },
-  traits: { deliveries: localRead, 'read-end': { access: 'read' } },
+  traits: { deliveries: localRead, 'read-end': { access: 'read', optional: true } },
   guarantees: ['linearizable'],
   converges: true,
   checkers: { 'total-order': checkTotalOrder },

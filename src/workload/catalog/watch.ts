@@ -62,7 +62,7 @@ export const watch: Workload<WatchClient> = {
   traits: {
     // A compaction counts as a read, because it changes no current value.
     compact: { access: 'read' },
-    watch: { ...localRead, mayBlock: true },
+    watch: { ...localRead, mayBlock: true, optional: true },
     events: localRead,
   },
   readersPerNode: 2,
