@@ -245,6 +245,12 @@ describe('language', () => {
     expect(locations).toEqual([]);
   });
 
+  it('has no list that was reflowed into a paragraph', () => {
+    const itemAfterSentence = /^\s*(\/\/|\/?\*+) .*[.:;] (\d\.|-)( [A-Za-z`]|$)/;
+    const lines = [...files, ...systemFiles].flatMap((file) => pageAt(`src/${file}`).split('\n'));
+    expect(lines.filter((line) => itemAfterSentence.test(line))).toEqual([]);
+  });
+
   it('has at most 20 branches in a function', () => {
     const locations = files.flatMap((file) =>
       countBranches(pageAt(`src/${file}`))

@@ -1,9 +1,9 @@
 // Turns a program's file into a function that each simulated process can call with its own globals.
 // The steps, each skipped if the file does not need it:
 //
-// 1. typescript-compiler.ts compiles TypeScript with the settings of the user's project. 2.
-// transpile.ts translates ES modules to CommonJS, and instruments the user's code for coverage. 3.
-// The remaining `import()` calls are redirected to the simulation's loader.
+// 1. typescript-compiler.ts compiles TypeScript with the settings of the user's project.
+// 2. transpile.ts translates ES modules to CommonJS, and instruments the user's code for coverage.
+// 3. The remaining `import()` calls are redirected to the simulation's loader.
 
 import { readFileSync } from 'node:fs';
 import { compileFunction, Script } from 'node:vm';
