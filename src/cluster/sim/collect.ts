@@ -16,7 +16,7 @@ export function collectSimNode(node: SimNode, directory: string, originNs: numbe
   const { name, crashOrigins } = node;
   const write = (path: string, parts: Iterable<string | Uint8Array>) => writeFile(join(directory, name, path), parts);
 
-  write('stdout.log', node.output.texts());
+  write('stdout.log', node.output.all.texts());
   write('stdout.origins.jsonl', originsSince(originNs, node));
   if (crashOrigins.length > 0) {
     write('crashes.json', [JSON.stringify(crashOrigins)]);
@@ -34,7 +34,7 @@ export function collectSimNode(node: SimNode, directory: string, originNs: numbe
 }
 
 function* originsSince(originNs: number, node: SimNode): Generator<string> {
-  for (const text of node.outputOrigins.texts()) {
+  for (const text of node.output.origins.texts()) {
     yield text.replace(/.+/g, (line) => {
       const { time, source } = JSON.parse(line);
       return JSON.stringify({ time: time - originNs, source });

@@ -75,9 +75,9 @@ export class SimInspector implements Inspector {
   }
 
   onTraceLine(node: string, listener: (line: string) => void): () => void {
-    const { traceListeners } = this.#nodes.get(node);
-    traceListeners.add(listener);
-    return () => void traceListeners.delete(listener);
+    const { listeners } = this.#nodes.get(node).trace;
+    listeners.add(listener);
+    return () => void listeners.delete(listener);
   }
 
   onRuleViolation(listener: (violation: RuleViolation) => void): void {
@@ -89,7 +89,7 @@ export class SimInspector implements Inspector {
   }
 
   output(node: string): Iterable<string> {
-    return this.#nodes.get(node).output.lines();
+    return this.#nodes.get(node).output.all.lines();
   }
 
   trace(node: string, start: number): string {

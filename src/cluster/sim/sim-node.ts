@@ -26,17 +26,16 @@ import type { Obstacles } from '../../system/obstacles.ts';
 import { ServerLog } from '../../system/server-log.ts';
 import type { NodeCrash, NodeObservation } from '../cluster.ts';
 import type { PendingWork } from '../inspector.ts';
-import { lastLines, reportedCause } from '../last-lines.ts';
 import type { Maintenance } from '../maintenance.ts';
 import { originOfError } from '../stack-origin.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
-import { withoutHarnessFrames } from './harness-frames.ts';
-import { bufferedChars, Spool } from './spool.ts';
+import { NodeOutput } from './node-output.ts';
+import { NodeTrace, traceFile } from './node-trace.ts';
+import type { Spool } from './spool.ts';
 
 /** The name of the simulated host on which the workload's clients run. */
 export const clientHost = 'clients';
-const traceFile = '/data/trace.jsonl';
 
 /** A simulated node's program and its parameters. */
 export interface SimulatedProgram {
@@ -112,19 +111,8 @@ export class SimNode {
   isIdle = false;
   /** Whether a cron job has ever run to completion. */
   hasCompleted = false;
-  readonly output: Spool;
-  /** The end of `output`. */
-  log = '';
-  /** Where the output of the latest process begins in `log`. */
-  #logStart = 0;
-  /**
-   * The true time and the source code location of each line of `output`, as JSON. Empty if tracing
-   * is off.
-   */
-  readonly outputOrigins = new Spool();
-  readonly #trace: Spool;
-  /** They get the lines of a trace that the program or its probe writes in every run. */
-  readonly traceListeners = new Set<(line: string) => void>();
+  readonly output: NodeOutput;
+  readonly trace: NodeTrace;
   /** The source code location of each crash that was reported. */
   readonly crashOrigins: CrashOrigin[] = [];
   /** The active disk faults, and the bits on the disk that are currently flipped. */
@@ -144,9 +132,6 @@ export class SimNode {
   #serverLog: ServerLog | null = null;
   #clockRate = 1;
   #startNs = 0;
-  /** The offset up to which the program's own trace file has been copied to `#trace`. */
-  #traceStartBytes = 0;
-  readonly #traceDecoder = new TextDecoder();
   /** The bits that were flipped when the process started. It may have read them before healing. */
   #flippedAtStart: readonly FlippedBit[] = [];
   /** The clock of the node's process. Its timers are held while the process is paused. */
@@ -177,13 +162,12 @@ export class SimNode {
     this.#program = program;
     this.#observers = observers;
     this.onFaultsChanged = observers.onFaultsChanged;
-    // A run that is not stored, as in a swarm, spends no time on files.
-    this.output = new Spool({ usesDisk: observers.traceTime !== null });
-    this.#trace = new Spool({ usesDisk: observers.traceTime !== null });
+    this.output = new NodeOutput(observers.traceTime);
+    this.trace = new NodeTrace(host.disk, { isStored: observers.traceTime !== null });
     host.disk.onCall((when, { kind, path, newPath, bytes }) => {
       this.events.emitCall(when, kind, newPath ?? path);
-      if (this.traceListeners.size > 0 && when === 'after' && bytes !== undefined && `/${path}`.endsWith(traceFile)) {
-        this.#emitTrace(new TextDecoder().decode(bytes));
+      if (when === 'after' && bytes !== undefined) {
+        this.trace.onWrite(path, bytes);
       }
     });
     this.lostWrites = observers.traceTime === null ? () => [] : host.disk.recordLostWrites();
@@ -253,16 +237,16 @@ export class SimNode {
       return;
     }
     const ports = this.host.start((error) => {
-      this.#print(`uncaught ${error}`);
+      this.output.print(`uncaught ${error}`);
       this.exitWithError(error instanceof Error ? error : new Error(String(error)));
     });
 
     this.startCount += 1;
-    this.#logStart = this.log.length;
+    this.output.onProcessStart();
     this.#processClock = ports.clock;
     this.#startNs = this.host.readClock().nowNs;
     this.isIdle = false;
-    this.#traceStartBytes = this.host.disk.sizeOf(traceFile);
+    this.trace.onProcessStart();
     this.#shutdownHandler = null;
     this.#pendingRestart = null;
     this.state = 'running';
@@ -277,7 +261,7 @@ export class SimNode {
     try {
       await this.#program.system.simulate?.(machine);
     } catch (error) {
-      this.#print(`cannot start: ${(error as Error).message}`);
+      this.output.print(`cannot start: ${(error as Error).message}`);
       machine.exit(error as Error);
       // The exit has scheduled a restart if the program is to get another try.
       if (this.#pendingRestart === null) {
@@ -301,13 +285,13 @@ export class SimNode {
     const append = (lines: string): void => {
       // If the program writes its own trace file, that file alone is the trace.
       if (system.observer?.traceFile === undefined) {
-        this.#trace.append(lines);
+        this.trace.lines.append(lines);
       }
     };
     const appendIfAlive = (lines: string): void => {
       if (this.startCount === incarnation && this.state !== 'dead') {
-        this.#trace.append(lines);
-        this.#emitTrace(lines);
+        this.trace.lines.append(lines);
+        this.trace.emit(lines);
       }
     };
     const onRunEnd = (listener: () => void): void => {
@@ -351,18 +335,10 @@ export class SimNode {
     };
   }
 
-  #emitTrace(lines: string): void {
-    for (const listener of this.traceListeners) {
-      for (const line of lines.trimEnd().split('\n')) {
-        listener(line);
-      }
-    }
-  }
-
   /** Prints the program's own output, at which a breakpoint may be set. */
   #log(text: string, source?: string): void {
     this.events.emitOutput('before', text);
-    this.#print(text, source);
+    this.output.print(text, source);
     this.events.emitOutput('after', text);
   }
 
@@ -375,13 +351,6 @@ export class SimNode {
     return value;
   }
 
-  /** The end of the program's output, as it goes into the history. */
-  lastLines(): string {
-    // The crash report of an earlier process says nothing about this one.
-    const output = reportedCause(this.log) === null ? this.log : this.log.slice(this.#logStart);
-    return lastLines(withoutHarnessFrames(output));
-  }
-
   /**
    * Returns the trace so far. If the program writes its own trace file, the file's new lines are
    * copied to it before each exit, so that a power cut loses no trace lines. A power cut in
@@ -389,29 +358,9 @@ export class SimNode {
    */
   updateTrace(): Spool {
     if (this.state !== 'dead' && this.#program.system.observer?.traceFile !== undefined) {
-      const added = this.host.disk.content(traceFile, this.#traceStartBytes) ?? new Uint8Array();
-      this.#traceStartBytes += added.length;
-      // The file may be larger than a string can be.
-      for (let start = 0, end = 0; start < added.length; start = end) {
-        end = added.indexOf('\n'.charCodeAt(0), start + bufferedChars) + 1 || added.length;
-        this.#trace.append(this.#traceDecoder.decode(added.subarray(start, end), { stream: true }));
-      }
+      this.trace.copyFile();
     }
-    return this.#trace;
-  }
-
-  #print(text: string, source?: string): void {
-    this.output.append(`${text}\n`);
-    if (this.log.length > 2 * bufferedChars) {
-      const dropped = this.log.lastIndexOf('\n', this.log.length - bufferedChars) + 1;
-      this.log = this.log.slice(dropped);
-      this.#logStart = Math.max(0, this.#logStart - dropped);
-    }
-    this.log += `${text}\n`;
-    const time = this.#observers.traceTime?.();
-    if (time !== undefined) {
-      this.outputOrigins.append(`${JSON.stringify({ time, source })}\n`.repeat(text.split('\n').length));
-    }
+    return this.trace.lines;
   }
 
   /**
@@ -431,9 +380,8 @@ export class SimNode {
     this.stop('killed');
     this.#pendingRestart = null;
     this.#runResource?.discard();
-    for (const spool of [this.output, this.outputOrigins, this.#trace]) {
-      spool.close();
-    }
+    this.output.close();
+    this.trace.lines.close();
   }
 
   #markDead(ending: string | number): void {
@@ -571,7 +519,7 @@ export class SimNode {
 
   #handleCrash(exitCode: number, origin: CrashOrigin): void {
     const restart = this.#restartIfSupervised(exitCode);
-    const crash: NodeCrash = { node: this.name, cause: 'itself', exitCode, output: this.lastLines() };
+    const crash: NodeCrash = { node: this.name, cause: 'itself', exitCode, output: this.output.lastLines() };
     this.crashOrigins.push(origin);
     this.#observers.onCrash(restart === null ? crash : { ...crash, restart });
   }

@@ -122,8 +122,8 @@ async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promis
       throw error;
     }
     if (node.state === 'dead') {
-      throw new StartupExitError(`${node.name} did not start: ${node.log.replace(/^cannot start: /, '')}`);
+      throw new StartupExitError(`${node.name} did not start: ${node.output.tail.replace(/^cannot start: /, '')}`);
     }
-    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.log}`);
+    throw new ChaosError('node-not-up', `${node.name} did not start within ready.nodeTimeoutMs: ${node.output.tail}`);
   });
 }

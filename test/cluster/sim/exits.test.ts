@@ -68,7 +68,7 @@ describe('a node that exits because of a failed disk call', () => {
       expect(node.state).toBe('running');
       await advance(2000);
     });
-    expect(node.log).toContain('EIO');
+    expect(node.output.tail).toContain('EIO');
     expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 2]);
   });
 
@@ -124,7 +124,7 @@ describe('a disk fault only excuses its own effects:', () => {
       await disks.impair('fault', 'n1', { ...eio, operations: ['truncate'], ratio: 0 });
       await starts();
     });
-    expect(node.log).toContain('offset');
+    expect(node.output.tail).toContain('offset');
     expect(crashes.map(({ output }) => output)).toEqual([expect.stringContaining('cannot start')]);
   });
 });
@@ -158,7 +158,7 @@ describe('a flipped bit', () => {
       await starting;
       await advance(2000);
     });
-    expect(node.log).toContain('offset');
+    expect(node.output.tail).toContain('offset');
     expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 3]);
   });
 
@@ -251,7 +251,7 @@ describe('an uncaught exception', () => {
     });
     // The node's log has the stack trace. It contains paths of this machine, so it must not be in
     // the history.
-    expect(node.log).toMatch(/stopped: client API: .*split.*\n\s+at /);
+    expect(node.output.tail).toMatch(/stopped: client API: .*split.*\n\s+at /);
     expect(crashes.map(({ output }) => output)).toEqual([expect.stringMatching(/stopped: client API: .*split.*$/)]);
   });
 
@@ -265,7 +265,7 @@ describe('an uncaught exception', () => {
       });
       await advance(20);
     });
-    expect([crashes.length, node.log]).toEqual([1, expect.not.stringContaining('a bug')]);
+    expect([crashes.length, node.output.tail]).toEqual([1, expect.not.stringContaining('a bug')]);
   });
 
   it('is a failure of the harness if an invariant of the simulation is broken', async () => {
