@@ -7,7 +7,8 @@
 //
 // A call's number is its index in `calls`.
 
-import type { Call } from '../model.ts';
+import type { Call, Decision, Problem } from '../model.ts';
+import { areCompletedCallsRequired, selectCalls } from './common.ts';
 
 /**
  * The calls on a grow-only object. Its values are numbered in the order in which their insertions
@@ -53,10 +54,73 @@ interface OrderedCall {
   readonly value: number | null;
 }
 
+/** What tells a log from a set. */
+interface GrowOnlyObject<Action> {
+  /** The values that an action returned, or null if it is no read. */
+  valuesRead(action: Action): readonly string[] | null;
+  /** The value that an action adds, or null if it does anything else. */
+  valueAdded(action: Action): string | null;
+  /** Makes a read that returned `values`, among as many values as `original` did. */
+  createRead(values: readonly string[], original?: Action): Action;
+  orderValues(growOnly: GrowOnlyCalls): ValueOrder | Conflict;
+}
+
+/**
+ * Returns a legal order of the calls, or a few calls that contradict each other. Returns null if
+ * this method does not apply: the object does not start empty, a call neither adds nor reads, a
+ * value is added twice, or a completed call has been made optional to minimize a counterexample.
+ */
+export function decideGrowOnly<Action>(
+  problem: Problem<unknown, Action>,
+  object: GrowOnlyObject<Action>,
+): Decision<Action> | null {
+  const { calls, initial, model } = problem;
+  // `step` returns the possible next states, so this asks whether a first read may return [].
+  const startsEmpty = model.step(initial, object.createRead([])).length > 0;
+  const growOnly = startsEmpty && areCompletedCallsRequired(calls) ? classifyCalls(calls, object) : null;
+  if (growOnly === null) {
+    return null;
+  }
+
+  const valueOrder = object.orderValues(growOnly);
+  const result = valueOrder.kind === 'conflict' ? valueOrder : orderByReads(calls, growOnly, valueOrder);
+  if (result.kind === 'linearizable') {
+    return result;
+  }
+
+  // The reads keep only the values of the conflict, so that the counterexample is short.
+  const items = selectCalls(problem, callsInConflict(growOnly, result)).map(({ id, call }) => {
+    const cited = object.valuesRead(call.action)?.filter((value) => result.values.includes(value));
+    return { id, call: cited === undefined ? call : { ...call, action: object.createRead(cited, call.action) } };
+  });
+  return { kind: 'contradiction', items };
+}
+
+function classifyCalls<Action>(calls: readonly Call<Action>[], object: GrowOnlyObject<Action>): GrowOnlyCalls | null {
+  const valueNumbers = new Map<string, number>();
+  const inserts: number[] = [];
+  const reads: number[] = [];
+  const returned = calls.map(({ action }) => object.valuesRead(action));
+  for (const [call, { action }] of calls.entries()) {
+    const value = object.valueAdded(action);
+    if (returned[call] !== null) {
+      reads.push(call);
+    } else if (value === null || valueNumbers.has(value)) {
+      return null;
+    } else {
+      valueNumbers.set(value, inserts.length);
+      inserts.push(call);
+    }
+  }
+
+  reads.sort((a, b) => returned[a]!.length - returned[b]!.length || a - b);
+  return { valueNumbers, inserts, reads };
+}
+
 /**
  * Returns the order of the calls that the reads imply, or a conflict if it contradicts real time.
  */
-export function orderByReads(
+function orderByReads(
   calls: readonly Call[],
   growOnly: GrowOnlyCalls,
   valueOrder: ValueOrder,
@@ -136,7 +200,7 @@ function toConflict({ valueNumbers }: GrowOnlyCalls, steps: readonly OrderedCall
  * Returns the numbers of a conflict's calls, and of the calls that inserted its values. A value
  * that was never inserted adds no call.
  */
-export function callsInConflict({ valueNumbers, inserts }: GrowOnlyCalls, { calls, values }: Conflict): number[] {
+function callsInConflict({ valueNumbers, inserts }: GrowOnlyCalls, { calls, values }: Conflict): number[] {
   const inserted = values.flatMap((value) => valueNumbers.get(value) ?? []);
   return [...calls, ...inserted.map((value) => inserts[value]!)];
 }

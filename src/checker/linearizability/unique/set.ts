@@ -1,57 +1,19 @@
-import type { BudgetCheck, Call, CallRef, Decision, Problem, SetAction } from '../model.ts';
-import { areCompletedCallsRequired, selectCalls } from './common.ts';
-import { type Conflict, callsInConflict, type GrowOnlyCalls, orderByReads, type ValueOrder } from './grow-only.ts';
+import type { BudgetCheck, Call, Decision, Problem, SetAction } from '../model.ts';
+import { type Conflict, decideGrowOnly, type GrowOnlyCalls, type ValueOrder } from './grow-only.ts';
 
 /**
  * Decides linearizability for sets in which each element is added only once and reads return the
  * whole set. For any two reads, one must be a subset of the other. Runs in time linear in the total
  * size of the reads.
- *
- * Returns a legal order of the calls, or a few calls that contradict each other. Returns null if
- * this algorithm does not apply, in which case the caller falls back to a general search.
  */
 export function decideSet(problem: Problem<unknown, SetAction>, checkBudget: BudgetCheck): Decision<SetAction> | null {
-  const { calls, initial, model } = problem;
-  const startsEmpty = model.step(initial, { f: 'read', elements: [], total: 0 }).length > 0;
-  const growOnly = startsEmpty && areCompletedCallsRequired(calls) ? classifyCalls(calls) : null;
-  if (growOnly === null) {
-    return null;
-  }
-
-  const valueOrder = orderElements(calls, growOnly, checkBudget);
-  const result = valueOrder.kind === 'conflict' ? valueOrder : orderByReads(calls, growOnly, valueOrder);
-  if (result.kind === 'linearizable') {
-    return result;
-  }
-
-  const items = selectCalls(problem, callsInConflict(growOnly, result));
-  return { kind: 'contradiction', items: items.map((item) => restrictRead(item, result.values)) };
-}
-
-/**
- * Separates the adds from the reads. Returns null if there are other calls, if an add reported
- * whether it changed the set, or if an element was added twice.
- *
- * `inserts` and `reads` hold indexes into `calls`, with the smallest read first. `valueNumbers`
- * numbers the elements in the order in which their adds were invoked.
- */
-function classifyCalls(calls: readonly Call<SetAction>[]): GrowOnlyCalls | null {
-  const valueNumbers = new Map<string, number>();
-  const inserts: number[] = [];
-  const reads: number[] = [];
-  for (const [call, { action }] of calls.entries()) {
-    if (action.f === 'read') {
-      reads.push(call);
-    } else if (action.f !== 'add' || action.changed !== null || valueNumbers.has(action.element)) {
-      return null;
-    } else {
-      valueNumbers.set(action.element, inserts.length);
-      inserts.push(call);
-    }
-  }
-
-  reads.sort((a, b) => elementsRead(calls[a]!).length - elementsRead(calls[b]!).length || a - b);
-  return { valueNumbers, inserts, reads };
+  return decideGrowOnly(problem, {
+    valuesRead: (action) => (action.f === 'read' ? action.elements : null),
+    // An add that reports whether it changed the set is also a read of one element.
+    valueAdded: (action) => (action.f === 'add' && action.changed === null ? action.element : null),
+    createRead: (elements, original) => ({ f: 'read', elements, total: original?.f === 'read' ? original.total : 0 }),
+    orderValues: (growOnly) => orderElements(problem.calls, growOnly, checkBudget),
+  });
 }
 
 /**
@@ -122,17 +84,4 @@ function findIncomparableRead(
 
 function elementsRead({ action }: Call<SetAction>): readonly string[] {
   return action.f === 'read' ? action.elements : [];
-}
-
-/**
- * Restricts a read's result to the `cited` elements, those involved in the conflict, to keep the
- * counterexample small. Other calls are returned unchanged.
- */
-function restrictRead({ id, call }: CallRef<SetAction>, cited: readonly string[]): CallRef<SetAction> {
-  const { action } = call;
-  if (action.f !== 'read') {
-    return { id, call };
-  }
-  const elements = action.elements.filter((element) => cited.includes(element));
-  return { id, call: { ...call, action: { f: 'read', elements, total: action.total } } };
 }
