@@ -76,7 +76,7 @@ export function asChaosError(thrown: unknown, context: string): ChaosError {
   if (thrown instanceof ChaosError) {
     return thrown;
   }
-  const text = thrown instanceof Error ? thrown.message : String(thrown);
+  const text = messageOf(thrown);
   return new ChaosError(errorCode(thrown) ?? 'internal', `${context}: ${text}`, { cause: thrown });
 }
 
@@ -174,4 +174,9 @@ function editDistance(from: string, to: string): number {
     row = next;
   }
   return row[to.length]!;
+}
+
+/** Returns an error's message, or any other thrown value as a string. */
+export function messageOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
 }

@@ -86,3 +86,12 @@ export function asSentence(text: string): string {
 export function capitalize(text: string): string {
   return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }
+
+/** Shortens a long string for use in a message by eliding its middle. */
+export function truncateMiddle(text: string, maxLength = 60): string {
+  if (text.length <= maxLength) {
+    return text;
+  }
+  const half = Math.floor((maxLength - 3) / 2);
+  return `${text.slice(0, half)}...${text.slice(text.length - half)}`;
+}

@@ -2,7 +2,7 @@
 // summary, the findings and the statistics. One more checker always runs, `sanity`, so that a
 // history in which nothing was tested is never valid.
 
-import { abbreviate, asSentence, formatList } from '../base/format.ts';
+import { abbreviate, asSentence, formatList, truncateMiddle } from '../base/format.ts';
 import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { anomalyKind } from './anomaly-kinds.ts';
@@ -14,7 +14,6 @@ import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
 import { findOutages, withPauses } from './health/outages.ts';
-import { truncateMiddle } from './linearizability/values.ts';
 import { buildOverview, type Overview, OverviewBuilder } from './overview.ts';
 import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {

@@ -8,6 +8,7 @@
 // in full. The others are only counted.
 
 import { addToList } from '../base/multimap.ts';
+import { sumOf } from '../base/numbers.ts';
 import type { Caveat } from '../history/event-values.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import { countAnomalies } from './anomaly-kinds.ts';
@@ -480,11 +481,7 @@ export class AnomalyCollector {
   }
 
   get total(): number {
-    let total = 0;
-    for (const count of this.#counts.values()) {
-      total += count;
-    }
-    return total;
+    return sumOf(this.#counts.values(), (count) => count);
   }
 
   counts(): Record<string, number> {

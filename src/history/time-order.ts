@@ -5,7 +5,7 @@
 // For example, if A's write runs from 1 to 2 and B's read from 2 to 3, the result is: A invokes,
 // B invokes, A completes, B completes. The calls overlap, so the read may miss the write.
 
-import { addToList, getOrCreate } from '../base/multimap.ts';
+import { getOrCreate, groupBy } from '../base/multimap.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 
@@ -78,7 +78,7 @@ interface Event {
 }
 
 /** An invocation, followed by its completion if it has one. */
-type Call = Event[];
+type CallEvents = Event[];
 
 function toEvents(entries: readonly HistoryEntry[]): Event[] {
   const isTimed = entries.some((entry) => isTimedClient(entry));
@@ -140,11 +140,7 @@ function groupByTimestamp(events: readonly Event[]): Event[][] {
 }
 
 function groupByProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
-  const groups = new Map<Operation['process'], Event[]>();
-  for (const event of events) {
-    addToList(groups, event.entry.operation.process, event);
-  }
-  return groups;
+  return groupBy(events, ({ entry }) => entry.operation.process);
 }
 
 /**
@@ -155,7 +151,7 @@ function sequenceEvents(events: readonly Event[]): void {
   // If the file has one record for a whole call, its two events are already paired. Pair the
   // others.
   const pairedCompletions = events.filter(({ invocation }) => invocation !== null);
-  const calls = pairedCompletions.map((completion): Call => [completion.invocation!, completion]);
+  const calls = pairedCompletions.map((completion): CallEvents => [completion.invocation!, completion]);
   const pairedEvents = new Set(calls.flat());
   calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
   calls.sort((a, b) => startTime(a) - startTime(b) || endTime(a) - endTime(b));
@@ -170,12 +166,12 @@ function sequenceEvents(events: readonly Event[]): void {
   }
 }
 
-function startTime(call: Call): number {
+function startTime(call: CallEvents): number {
   return call[0]!.timestamp;
 }
 
 /** A call without a completion ends when it starts. */
-function endTime(call: Call): number {
+function endTime(call: CallEvents): number {
   return call.at(-1)!.timestamp;
 }
 
@@ -184,8 +180,8 @@ function endTime(call: Call): number {
  * calls. A process makes one call at a time, so events with equal timestamps are taken in the order
  * that alternates invocations and completions, regardless of their line order.
  */
-function pairEvents(events: readonly Event[]): Call[] {
-  const calls: Call[] = [];
+function pairEvents(events: readonly Event[]): CallEvents[] {
+  const calls: CallEvents[] = [];
   let open: Event | null = null;
   for (const group of groupByTimestamp(events)) {
     const invocations = group.filter(({ isInvocation }) => isInvocation).values();

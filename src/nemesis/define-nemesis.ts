@@ -2,7 +2,7 @@
 // record and replay one like a built-in nemesis.
 
 import * as v from 'valibot';
-import { UsageError } from '../base/errors.ts';
+import { messageOf, UsageError } from '../base/errors.ts';
 import { deadlineAfter } from '../base/ports/clock.ts';
 import { aFunction, anyObject, aString, findProblems, objectOf, stringMatching } from '../base/schemas.ts';
 import { awaitResponse } from '../cluster/await-response.ts';
@@ -297,7 +297,7 @@ async function captureError(cluster: Cluster, call: () => Promise<unknown>): Pro
     await awaitResponse(cluster, userCallTimeoutMs, call());
     return null;
   } catch (thrown) {
-    return thrown instanceof Error ? thrown.message : String(thrown);
+    return messageOf(thrown);
   }
 }
 

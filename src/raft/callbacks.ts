@@ -1,4 +1,4 @@
-import { ChaosError } from '../base/errors.ts';
+import { ChaosError, messageOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { LeaderChange, Notice, RaftConfig } from './config.ts';
 import { type NoticeCode, routineCodes } from './notices.ts';
@@ -31,7 +31,7 @@ export function wrapCallbacks(
     onNotice: (message: string, code: NoticeCode, count: number): void => notify(message, { code, count }),
 
     onJobFailed: (cause: unknown): void => {
-      const problem = `a job of \`whileLeading\` failed, and will be retried: ${reasonOf(cause)}`;
+      const problem = `a job of \`whileLeading\` failed, and will be retried: ${messageOf(cause)}`;
       const remedy = cause instanceof ChaosError && cause.remedy ? `. ${cause.remedy}` : '';
       notify(problem + remedy, { code: 'job-failed', count: 1, cause });
     },
@@ -66,7 +66,7 @@ export function wrapCallbacks(
  * Invokes a user callback. If it throws, emits a process warning and lets the node keep running.
  */
 function invokeCallback(name: string, call: () => unknown): void {
-  const onError = (thrown: unknown): void => warn(`Raft ${name} callback threw: ${reasonOf(thrown)}`);
+  const onError = (thrown: unknown): void => warn(`Raft ${name} callback threw: ${messageOf(thrown)}`);
   try {
     const result = call();
     if (result instanceof Promise) {
@@ -75,10 +75,6 @@ function invokeCallback(name: string, call: () => unknown): void {
   } catch (error) {
     onError(error);
   }
-}
-
-function reasonOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
 function warn(message: string, { code, remedy }: Partial<ChaosError> = {}): void {

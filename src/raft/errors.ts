@@ -1,4 +1,4 @@
-import { brandErrorClass, ChaosError } from '../base/errors.ts';
+import { brandErrorClass, ChaosError, messageOf } from '../base/errors.ts';
 import type { RequestErrorCode, RequestReply } from './protocol/messages.ts';
 
 /**
@@ -183,7 +183,7 @@ export function withDiskRemedy(error: ChaosError): ChaosError {
  * bug, or the disk has lost synced data.
  */
 export function invariantError(thrown: unknown): ChaosError {
-  return new ChaosError('invariant-violation', thrown instanceof Error ? thrown.message : String(thrown), {
+  return new ChaosError('invariant-violation', messageOf(thrown), {
     remedy: `Copy the directory for a bug report, and restart the node. Go on only if it stops again. ${replacementRemedy()}`,
     cause: thrown,
   });

@@ -1,4 +1,4 @@
-import { UsageError } from '../base/errors.ts';
+import { messageOf, UsageError } from '../base/errors.ts';
 import { noteCredentials, noteSettings } from '../base/secrets/secrets.ts';
 import { isRecord, isText, isTexts } from '../base/value-checks.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
@@ -32,7 +32,7 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
   try {
     result = system[field]?.(node, cluster) as NodeConfig[Field] | undefined;
   } catch (error) {
-    throw badSystem(error instanceof Error ? error.message : String(error), error);
+    throw badSystem(messageOf(error), error);
   }
 
   if (result === undefined) {

@@ -58,7 +58,7 @@ interface Transport {
   readonly staysConnected: () => boolean;
 }
 
-interface Call {
+interface OutgoingRequest {
   readonly address: Address;
   readonly request: ApiRequest;
   readonly timeoutMs: number;
@@ -70,7 +70,7 @@ interface Call {
  */
 function startCall(
   { clock, agent, send, staysConnected }: Transport,
-  { address, request, timeoutMs }: Call,
+  { address, request, timeoutMs }: OutgoingRequest,
   done: Callback<ApiResponse>,
 ): () => void {
   const context = `${request.method} ${request.path} at ${formatAddress(address)}`;

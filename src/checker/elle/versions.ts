@@ -1,6 +1,7 @@
+import { truncateMiddle } from '../../base/format.ts';
 import { IntList } from '../../base/int-list.ts';
 import { stringify } from '../../base/stringify.ts';
-import { swapNumericType, truncateMiddle } from '../linearizability/values.ts';
+import { swapNumericType } from '../linearizability/values.ts';
 
 /** A sentinel for a missing version, micro-operation, transaction or position. */
 export const none = -1;

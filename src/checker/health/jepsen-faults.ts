@@ -11,11 +11,11 @@
 //
 // `heal` ends every fault. Any other call, such as `bitflip`, is a fault that ends with the call.
 
+import { truncateMiddle } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import { isEventName } from '../../history/events.ts';
 import { isMissing } from '../../history/fields.ts';
 import { indicesOf, type Operation, type Pair } from '../../history/operation.ts';
-import { truncateMiddle } from '../linearizability/values.ts';
 import type { FaultRecord } from '../verdict.ts';
 
 /** Returns the faults that the operations of Jepsen's nemesis describe. */

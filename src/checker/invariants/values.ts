@@ -2,11 +2,11 @@
 // arithmetic that stays exact for 64-bit integers and decimal amounts.
 
 import { UsageError } from '../../base/errors.ts';
+import { truncateMiddle } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type Pair, RejectedOperationError } from '../../history/operation.ts';
 import { toValue, type Value } from '../elle/versions.ts';
-import { truncateMiddle } from '../linearizability/values.ts';
 
 /** A value in a form that can be used as a Map or Set key. Equal values have equal identities. */
 export type Identity = Value | null;

@@ -1,9 +1,9 @@
 import { UsageError } from '../../base/errors.ts';
+import { truncateMiddle } from '../../base/format.ts';
 import { stringify } from '../../base/stringify.ts';
 import { recordOf } from '../../base/value-checks.ts';
 import type { Pair } from '../../history/operation.ts';
 import type { Semantics, SequentialModel } from './model.ts';
-import { truncateMiddle } from './values.ts';
 
 /** An operation that took effect, or that may have taken effect. */
 export interface ModelOperation {

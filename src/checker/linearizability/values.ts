@@ -8,12 +8,3 @@ export function swapNumericType(value: unknown): string | number | undefined {
   }
   return typeof value === 'string' && `${Number(value)}` === value ? Number(value) : undefined;
 }
-
-/** Shortens a long string for use in a message by eliding its middle. */
-export function truncateMiddle(text: string, maxLength = 60): string {
-  if (text.length <= maxLength) {
-    return text;
-  }
-  const half = Math.floor((maxLength - 3) / 2);
-  return `${text.slice(0, half)}...${text.slice(text.length - half)}`;
-}

@@ -11,10 +11,10 @@
 // after readers have passed its position. The rules are in `order.ts` and `agreement.ts`.
 
 import { binarySearch } from '../../base/binary-search.ts';
+import { truncateMiddle } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
-import { truncateMiddle } from '../linearizability/values.ts';
 import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
 import { HighWaterMark } from './high-water-mark.ts';
 

@@ -8,6 +8,7 @@
 
 import { formatCount, formatList, plural } from '../../base/format.ts';
 import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { sumOf } from '../../base/numbers.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { DeliveriesValue, Operation } from '../../history/operation.ts';
 import { isMarkedFinal } from '../invariants/values.ts';
@@ -42,10 +43,7 @@ export function checkTotalOrder(history: Iterable<Operation>): CheckerResult {
   });
 
   // The number of messages that the nodes had not delivered by their final reads.
-  let late = 0;
-  for (const log of logs.values()) {
-    late += log.check(cutShort);
-  }
+  const late = sumOf(logs.values(), (log) => log.check(cutShort));
   const coverage = [...logs.values()].flatMap((log) => log.coverage());
   const incomplete = coverage.filter(({ unread }) => unread > 0);
   const unread = incomplete.reduce((sum, member) => sum + member.unread, 0);

@@ -1,4 +1,4 @@
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError, messageOf } from '../../base/errors.ts';
 import { formatList } from '../../base/format.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
@@ -155,7 +155,7 @@ class BackgroundAttempts {
       await Promise.resolve().then(this.#attempt);
       this.state = 'ready';
     } catch (thrown) {
-      this.problem = thrown instanceof Error ? thrown.message : String(thrown);
+      this.problem = messageOf(thrown);
       this.isWrongPort = thrown instanceof WrongPortError;
       this.state = 'idle';
     }

@@ -1,20 +1,9 @@
+import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import type { DataFile } from '../maintenance.ts';
 import { getDataArchive } from './collect.ts';
-
-/**
- * Reads a stream into one buffer. `buffer` from node:stream/consumers is not used, because it would
- * copy large files repeatedly.
- */
-async function concat(stream: AsyncIterable<unknown>): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of stream) {
-    chunks.push(chunk as Buffer);
-  }
-  return Buffer.concat(chunks);
-}
 
 /**
  * Reads the node's data files whose paths match `pattern`. It uses the engine's archive API, which
@@ -41,9 +30,9 @@ export async function readDataFiles(container: Docker.Container, pattern: RegExp
         const replacement = tar.pack();
         replacement.entry({ ...header, size: content.length }, Buffer.from(content));
         replacement.finalize();
-        await container.putArchive(await concat(replacement), { path: '/' });
+        await container.putArchive(await buffer(replacement), { path: '/' });
       };
-      files.push({ path, content: await concat(entry), write });
+      files.push({ path, content: await buffer(entry), write });
     }
   };
   // The cast is safe: `entries` is a writable stream, but its type comes from a different package.

@@ -6,7 +6,7 @@ import { existsSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
-import { ChaosError, errorCode } from '../../base/errors.ts';
+import { ChaosError, errorCode, messageOf } from '../../base/errors.ts';
 import { findDockerEngine } from '../../base/real/docker-address.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
@@ -101,7 +101,7 @@ export async function connectEngine(): Promise<Engine> {
 
 /** The engine's error message, without the prefix `(HTTP code 403) unexpected - `. */
 export function engineMessage(thrown: unknown): string {
-  const text = thrown instanceof Error ? thrown.message : String(thrown);
+  const text = messageOf(thrown);
   return text.replace(/^\(HTTP code \d+\)[^-]*- /, '').trim();
 }
 

@@ -5,7 +5,7 @@
 
 import { present } from '../../base/assert.ts';
 import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
-import { addToList } from '../../base/multimap.ts';
+import { groupBy } from '../../base/multimap.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import { programOf } from '../../system/dependencies.ts';
 import { isKubernetesPods, type KubernetesPods } from '../../system/image.ts';
@@ -92,11 +92,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   }
 
   get hosts(): Cluster['hosts'] {
-    const groups = new Map<string | undefined, string[]>();
-    for (const node of this.nodes) {
-      addToList(groups, this.#machines.get(node), node);
-    }
-    return [...groups.values()];
+    return [...groupBy(this.nodes, (node) => this.#machines.get(node)).values()];
   }
 
   async unreachableNodes(): Promise<readonly string[]> {

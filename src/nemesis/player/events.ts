@@ -2,7 +2,7 @@
 // a monitored simulation, the trace of a simulated node, or else changes of the node's status.
 // Replicating entries is not unusual, because a node does that all the time.
 
-import { recordOf } from '../../base/value-checks.ts';
+import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
@@ -101,11 +101,7 @@ function followTrace({ inspector, nodes }: Cluster, node: string, listener: List
 
 /** The line has the format of docs/reference/raft-traces.md. The trace check reports a bad one. */
 function parseLine(line: string): Readonly<Record<string, unknown>> {
-  try {
-    return recordOf(JSON.parse(line));
-  } catch {
-    return {};
-  }
+  return recordOf(tryParseJson(line));
 }
 
 function describeTraceLine({ event, kind, role, installed }: Readonly<Record<string, unknown>>): NodeEvent | undefined {

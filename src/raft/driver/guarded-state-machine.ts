@@ -1,5 +1,5 @@
 import { concatBytes } from '../../base/bytes.ts';
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError, messageOf } from '../../base/errors.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { type Awaitable, andThen, isPromiseLike } from '../awaitable.ts';
 import { isIntegerAtLeast } from '../config-validation.ts';
@@ -216,7 +216,7 @@ class ChunkReader implements SnapshotReader {
 }
 
 function stateMachineError(action: string, thrown: unknown): ChaosError {
-  const reason = thrown instanceof Error ? thrown.message : String(thrown);
+  const reason = messageOf(thrown);
   return new ChaosError('state-machine-failed', `the state machine failed to ${action}: ${reason}`, {
     remedy:
       'All nodes apply the same messages, so the others may fail as well. Fix the state machine or its storage, and restart. Skip a message only if no node can apply it, and then on all nodes.',

@@ -3,6 +3,7 @@
 // around each anomaly and fault. A note marks every gap, so that it is not mistaken for silence.
 
 import { gzipSync } from 'node:zlib';
+import { binarySearch } from '../../base/binary-search.ts';
 import { plural, truncateText } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import type { Results } from '../../checker/verdict.ts';
@@ -77,18 +78,7 @@ export function embedRows(source: RowSource): { readonly packed: string; readonl
  * Returns the position of the first row at or after `time`, or of the last row if there is none.
  */
 export function positionAt(times: RowSource['times'], time: number): number {
-  let low = 0;
-  let high = times.length - 1;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    const middleTime = times[middle];
-    if (middleTime != null && middleTime < time) {
-      low = middle + 1;
-    } else {
-      high = middle;
-    }
-  }
-  return low;
+  return binarySearch(0, Math.max(0, times.length - 1), (position) => (times[position] ?? time) >= time);
 }
 
 /**

@@ -3,8 +3,8 @@
 //   client 1   [1 write(1)]   [2 write(2)]
 //   client 2                                 [read() → 1: impossible]
 
+import { truncateMiddle } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
-import { truncateMiddle } from '../../checker/linearizability/values.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import { type Operation, type Pair, recordedPosition } from '../../history/operation.ts';
 import { formatTimeOf, previewValue } from '../format.ts';

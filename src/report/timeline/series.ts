@@ -2,7 +2,7 @@
 // that the page can zoom in anywhere (zoom.ts). A `pair` is an invocation with its completion.
 
 import { truncateText } from '../../base/format.ts';
-import { addToList } from '../../base/multimap.ts';
+import { addToList, groupBy } from '../../base/multimap.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, nodeOf, type Operation } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
@@ -61,10 +61,7 @@ export function operationSeries(pairs: readonly ClientOperation[], cited: Readon
 }
 
 function groupByName(pairs: readonly ClientOperation[]): [string, ClientOperation[]][] {
-  const byName = new Map<string, ClientOperation[]>();
-  for (const pair of pairs) {
-    addToList(byName, pair.invocation.f, pair);
-  }
+  const byName = groupBy(pairs, ({ invocation }) => invocation.f);
   const groups = [...byName].sort(([, a], [, b]) => b.length - a.length);
   if (groups.length > maxNames) {
     const rare = groups.splice(maxNames - 1);

@@ -6,7 +6,7 @@ import type { TracedFileCall } from './file-explainer.ts';
 /** The maximum length of a file's contents in a trace, in characters. */
 const maxPreviewChars = 100;
 
-interface Call {
+interface FileCall {
   readonly name: keyof FileSyscalls;
   readonly args: readonly unknown[];
 }
@@ -33,7 +33,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   }
 
   const describer = new CallDescriber();
-  const record = (call: Call, result: unknown, error?: string): void => {
+  const record = (call: FileCall, result: unknown, error?: string): void => {
     const description = describer.describe(call, result, error);
     if (description !== null) {
       const entry: TracedFileCall = { time: trace.nowNs(), what: 'file', node, ...description };
@@ -42,7 +42,7 @@ export function traceFileSystem(machine: Pick<ProgramMachine, 'node' | 'files' |
   };
 
   // A call that is pending when the process exits may still take effect, so it must be traced.
-  const pendingCalls = new Set<Call>();
+  const pendingCalls = new Set<FileCall>();
   machine.eventLoop.onEnd(() => {
     for (const call of pendingCalls) {
       record(call, undefined, 'interrupted');
@@ -94,7 +94,7 @@ class CallDescriber {
   readonly #openFiles = new Map<unknown, OpenFile>();
 
   /** Returns null for a call that is not traced. */
-  describe(call: Call, result: unknown, error?: string): Omit<TracedFileCall, 'time' | 'what' | 'node'> | null {
+  describe(call: FileCall, result: unknown, error?: string): Omit<TracedFileCall, 'time' | 'what' | 'node'> | null {
     const { name, args } = call;
     const file = this.#fileOf(call);
     if (file !== undefined && error === undefined) {
@@ -125,7 +125,7 @@ class CallDescriber {
     return { ...subject, error };
   }
 
-  #fileOf({ name, args }: Call): OpenFile | undefined {
+  #fileOf({ name, args }: FileCall): OpenFile | undefined {
     if (name !== 'open') {
       return this.#openFiles.get(args[0]);
     }
@@ -138,7 +138,7 @@ class CallDescriber {
  * Returns a call's name in the trace. An `open` that discards the file's contents is called
  * `empty`, and a write that is durable at once is called `write-sync`.
  */
-function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileCall['call'] {
+function tracedName(name: FileCall['name'], file: OpenFile | undefined): TracedFileCall['call'] {
   if (name === 'open' && file?.flags.truncate === true) {
     return 'empty';
   }
@@ -150,7 +150,7 @@ function tracedName(name: Call['name'], file: OpenFile | undefined): TracedFileC
  * ended. For a read, returns the size of the file. Returns undefined if that number is not known,
  * as for a write in append mode.
  */
-function advance(file: OpenFile, { name, args: [, position, length] }: Call, bytes: number): number | undefined {
+function advance(file: OpenFile, { name, args: [, position, length] }: FileCall, bytes: number): number | undefined {
   const end = Number(position ?? file.offset) + bytes;
   if (position === null) {
     file.offset = end;

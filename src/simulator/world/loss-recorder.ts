@@ -7,6 +7,7 @@
 // For each lost write, it also records the times of the syncs just before (`otherSyncNs`) and just
 // after it (`nextSyncNs`), if they may have saved a copy of the data, as in a write-ahead log.
 
+import { addToList } from '../../base/multimap.ts';
 import { type LostWrite, maxLostDataBytes } from '../../base/ports/conditions.ts';
 import { type DiskOperation, isSync } from './file-calls.ts';
 import { type FileChange, find, type Inode, type StoredDirectory, StoredFile } from './file-tree.ts';
@@ -86,12 +87,6 @@ function selectWithinBudget<T extends Pick<LostWrite, 'data'>>(writesByPath: rea
   return selected;
 }
 
-function append<T>(lists: Map<string, T[]>, path: string, item: T): void {
-  const list = lists.get(path) ?? [];
-  list.push(item);
-  lists.set(path, list);
-}
-
 export class LossRecorder {
   readonly #root: StoredDirectory;
   readonly #nowNs: () => number;
@@ -132,7 +127,7 @@ export class LossRecorder {
     if (file === undefined) {
       file = { path: normalize(path), namedNs: timeNs, isRenamed: false, isSynced: false, flushedCount: 0, writes: [] };
       this.#filesByInode.set(inode, file);
-      append(this.#files, file.path, file);
+      addToList(this.#files, file.path, file);
     }
 
     const data = latin1.decode(change.bytes.subarray(-maxLostDataBytes));
@@ -239,7 +234,7 @@ export class LossRecorder {
       if (isOk) {
         this.#failedSyncs.delete(path);
       } else {
-        append(this.#failedSyncs, path, { startNs, endNs: timeNs });
+        addToList(this.#failedSyncs, path, { startNs, endNs: timeNs });
       }
       return;
     }
@@ -315,7 +310,7 @@ export class LossRecorder {
 
     for (const write of file.writes.filter((each) => each.isLost || survivor !== file)) {
       const entry = isNameLost && !write.isLost ? this.#lostEntry(file) : undefined;
-      append(this.#lost, path, this.#toLostWrite(write, path, entry));
+      addToList(this.#lost, path, this.#toLostWrite(write, path, entry));
       if (!this.#readBack.has(path)) {
         this.#readBack.set(path, false);
       }
@@ -358,7 +353,7 @@ export class LossRecorder {
       file.path = to + file.path.slice(from.length);
       file.namedNs = this.#nowNs();
       file.isRenamed = true;
-      append(this.#files, file.path, file);
+      addToList(this.#files, file.path, file);
     }
   }
 

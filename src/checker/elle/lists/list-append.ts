@@ -18,6 +18,7 @@
 // - A key is *ambiguous* if several transactions may have appended the same element to it.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
+import { sumOf } from '../../../base/numbers.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { type Analysis, describeAmbiguities, type ReportAnomaly, type SkippedWrite, writerOf } from '../analysis.ts';
 import { edgeKinds, type GraphBuilder, type Subgraph } from '../cycles/graph.ts';
@@ -181,11 +182,7 @@ class ListAnalysis implements Analysis {
   }
 
   get stats(): Readonly<Record<string, unknown>> {
-    let unread = 0;
-    for (const writers of this.#order.unread.values()) {
-      unread += writers.size;
-    }
-    return { transactionsWithUnreadAppends: unread };
+    return { transactionsWithUnreadAppends: sumOf(this.#order.unread.values(), ({ size }) => size) };
   }
 }
 

@@ -8,6 +8,7 @@
 // there is no such thing.
 
 import { addToList, addToSet } from '../../../base/multimap.ts';
+import { sumOf } from '../../../base/numbers.ts';
 import type { Operation } from '../../../history/operation.ts';
 import { initialAt } from '../../linearizability/model.ts';
 import {
@@ -333,11 +334,7 @@ class RegisterAnalysis implements Analysis {
   }
 
   get stats(): Readonly<Record<string, unknown>> {
-    let edges = 0;
-    for (const keyEdges of this.#revisionOrder.values()) {
-      edges += keyEdges.length;
-    }
-    return { versionOrderEdges: edges };
+    return { versionOrderEdges: sumOf(this.#revisionOrder.values(), ({ length }) => length) };
   }
 
   /**

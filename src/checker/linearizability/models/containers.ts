@@ -6,6 +6,7 @@
 // - `empty`: a dequeue that found the queue empty.
 // - `take`: a dequeue whose result is unknown.
 
+import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
@@ -17,7 +18,6 @@ import {
   type SequentialModel,
 } from '../model.ts';
 import { decideQueue } from '../unique/queue.ts';
-import { truncateMiddle } from '../values.ts';
 
 /** A linked list of values; null if empty. */
 type LinkedList = { readonly value: string; readonly rest: LinkedList } | null;

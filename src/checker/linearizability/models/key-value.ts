@@ -1,3 +1,4 @@
+import { truncateMiddle } from '../../../base/format.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
   type ActionText,
@@ -6,7 +7,6 @@ import {
   type Semantics,
   type SequentialModel,
 } from '../model.ts';
-import { truncateMiddle } from '../values.ts';
 import { casRegister } from './register.ts';
 
 /** The names that different stores use for the same operation on a key. */

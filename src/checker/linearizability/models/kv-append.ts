@@ -1,6 +1,7 @@
+import { truncateMiddle } from '../../../base/format.ts';
 import type { Pair } from '../../../history/operation.ts';
 import { classifyCas, InvalidOpError, parseCas, readResult, type Semantics, type SequentialModel } from '../model.ts';
-import { truncateMiddle } from '../values.ts';
+import { isExact, type PartialText, textOf } from './partial-text.ts';
 
 type KeyValueAction =
   | { readonly f: 'get' | 'put' | 'append'; readonly text: string }
@@ -8,24 +9,10 @@ type KeyValueAction =
   | { readonly f: 'cas' | 'differs'; readonly from: string; readonly text: string };
 
 /**
- * A key's value. `=text` means exactly `text`. `~text` means any value that ends in `text`, and is
- * used when the prefix is unknown.
- */
-type KeyValueState = `=${string}` | `~${string}`;
-
-function isExact(state: KeyValueState): boolean {
-  return state.startsWith('=');
-}
-
-function textOf(state: KeyValueState): string {
-  return state.slice(1);
-}
-
-/**
  * A store that holds one string per key and supports get, put, append and cas. Strings are
  * initially empty.
  */
-export const kvAppend: SequentialModel<KeyValueState, KeyValueAction> = {
+export const kvAppend: SequentialModel<PartialText, KeyValueAction> = {
   name: 'kv-append',
   summary: 'a string per key: get, put, append, cas [from, to]; initially empty',
   functions: ['get', 'put', 'append', 'cas'],
@@ -100,7 +87,7 @@ function keyValueAction(pair: Pair, semantics: Semantics): KeyValueAction | null
   return { f: 'get', text: requireString(result ?? '', 'the value that get returned') };
 }
 
-function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueState[] {
+function step(state: PartialText, action: KeyValueAction): readonly PartialText[] {
   const { text } = action;
   switch (action.f) {
     case 'put':
@@ -108,7 +95,7 @@ function step(state: KeyValueState, action: KeyValueAction): readonly KeyValueSt
     case 'append':
       return [`${state}${text}`];
     case 'get': {
-      const observed: KeyValueState = `=${text}`;
+      const observed: PartialText = `=${text}`;
       if (isExact(state)) {
         return state === observed ? [state] : [];
       }

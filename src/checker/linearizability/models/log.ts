@@ -1,3 +1,4 @@
+import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
 import {
@@ -10,24 +11,13 @@ import {
   type SequentialModel,
 } from '../model.ts';
 import { decideLog } from '../unique/log.ts';
-import { truncateMiddle } from '../values.ts';
+import { isExact, type PartialText, textOf } from './partial-text.ts';
 
 /**
- * The values in a log, each prefixed with a comma. `=list` means exactly these values. `~list`
- * means any log that ends in these values.
+ * A log in which `append` adds one value and `read` returns all values in order. Its state has the
+ * values, each prefixed with a comma.
  */
-type LogState = `=${string}` | `~${string}`;
-
-function isExact(state: LogState): boolean {
-  return state.startsWith('=');
-}
-
-function textOf(state: LogState): string {
-  return state.slice(1);
-}
-
-/** A log in which `append` adds one value and `read` returns all values in order. */
-export const log: SequentialModel<LogState, LogAction> = {
+export const log: SequentialModel<PartialText, LogAction> = {
   name: 'log',
   summary: 'an append-only log per key: append, read (the whole list); initially empty',
   functions: ['append', 'read'],
@@ -82,11 +72,11 @@ function logAction(pair: Pair, semantics: Semantics): LogAction | null {
   return createLogRead(values, values.length);
 }
 
-function step(state: LogState, action: LogAction): readonly LogState[] {
+function step(state: PartialText, action: LogAction): readonly PartialText[] {
   if (action.f === 'append') {
     return [`${state},${action.value}`];
   }
-  const observed: LogState = `=${action.text}`;
+  const observed: PartialText = `=${action.text}`;
   if (isExact(state)) {
     return state === observed ? [state] : [];
   }

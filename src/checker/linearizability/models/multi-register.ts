@@ -1,8 +1,8 @@
+import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import { isRecord } from '../../../base/value-checks.ts';
 import type { Pair } from '../../../history/operation.ts';
 import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
-import { truncateMiddle } from '../values.ts';
 
 /**
  * A transaction's reads and writes, in order. Register names and values are strings produced by

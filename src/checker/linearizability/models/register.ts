@@ -2,6 +2,7 @@
 // The action `cas` is a compare-and-set that succeeded, and `differs` is one that found a value
 // other than `from`. A state is the register's value, encoded by `stringify`.
 
+import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
@@ -19,7 +20,6 @@ import {
   type VersionRole,
 } from '../model.ts';
 import { decideRegister } from '../unique/register.ts';
-import { truncateMiddle } from '../values.ts';
 
 // Two special register states. `anyState` means that the value is unknown. `unobserved` stands in
 // for all values that are written but never read or compared. Neither string can collide with the

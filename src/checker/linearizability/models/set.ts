@@ -1,5 +1,6 @@
 // The sequential model of a set, against which the linearizability checker tests a history.
 
+import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
 import {
@@ -13,7 +14,6 @@ import {
   type SetAction,
 } from '../model.ts';
 import { decideSet } from '../unique/set.ts';
-import { truncateMiddle } from '../values.ts';
 
 /**
  * The state of a set. `known` maps an element's string form to whether the element is in the set.

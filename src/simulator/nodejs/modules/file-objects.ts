@@ -133,7 +133,7 @@ function promiseOrCallback<Value>(
   return undefined;
 }
 
-type Call = (...args: readonly unknown[]) => Promise<unknown>;
+type AsyncMethod = (...args: readonly unknown[]) => Promise<unknown>;
 
 export interface FileHandleDeps {
   /** Runs the named `node:fs` operation, such as `read`. */
@@ -167,7 +167,7 @@ export class SimFileHandle extends EventEmitter {
     return this.#fd;
   }
 
-  #bindOperation(name: string): Call {
+  #bindOperation(name: string): AsyncMethod {
     return async (...args) => {
       if (this.#fd < 0) {
         throw Object.assign(new Error('file closed'), { code: 'EBADF', syscall: name });
