@@ -64,11 +64,8 @@ export class Run {
   readonly members: MemberMonitor;
   readonly faults = new FaultMonitor();
   readonly writes: RecentWrites;
-  /**
-   * The keys on which an operation failed in the closing phase. Each maps to the number of
-   * operations that must still be served on it before the workload may stop using it.
-   */
-  readonly failingKeys = new Map<string, number>();
+  /** The keys on which an operation failed in the closing phase. The workload keeps using them. */
+  readonly failingKeys = new Set<string>();
   /** Whether the load was ended early, because the verdict was certain. */
   isDecided = false;
   /** Whether the faults have ended, because the cluster did not recover from one. */
@@ -225,7 +222,7 @@ export class Run {
       random,
       options: { ...workloadDefinition.options, ...options.workload.options },
       optionalGuarantees: options.system.optionalGuarantees,
-      isKeyFailing: (key: string) => (this.failingKeys.get(key) ?? 0) > 0,
+      isKeyFailing: (key: string) => this.failingKeys.has(key),
     };
     return guardedRun(workloadDefinition, environment, (error) => {
       this.#hasWorkloadFailed = true;

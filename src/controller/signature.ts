@@ -17,7 +17,7 @@ import { anomalyKind, type Category, severityByCategory } from '../checker/anoma
 import { concurrencyNs } from '../checker/findings.ts';
 import { crashMessage, firstExternalKill } from '../checker/health/crashes.ts';
 import { toAnomaly } from '../checker/health/gaps.ts';
-import { waitsOf } from '../checker/health/settle.ts';
+import { waitsOf } from '../checker/health/liveness.ts';
 import { mask, withoutData } from '../checker/mask.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import { type Anomaly, lastOutputLine, type Results } from '../checker/verdict.ts';

@@ -61,11 +61,10 @@ const observation = v.object({
   /**
    * What the gaps rest on, and so how much of a stall of the host excuses them.
    * - `timeout`, the default: a stall that took away a part of the timeout.
-   * - `attempts`: stalls for a quarter of the wait, as a brief one cannot make every attempt fail.
    * - `last-failures`: any stall around the clients' last few failures.
    * - `certain`: none, as with a node that has exited.
    */
-  evidence: v.optional(v.picklist(['timeout', 'attempts', 'last-failures', 'certain'])),
+  evidence: v.optional(v.picklist(['timeout', 'last-failures', 'certain'])),
   /** They contain no counts, so that a swarm can group equal ones across runs. */
   warnings: v.optional(v.array(caveat)),
   /** These three are as in a `CheckerResult`. */

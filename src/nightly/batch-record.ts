@@ -10,7 +10,7 @@ import type { ErrorJson } from '../api/status.ts';
 import { asSentence } from '../base/format.ts';
 import { hasPassedChecks } from '../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../checker/health/crashes.ts';
-import { recoveredAfterMs } from '../checker/health/settle.ts';
+import { recoveredAfterMs } from '../checker/health/liveness.ts';
 import type { Results, Validity } from '../checker/verdict.ts';
 import { describeUnavailable } from '../controller/scenarios/unavailable-faults.ts';
 import type { RunOptions } from '../controller/spec/run-options.ts';

@@ -1,10 +1,9 @@
 import { type Clock, type Deadline, sleep } from '../base/ports/clock.ts';
+import { minFailures } from '../checker/health/liveness.ts';
 import type { Invocation } from '../system/tested-node.ts';
 import type { FinalRead, Perform, WorkloadRun } from './workload.ts';
 
 const retryDelayMs = 100;
-/** A read must fail this often before it counts against the system. */
-export const minReadAttempts = 3;
 
 /** Reports what the run is waiting for: which read must be retried, and why. */
 type OnWait = (subject: string) => void;
@@ -46,9 +45,9 @@ export async function readAll(
       const { type, error } = await perform(read.node, read.invocation);
       if (type !== 'ok' && deadline.isExpired()) {
         // If many reads hang, each may have had only one attempt by the deadline. Retry one of
-        // them, so that it reaches `minReadAttempts`.
+        // them, so that it reaches `minFailures`.
         const [first = read] = failed;
-        for (let attempt = pass; attempt < minReadAttempts; attempt++) {
+        for (let attempt = pass; attempt < minFailures; attempt++) {
           await perform(first.node, first.invocation);
         }
         return false;

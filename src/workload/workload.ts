@@ -119,7 +119,7 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
   /** The values of the workload's options, including defaults. */
   readonly options: WorkloadOptions;
   /**
-   * Whether an operation on a key has just failed in the closing phase. A workload that regularly
+   * Whether an operation on a key has failed in the closing phase. A workload that regularly
    * moves on to fresh keys should keep using such a key, to reveal whether it stays broken.
    */
   readonly isKeyFailing?: (key: string) => boolean;

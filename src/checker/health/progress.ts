@@ -1,6 +1,6 @@
-// The liveness check during faults. Each healthy window is searched for a long gap between
-// responses. A gap alone proves nothing, because clients may have been idle: several attempts must
-// also have failed in it.
+// The rule of liveness (`liveness.ts`) during faults. Each healthy window is searched for a long
+// gap between responses. A gap alone proves nothing, because clients may have been idle: several
+// attempts must also have failed in it.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
@@ -10,6 +10,7 @@ import { clientPairs, type Operation, type Pair } from '../../history/operation.
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import { describeRole } from './fault-coverage.ts';
+import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
 import {
@@ -23,16 +24,9 @@ import {
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
- * successful operation. This is five times the Raft library's maximum election timeout (600 ms),
- * which allows for several failed elections in a row.
+ * successful operation. The Raft library's maximum election timeout is 600 ms.
  */
-export const defaultMaxOutageMs = 3000;
-
-/**
- * The minimum number of unsuccessful operations for an outage to count as an anomaly. A smaller
- * number could have failed for unrelated reasons.
- */
-const minFailuresPerOutage = 3;
+export const defaultMaxOutageMs = electionsPerFailover * 600;
 
 const maxCitedFailures = 10;
 
@@ -289,7 +283,7 @@ function outagesIn(
       const denied = byTime
         .overlapping(gap.beginNs, gap.endNs)
         .filter((attempt) => reachedHealthyNode(attempt) && isOutageEvidence(attempt, gap, maxOutageNs));
-      if (denied.length >= minFailuresPerOutage) {
+      if (denied.length >= minFailures) {
         outages.push({ window, f, ...gap, denied });
       }
     }
@@ -318,14 +312,14 @@ function gapsBetweenResponses(window: HealthyWindow, attempts: readonly Attempt[
  * also hold:
  * - The operation failed within the gap, at least `maxOutageNs` after the gap began.
  * - The gap lasted at least `maxOutageNs`, and when it ended, the operation had been waiting for
- *   longer than one election timeout (a fifth of `maxOutageNs`).
+ *   longer than one election timeout.
  */
 function isOutageEvidence({ outcome, beginNs, endNs }: Attempt, gap: Period, maxOutageNs: number): boolean {
   if (beginNs < gap.beginNs || Math.min(endNs, gap.endNs) < gap.beginNs + maxOutageNs) {
     return false;
   }
   const outlastsGap = endNs > gap.endNs;
-  const electionTimeoutNs = maxOutageNs / 5;
+  const electionTimeoutNs = maxOutageNs / electionsPerFailover;
   return outlastsGap ? gap.endNs - beginNs > electionTimeoutNs : !isServed(outcome);
 }
 

@@ -7,11 +7,11 @@ import { recordOf } from '../../base/value-checks.ts';
 import { lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { CheckerResult } from '../verdict.ts';
-import { checkSettled, waitsOf } from './settle.ts';
+import { checkSettled, waitsOf } from './liveness.ts';
 
 /**
- * Reports a `diverged` anomaly if two digests differ at the same index, or if the nodes stay at
- * different indexes after the load. Returns null if the history has no digests. `comparesBytes`
+ * Reports `diverged` if two digests differ at the same index, and `not-converged` if a node stays
+ * at a lower index after the load. Returns null if the history has no digests. `comparesBytes`
  * means that the digests are hashes of raw snapshots, because the system defines no digest
  * function.
  */

@@ -22,12 +22,18 @@ import {
 import { checkDriverErrors } from '../../checker/health/driver-errors.ts';
 import { failedRequests, groupErrors, requestsOf, type ServerErrors } from '../../checker/health/failed-requests.ts';
 import { atEachFinalState, finalRestartIndex } from '../../checker/health/final-restart.ts';
+import {
+  checkSettled,
+  electionsPerFailover,
+  settleWarnings,
+  waitsOf,
+  withStuckNodesUnrecovered,
+} from '../../checker/health/liveness.ts';
 import { checkLogMatches, describeSuspicious } from '../../checker/health/log-patterns.ts';
 import { MachineLoad } from '../../checker/health/machine.ts';
 import { disruptionTest } from '../../checker/health/outages.ts';
 import { checkProgress, defaultMaxOutageMs } from '../../checker/health/progress.ts';
 import { checkReplicas } from '../../checker/health/replicas.ts';
-import { checkSettled, settleWarnings, waitsOf, withStuckNodesUnrecovered } from '../../checker/health/settle.ts';
 import { slowRecoveryWarnings } from '../../checker/health/slow-recovery.ts';
 import { twoLeaderWarnings } from '../../checker/health/two-leaders.ts';
 import { mask } from '../../checker/mask.ts';
@@ -213,8 +219,6 @@ function observedCaveats(history: readonly Operation[], { anomalies, faults }: R
   ];
 }
 
-/** A failover may need several elections, because votes can split. */
-const electionsPerFailover = 5;
 const longerThanAnyRunMs = 1e9;
 
 /**

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import { isEvent } from '../../history/events.ts';
 import { faultEventOf } from '../../history/fault-events.ts';
@@ -66,8 +65,6 @@ export class CallMonitor {
   #isBaselineOver = false;
   /** Receives each completed call after the main load has ended. Null until then. */
   #listener: ((call: ClientCall) => void) | null = null;
-  /** The `loadCount` at the first and the last write of each key. */
-  readonly #writes = new Map<string, { readonly first: number; last: number }>();
 
   constructor(clock: Clock, traits: TraitTable, faults: FaultMonitor) {
     this.#clock = clock;
@@ -98,12 +95,6 @@ export class CallMonitor {
     return () => {
       this.#listener = () => {};
     };
-  }
-
-  /** The keys that were written both in the first and in the last quarter of the load. */
-  longLivedKeys(): string[] {
-    const quarter = this.loadCount / 4;
-    return [...this.#writes].filter(([, { first, last }]) => first < quarter && last > 3 * quarter).map(([key]) => key);
   }
 
   #observeEvent(operation: NewOperation): void {
@@ -143,12 +134,15 @@ export class CallMonitor {
     if (!this.#isBaselineOver && this.baseline.push(call) > maxBaselineSize) {
       this.baseline.shift();
     }
-    if (this.#listener === null) {
-      this.#countLoad(call);
-      this.#trackRemission(call);
-    } else {
+    if (this.#listener !== null) {
       this.#listener(call);
+      return;
     }
+    this.loadCount++;
+    if (outcome === 'succeeded') {
+      this.loadKinds.add(f);
+    }
+    this.#trackRemission(call);
   }
 
   #trackRemission({ completion, outcome, beginNs, endNs }: ClientCall): void {
@@ -157,16 +151,6 @@ export class CallMonitor {
       this.#servedSinceNs = Infinity;
     } else if (isServed(outcome) && this.#faults.active.size === 0) {
       this.#servedSinceNs = Math.min(this.#servedSinceNs, endNs);
-    }
-  }
-
-  #countLoad({ invocation, f, keys, outcome }: ClientCall): void {
-    const count = ++this.loadCount;
-    if (outcome === 'succeeded') {
-      this.loadKinds.add(f);
-    }
-    for (const key of this.#traits.isRead(invocation) ? [] : keys) {
-      getOrCreate(this.#writes, key, () => ({ first: count, last: count })).last = count;
     }
   }
 }

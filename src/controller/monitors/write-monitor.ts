@@ -1,11 +1,10 @@
+import { minFailures } from '../../checker/health/liveness.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
 import type { CallMonitor, CallObserver, ClientCall } from './call-monitor.ts';
 
 /** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
-/** Writes count as stalled once this many have failed in a row. */
-const failuresPerStall = 3;
 
 /** Tracks the clients' writes, for the nemeses that time their faults by them. */
 export class RecentWrites implements WriteMonitor, CallObserver {
@@ -50,7 +49,7 @@ export class RecentWrites implements WriteMonitor, CallObserver {
 
   areStalled(): boolean {
     const areHanging = this.#servedNs < this.#calls.healedNs && this.#calls.pendingWrites().length > 0;
-    return this.#count > 0 && (this.#failuresInRow >= failuresPerStall || areHanging);
+    return this.#count > 0 && (this.#failuresInRow >= minFailures || areHanging);
   }
 
   haveAllWritten(): boolean {

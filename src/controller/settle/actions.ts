@@ -11,6 +11,7 @@
 
 import { formatElapsed, plural } from '../../base/format.ts';
 import { sleep } from '../../base/ports/clock.ts';
+import { minFailures } from '../../checker/health/liveness.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { restoreMembership, wasDeclined } from '../../cluster/membership.ts';
 import { callAction } from '../../nemesis/actions/action-fault.ts';
@@ -20,6 +21,7 @@ import { transferTo } from '../../nemesis/faults/transfer.ts';
 import type { Run } from '../run-state.ts';
 import { requireWorkingHarness } from './harness.ts';
 import type { Condition, Poll } from './settle.ts';
+import { doublingPauseMs } from './timeouts.ts';
 
 interface Failure {
   readonly error: string;
@@ -31,13 +33,14 @@ interface DueAction {
   readonly name: string;
   /** False if the action has succeeded only once, and so may work only once by design. */
   readonly isRepeatable: boolean;
+  /** Set if the action may have nothing to do without new writes, as a snapshot may. */
+  readonly needsWrites?: true;
   /** Resolves to null on success. `turn` counts the earlier attempts. */
   attempt(leader: string | null, turn: number): Promise<Failure | null>;
 }
 
-const minAttempts = 3;
-const minPauseMs = 250;
-const maxPauseMs = 4000;
+const noWritesDoubt =
+  "no write gave it anything to do: raise --rate, or have it throw `new Refused(reason, 'declined')` then";
 
 /** Returns a condition for each action to repeat, in the order in which they must run. */
 export function actionsWorkAgain(run: Run): Condition[] {
@@ -65,60 +68,52 @@ function endsWithFailure(calls: readonly ActionCall[]): boolean {
   return [...latest.values()].includes(false);
 }
 
-function worksAgain(run: Run, { name, isRepeatable, attempt }: DueAction): Condition {
-  const { cluster, clients, writes } = run;
+function worksAgain(run: Run, { name, isRepeatable, needsWrites, attempt }: DueAction): Condition {
+  const { cluster, clients, writes, options } = run;
   let start: { readonly timeNs: number; readonly writeCount: number } | undefined;
   let attempts = 0;
-  let pauseMs = minPauseMs;
 
   const poll: Condition['poll'] = async (deadline) => {
     start ??= { timeNs: cluster.clock.nowNs(), writeCount: writes.acknowledgedWrites() };
     attempts++;
     run.context.onWait?.(`the action ${name} to succeed again`);
-    const isLast = attempts >= minAttempts && (!isRepeatable || deadline.isExpired());
+    const isLate = deadline.isExpired();
     const failure = await attempt(await cluster.view.leader(), attempts - 1);
     if (failure === null) {
       return { gaps: [], summary: `${name} worked again` };
     }
 
-    // Without new writes, an action such as a snapshot may rightly refuse. That is no excuse if the
-    // writes are missing because the cluster is stalled.
-    const hadNothingToDo = writes.acknowledgedWrites() === start.writeCount && !writes.areStalled();
-    const isExcused = (failure.isExcused && attempts >= minAttempts) || (isLast && (!isRepeatable || hadNothingToDo));
-    const isCutShort = run.interrupt.requested || run.hasWorkloadFailed || run.crashes.exitedNodes.length > 0;
     const { error } = failure;
-    if (isExcused && !isCutShort) {
-      return {
-        gaps: [],
-        warnings: [
-          {
-            topic: `action ${name}`,
-            sentence: `the action ${name} did not work in the closing phase, which may be normal: ${error}`,
-          },
-        ],
-      };
-    }
-
     const elapsed = formatElapsed(cluster.clock.nowNs() - start.timeNs);
     const summary = `the action ${name} still failed after ${plural(attempts, 'attempt')} in ${elapsed} without faults`;
     const sentence = `Although it had worked earlier, ${summary}. The last error: ${error}.`;
-    const failed: Poll = { gaps: [{ sentence, details: { action: name, error } }], summary, evidence: 'attempts' };
-    if (!isLast && !isCutShort) {
+    const failed: Poll = { gaps: [{ sentence, details: { action: name, error } }], summary };
+    if (run.interrupt.requested || run.hasWorkloadFailed || run.crashes.exitedNodes.length > 0) {
+      await requireWorkingHarness(run);
+      return { ...failed, isLast: true, doubt: 'the closing phase was cut short' };
+    }
+    if (attempts >= minFailures && (failure.isExcused || !isRepeatable)) {
+      const warning = `the action ${name} did not work in the closing phase, which may be normal: ${error}`;
+      return { gaps: [], warnings: [{ topic: `action ${name}`, sentence: warning }] };
+    }
+    if (attempts < minFailures || !isLate) {
       return failed;
     }
+
     await requireWorkingHarness(run);
-    return { ...failed, isLast: true, doubt: isCutShort ? 'the closing phase was cut short' : undefined };
+    // Missing writes leave no doubt if they are missing because the cluster is stalled.
+    const mayBeIdle = needsWrites && writes.acknowledgedWrites() === start.writeCount && !writes.areStalled();
+    return mayBeIdle ? { gaps: [], doubt: `${summary}, but ${noWritesDoubt}` } : { ...failed, isLast: true };
   };
 
-  // An action may refuse as long as it has nothing to do, so clients write between the attempts.
-  const pause = async (): Promise<void> => {
+  // Clients write between the attempts, so that the action has something to do.
+  const pause = async (waitedMs: number): Promise<void> => {
     clients.resume({ nodes: servingNodes(cluster), eagerCount: 0 });
-    await sleep(cluster.clock, pauseMs);
-    pauseMs = Math.min(maxPauseMs, 2 * pauseMs);
+    await sleep(cluster.clock, doublingPauseMs(waitedMs));
     await clients.stop();
   };
-  const timeoutMs = run.options.recoveryTimeoutMs;
-  return { name: 'action', subject: name, check: 'recovery', timeoutMs, minPolls: minAttempts, poll, pause };
+  const timeoutMs = options.recoveryTimeoutMs;
+  return { name: 'action', subject: name, check: 'recovery', timeoutMs, endsItself: true, poll, pause };
 }
 
 /**
@@ -157,7 +152,7 @@ function nodeAction({ cluster }: Run, name: string, calls: readonly ActionCall[]
     const worksOnManyNodes = succeededOn.size > 1 || (leader !== null && followers.size > 1);
     return worksOnManyNodes && error !== undefined ? { error, isExcused: false } : null;
   };
-  return { name, isRepeatable: successes.length > 1, attempt };
+  return { name, isRepeatable: successes.length > 1, needsWrites: true, attempt };
 }
 
 /** Demotes or removes a follower, whichever worked earlier, and makes it a voter again. */
@@ -167,7 +162,7 @@ function membershipChange(run: Run, demotes: boolean): DueAction {
     const follower = followerAt(run, leader, turn);
     const voters = servingNodes(cluster).filter((node) => node !== follower);
     const [change] = await changeInTurn(cluster, [{ voters, learners: demotes ? [follower] : [] }]);
-    const restored = await restoreMembership(cluster, options.recoveryTimeoutMs / minAttempts);
+    const restored = await restoreMembership(cluster, options.recoveryTimeoutMs / minFailures);
     if (change?.error !== undefined) {
       return { error: change.error, isExcused: change.isDeclined === true };
     }

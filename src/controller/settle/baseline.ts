@@ -14,18 +14,10 @@
 
 import { formatCount, plural } from '../../base/format.ts';
 import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
-import type { FailedRequest } from '../../checker/health/failed-requests.ts';
-import { minLateFailures } from '../../checker/health/settle.ts';
+import { minFailures } from '../../checker/health/liveness.ts';
 import { rulesOf } from '../kinds.ts';
-import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
-import { classify } from './classify.ts';
-
-/** An operation that was either served or has failed. Tolerated errors are neither. */
-export interface Attempt {
-  readonly call: ClientCall;
-  readonly failure: FailedRequest | null;
-}
+import { type Attempt, failuresOf, toAttempt } from './attempts.ts';
 
 /** What chance alone produces more often than this proves nothing. A swarm has many runs. */
 const maxChance = 1e-5;
@@ -37,37 +29,36 @@ const singleCount = 100;
 const lowerLoad = 'lower --rate or --concurrency, or declare normal errors in `expectedErrors`';
 
 /**
- * Says why the load may have caused the failures among the closing phase's `calls`, and what to do.
- * Resolves to undefined if the system is to blame. Failures before `lastingFromNs` prove nothing,
- * since the system may still have been recovering.
+ * Says why the load may have caused the failures of the closing phase, and what to do. Resolves to
+ * undefined if the system is to blame. Of `all` its attempts, only the `lasting` ones count against
+ * the system, which may still have been recovering during the others.
  */
 export async function doubtAboutLoad(
   run: Run,
-  calls: readonly ClientCall[],
-  lastingFromNs: number,
+  all: readonly Attempt[],
+  lasting: readonly Attempt[],
 ): Promise<string | undefined> {
-  const baseline = attemptsOf(run, run.calls.baseline);
-  const closing = attemptsOf(run, calls);
-  const recent = closing.filter(({ call }) => call.beginNs > lastingFromNs);
-  const failures = recent.flatMap(({ failure }) => failure ?? []);
+  const baseline = run.calls.baseline.map((call) => toAttempt(run, call)).filter(isDecisive);
+  const closing = all.filter(isDecisive);
+  const failures = failuresOf(lasting);
   const { mayComeFromLoad } = rulesOf(run.options.system.kind);
-  if (failures.filter((failure) => !mayComeFromLoad(failure)).length >= minLateFailures) {
+  if (failures.filter(({ failure }) => !mayComeFromLoad(failure)).length >= minFailures) {
     return undefined;
   }
   // A quota may last for longer than any baseline or rest.
-  if (failures.every(({ status }) => status === tooManyRequests)) {
+  if (failures.every(({ failure }) => failure.status === tooManyRequests)) {
     return `the system says that it gets too many requests: ${lowerLoad}`;
   }
 
   // A system may fail while it warms up, so only the second half of the baseline must be clean.
   const cleanCount = streakSizes(baseline).at(-1)!;
   if (cleanCount < baseline.length / 2 && !isAnyKindDead(closing)) {
-    const share = `${formatCount(countFailures(baseline))} of ${plural(baseline.length, 'operation')}`;
+    const share = `${formatCount(failuresOf(baseline).length)} of ${plural(baseline.length, 'operation')}`;
     return `${share} had failed even before any fault: ${lowerLoad}`;
   }
 
   await rest(run);
-  const failingNodes = [...new Set(recent.flatMap(({ call, failure }) => (failure === null ? [] : call.node)))];
+  const failingNodes = [...new Set(failures.map(({ call }) => call.node))];
   const hasLoss = showsLoss(cleanCount, closing) && (await failsUnderLoad(run, cleanCount / 2));
   return hasLoss || (await failsOneByOne(run, failingNodes))
     ? undefined
@@ -76,7 +67,7 @@ export async function doubtAboutLoad(
 
 /** Whether a streak of `cleanCount` operations is beyond a system that behaves as in `closing`. */
 export function showsLoss(cleanCount: number, closing: readonly Attempt[]): boolean {
-  const chance = chanceOfSeries(1 - countFailures(closing) / closing.length, cleanCount);
+  const chance = chanceOfSeries(1 - failuresOf(closing).length / closing.length, cleanCount);
   // Failures may come in bursts, which makes long streaks likelier than that.
   return chance < maxChance && streakSizes(closing).every((size) => 2 * size < cleanCount);
 }
@@ -84,8 +75,8 @@ export function showsLoss(cleanCount: number, closing: readonly Attempt[]): bool
 /** Whether a node has served no operation of some kind. An overload would let a few through. */
 function isAnyKindDead(attempts: readonly Attempt[]): boolean {
   const routeOf = ({ call }: Attempt) => `${call.f} on ${call.node}`;
-  const served = new Set(attempts.filter(({ failure }) => failure === null).map(routeOf));
-  return attempts.filter((attempt) => !served.has(routeOf(attempt))).length >= minLateFailures;
+  const served = new Set(attempts.filter(({ result }) => result === 'served').map(routeOf));
+  return attempts.filter((attempt) => !served.has(routeOf(attempt))).length >= minFailures;
 }
 
 /**
@@ -113,13 +104,13 @@ function failsOneByOne(run: Run, nodes: readonly string[]): Promise<boolean> {
   });
 }
 
-/** Whether `minLateFailures` of the next `count` operations fail. Calls `send` while it waits. */
+/** Whether `minFailures` of the next `count` operations fail. Calls `send` while it waits. */
 async function failsWithin(run: Run, count: number, send?: () => Promise<void>): Promise<boolean> {
   const { recoveryTimeoutMs, opTimeoutMs } = run.options;
-  const deadline = run.machine.deadline(recoveryTimeoutMs + minLateFailures * opTimeoutMs[1]);
+  const deadline = run.machine.deadline(recoveryTimeoutMs + minFailures * opTimeoutMs[1]);
   const attempts: Attempt[] = [];
-  const unsubscribe = run.calls.subscribe((call) => attempts.push(...attemptsOf(run, [call])));
-  const hasFailed = () => countFailures(attempts.slice(0, count)) >= minLateFailures;
+  const unsubscribe = run.calls.subscribe((call) => attempts.push(...[toAttempt(run, call)].filter(isDecisive)));
+  const hasFailed = () => failuresOf(attempts.slice(0, count)).length >= minFailures;
   while (!hasFailed() && attempts.length < count && !deadline.isExpired() && !run.interrupt.requested) {
     await send?.();
     await sleep(run.cluster.clock, retestPauseMs);
@@ -128,25 +119,15 @@ async function failsWithin(run: Run, count: number, send?: () => Promise<void>):
   return hasFailed();
 }
 
-function attemptsOf(run: Run, calls: readonly ClientCall[]): Attempt[] {
-  return calls.flatMap<Attempt>((call) => {
-    const result = classify(run, call);
-    if (result.kind === 'failed') {
-      return { call, failure: result.failure };
-    }
-    return result.kind === 'served' ? { call, failure: null } : [];
-  });
-}
-
-function countFailures(attempts: readonly Attempt[]): number {
-  return attempts.filter(({ failure }) => failure !== null).length;
+function isDecisive({ result }: Attempt): boolean {
+  return result === 'served' || result === 'failed';
 }
 
 /** The number of served operations before, between and after the failures. */
 function streakSizes(attempts: readonly Attempt[]): number[] {
   const sizes = [0];
-  for (const { failure } of attempts) {
-    sizes.push(failure === null ? sizes.pop()! + 1 : 0);
+  for (const { result } of attempts) {
+    sizes.push(result === 'served' ? sizes.pop()! + 1 : 0);
   }
   return sizes;
 }

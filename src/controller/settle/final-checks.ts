@@ -9,11 +9,10 @@ import type { FinalCheck } from '../../system/definition.ts';
 import { TestedNode } from '../../system/tested-node.ts';
 import type { Run } from '../run-state.ts';
 import { type Condition, inDoubt, type Poll, settle } from './settle.ts';
-import { backgroundTimeoutMsOf, maxPauseMsAfter } from './timeouts.ts';
+import { backgroundTimeoutMsOf, doublingPauseMs } from './timeouts.ts';
 
 const maxQuotedViolations = 3;
 const maxQuoteLength = 200;
-const firstPauseMs = 250;
 
 /** Resolves to whether all checks hold. They settle side by side, so a slow one delays no other. */
 export async function settleFinalChecks(run: Run): Promise<boolean> {
@@ -41,8 +40,7 @@ function holds(run: Run, name: string, check: FinalCheck): Condition {
       ? couldNotRun('the run was stopped')
       : attempt(run, check).then(judge).catch(couldNotRun);
   };
-  // The user's queries may be expensive, so the pauses double.
-  const pause = (waitedMs: number) => sleep(clock, Math.min(maxPauseMsAfter(waitedMs), firstPauseMs + waitedMs));
+  const pause = (waitedMs: number) => sleep(clock, doublingPauseMs(waitedMs));
   const timeoutMs = backgroundTimeoutMsOf(run.options);
   return { name: 'final-checks', subject: name, check: 'finalChecks', timeoutMs, poll, pause };
 }

@@ -4,10 +4,11 @@
 import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
+import { minFailures } from '../../checker/health/liveness.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { ConvergenceOutcome } from '../../history/settlement.ts';
-import { finishWorkload, minReadAttempts, readAll } from '../../workload/final-reads.ts';
+import { finishWorkload, readAll } from '../../workload/final-reads.ts';
 import type { Lag, Perform, WorkloadRun } from '../../workload/workload.ts';
 import { workloadCheckers } from '../check/workload-checkers.ts';
 import type { ClientCall } from '../monitors/call-monitor.ts';
@@ -61,7 +62,7 @@ function findLastingFailures({ options, traits, requiredNodes }: Run, calls: rea
   }
 
   return [...failuresByRead.values()]
-    .filter(({ length }) => length >= minReadAttempts)
+    .filter(({ length }) => length >= minFailures)
     .filter((attempts) => attempts.at(-1)!.beginNs - attempts[0]!.beginNs >= (options.recoveryTimeoutMs / 2) * 1e6)
     .flat();
 }

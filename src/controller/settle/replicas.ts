@@ -2,8 +2,8 @@
 // forwards or redirects its requests.
 
 import { formatList } from '../../base/format.ts';
+import { describeBehind } from '../../checker/health/liveness.ts';
 import { formatIndexes } from '../../checker/health/replicas.ts';
-import { describeBehind } from '../../checker/health/settle.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import type { Run } from '../run-state.ts';
 import type { Condition, Poll } from './settle.ts';
@@ -112,9 +112,10 @@ export function digestsAgree({ cluster, replicas, options }: Run, allNodes: read
     const missing = Object.values(indexes).reduce((sum, index) => sum + Math.max(0, goal - index), errors.size);
     // Once two digests have differed at the same index, waiting cannot help.
     if (missing > 0 && !replicas.hasDiverged) {
-      const sentence = `The replicas have diverged: without faults or load, their applied indexes still differed after ${timeoutMs / 1000} s: ${formatIndexes(indexes)}.`;
+      const behind = nodes.filter((node) => (indexes[node] ?? -1) < goal);
+      const sentence = `${describeBehind(behind)}: without faults or load, the applied indexes still differed after ${timeoutMs / 1000} s: ${formatIndexes(indexes)}.`;
       return {
-        gaps: [{ kind: 'diverged', sentence, nodes: nodes.toSorted() }],
+        gaps: [{ kind: 'not-converged', sentence, nodes: behind }],
         summary: `the replicas have not applied up to the same index, with ${formatIndexes(indexes)}`,
         doubt: describeErrors(),
         awaited: `every replica to apply index ${goal}`,

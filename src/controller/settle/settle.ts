@@ -10,11 +10,11 @@
 //         1     2      2                     stuck; or unknown, if the host was overloaded
 //         1     2      3      ...   8        unknown: it is slow, which is no anomaly
 //
-// The result is a `settle` event, from which `checker/health/settle.ts` gives the verdict. Neither
-// that checker nor the history's schema needs to know of a new condition.
+// The result is a `settle` event, from which `checker/health/liveness.ts` gives the verdict. That
+// file states the rule. Neither it nor the history's schema needs to know of a new condition.
 
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
-import { minUsableShare } from '../../checker/health/settle.ts';
+import { minUsableShare } from '../../checker/health/liveness.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Excuse, Observation, SettleCheck, Settlement } from '../../history/settlement.ts';
 import type { Run } from '../run-state.ts';
@@ -32,8 +32,8 @@ export interface Condition {
   readonly timeoutMs: number;
   /** The doubt and its remedy if progress is too slow. The default suggests `convergenceMs`. */
   readonly doubtIfSlow?: string;
-  /** The timeout does not end the wait before this many polls. */
-  readonly minPolls?: number;
+  /** Set if the polls count failed attempts, so that `isLast` ends the wait, not the timeout. */
+  readonly endsItself?: true;
   /** Looks at the cluster. A poll that sends its own retries must end them at the `deadline`. */
   poll(deadline: Deadline): Promise<Poll>;
   /** Passes the time between two polls. By default, that is a quarter of the time waited so far. */
@@ -105,7 +105,7 @@ function outcomeOf({ gaps, excuse, doubt }: Observation): Settlement['outcome'] 
 /** Resolves to the last poll. If that has gaps, adds the excuse for them, if there is one. */
 async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOptions['onGaps']): Promise<Poll> {
   const { cluster, machine } = run;
-  const { timeoutMs, minPolls = 1 } = condition;
+  const { timeoutMs, endsItself } = condition;
   const startNs = cluster.clock.nowNs();
   const usableMs = () => cluster.clock.nowNs() / 1e6 - machine.lostMs;
   const overallDeadline = machine.deadline(maxTimeoutsWithProgress * timeoutMs);
@@ -114,9 +114,9 @@ async function pollUntilDecided(run: Run, condition: Condition, onGaps: SettleOp
   let progressedAtMs = usableMs();
   let hasProgressed = false;
 
-  for (let count = 1; ; count++) {
+  for (;;) {
     // Only a poll that begins after the deadline proves that the system missed it.
-    const isLate = count >= minPolls && deadline.isExpired();
+    const isLate = !endsItself && deadline.isExpired();
     const isLastForDecided = run.isDecided && cluster.clock.nowNs() - startNs > maxDecidedWaitMs * 1e6;
     const poll = await condition.poll(deadline);
     if (poll.gaps.length === 0 || poll.isLast === true) {

@@ -1,140 +1,105 @@
-// A *streak* is a series of operations without a failure. This file decides when a streak is long
-// and varied enough to show that the system has recovered. `load.ts` applies the load, and
-// restarts the streak after a failure.
+// A *streak* is a series of operations without a failure. This file decides when a streak shows
+// that the system serves its load again. `load.ts` applies the load.
 //
-// An operation is *served* if it succeeds or gets a normal refusal, such as a compare-and-set whose
-// comparison fails. Its *kind* is its `f`, such as `read`. A *route* is a group of similar
-// operations. For example, a read of key x on node n1 belongs to three routes: `read`, `read on n1`
-// and `read of x`.
+// An operation's *kind* is its `f`, such as `read`. A *route* is a group of similar operations. For
+// example, a read of key x on node n1 belongs to three: `read`, `read on n1` and `read of x`.
 
 import { addToList } from '../../base/multimap.ts';
+import { minFailures } from '../../checker/health/liveness.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
 import type { ClientCall } from '../monitors/call-monitor.ts';
+import type { Attempt } from './attempts.ts';
 
 export interface StreakGoal {
-  /** The number of operations to serve. */
-  readonly size: number;
-  readonly minDurationNs: number;
-  /**
-   * A streak of this duration is complete with only `minSize` operations, to allow for slow
-   * workloads. After `maxFactor` times this duration, it is complete with any number.
-   */
-  readonly maxDurationNs: number;
-  readonly minSize: number;
-  /** Each node must serve an operation, each kind must succeed, and each key must be written. */
+  /** The number of operations in one sample of the load. */
+  readonly sampleSize: number;
   readonly nodes: readonly string[];
-  readonly kinds: readonly string[];
-  readonly keys: readonly string[];
+  /** The kinds that have succeeded earlier in the run. */
+  readonly kinds: ReadonlySet<string>;
+  /** Whether an earlier streak has failed. */
+  readonly isRetry: boolean;
+  readonly minDurationMs: number;
+  /** A streak of this duration is complete with any number of operations, as some are slow. */
+  readonly maxDurationMs: number;
 }
 
-/**
- * How far a streak may overrun its goal, in time (see `maxDurationNs`) or in operations. After this
- * many times `size` operations, it stops waiting for missing kinds and keys, because the workload
- * may no longer use them.
- */
-const maxFactor = 3;
-/** A streak waits for unwritten keys for at most this many operations per key in its goal. */
-const operationsPerKey = 20;
-
 export class Streak {
-  served = 0;
-  /** The nodes, kinds and keys of the goal that have not been served yet. */
-  readonly nodes: Set<string>;
-  readonly kinds: Set<string>;
-  readonly #keys: Set<string>;
+  readonly attempts: Attempt[] = [];
+  servedCount = 0;
+  hasFailed = false;
+  /** The nodes that have served no operation yet, and the kinds of which none has succeeded. */
+  readonly untestedNodes: Set<string>;
+  readonly untestedKinds: Set<string>;
 
-  #goal: StreakGoal;
-  #beginNs: number;
+  readonly #goal: StreakGoal;
   readonly #servedRoutes = new Set<string>();
-  /** The calls passed to `addTolerated`, for each route in which no operation has been served. */
-  readonly #errorsByRoute = new Map<string, ClientCall[]>();
 
-  constructor(goal: StreakGoal, beginNs: number) {
+  constructor(goal: StreakGoal) {
     this.#goal = goal;
-    this.#beginNs = beginNs;
-    this.nodes = new Set(goal.nodes);
-    this.kinds = new Set(goal.kinds);
-    this.#keys = new Set(goal.keys);
+    this.untestedNodes = new Set(goal.nodes);
+    this.untestedKinds = new Set(goal.kinds);
   }
 
   /**
-   * Resets the streak's count and start time. Nodes and kinds that have been served need not be
-   * served again, except those of the `failed` call.
+   * How many operations must be served. A second sample is added for a node or a kind that the
+   * first has missed, and on a retry, since a broken system could pass one of many tries by luck.
    */
-  restart(goal: StreakGoal, beginNs: number, failed?: ClientCall): void {
-    this.#goal = goal;
-    this.#beginNs = beginNs;
-    this.served = 0;
-    if (failed !== undefined) {
-      this.nodes.add(failed.node);
-      this.kinds.add(failed.f);
-    }
+  get size(): number {
+    const isInDoubt = this.#goal.isRetry || this.untestedNodes.size > 0 || this.untestedKinds.size > 0;
+    return this.#goal.sampleSize * (isInDoubt ? 2 : 1);
   }
 
-  /** Counts a success or a normal refusal. */
-  addServed(call: ClientCall, { isRead }: { readonly isRead: boolean }): void {
-    this.served++;
-    this.nodes.delete(call.node);
-    if (call.outcome === 'succeeded') {
-      this.kinds.delete(call.f);
+  add(attempt: Attempt): void {
+    const { call, result } = attempt;
+    this.attempts.push(attempt);
+    this.hasFailed ||= result === 'failed';
+    if (result !== 'served') {
+      return;
     }
-    for (const key of isRead ? [] : call.keys) {
-      this.#keys.delete(key);
+    this.servedCount++;
+    this.untestedNodes.delete(call.node);
+    if (call.outcome === 'succeeded') {
+      this.untestedKinds.delete(call.f);
     }
     for (const route of routesOf(call)) {
       this.#servedRoutes.add(route);
-      this.#errorsByRoute.delete(route);
     }
-  }
-
-  /**
-   * Records an error that neither restarts the streak nor counts as served, such as an expected
-   * 503. With `dependsOnOthers`, other clients may have caused it, for example by holding a lock.
-   * It then counts only against its kind, not against its node or keys.
-   */
-  addTolerated(call: ClientCall, { dependsOnOthers }: { readonly dependsOnOthers: boolean }): void {
-    if (!this.#goal.kinds.includes(call.f)) {
-      return;
-    }
-    const routes = dependsOnOthers ? [call.f] : routesOf(call);
-    for (const route of routes.filter((each) => !this.#servedRoutes.has(each))) {
-      addToList(this.#errorsByRoute, route, call);
-    }
-  }
-
-  /**
-   * Returns the failed calls of the routes that seem broken. Such a route was never served, and has
-   * had at least `minFailedAttempts` tolerated errors, the last of them recently.
-   */
-  unservedCalls(nowNs: number): ClientCall[] {
-    const recentNs = nowNs - this.#goal.maxDurationNs / 4;
-    const unserved = [...this.#errorsByRoute.values()].filter(
-      (errors) => errors.length >= minFailedAttempts && errors.at(-1)!.beginNs > recentNs,
-    );
-    return [...new Set(unserved.flat())];
-  }
-
-  /** Whether as many operations have been served as the goal requires. */
-  get hasSize(): boolean {
-    return this.served >= this.#goal.size;
-  }
-
-  #hasEnoughOperations(nowNs: number): boolean {
-    const { size, keys } = this.#goal;
-    if (!this.hasSize || this.nodes.size > 0) {
-      return false;
-    }
-    const lacksKeys = this.#keys.size > 0 && this.served < operationsPerKey * keys.length;
-    const lacksNothing = !lacksKeys && this.kinds.size === 0 && this.#errorsByRoute.size === 0;
-    return lacksNothing || (this.served >= maxFactor * size && this.unservedCalls(nowNs).length === 0);
   }
 
   /** Whether more load would add no evidence. */
-  isComplete(nowNs: number): boolean {
-    const { minSize, minDurationNs, maxDurationNs } = this.#goal;
-    const durationNs = nowNs - this.#beginNs;
-    const isTimeUp = durationNs >= (this.served >= minSize ? 1 : maxFactor) * maxDurationNs;
-    return isTimeUp || (durationNs >= minDurationNs && this.#hasEnoughOperations(nowNs));
+  isOver(durationMs: number): boolean {
+    const { minDurationMs, maxDurationMs } = this.#goal;
+    const isLongEnough = this.servedCount >= this.size && durationMs >= minDurationMs;
+    return this.hasFailed || durationMs >= maxDurationMs || (isLongEnough && this.#denied(minFailures).length === 0);
+  }
+
+  /**
+   * Returns the calls of the routes that got nothing but tolerated errors for as long as a streak
+   * may last. A tolerated error excuses a call, but not a whole route.
+   */
+  deniedCalls(durationMs: number): ClientCall[] {
+    return durationMs < this.#goal.maxDurationMs ? [] : this.#denied(minFailedAttempts);
+  }
+
+  /**
+   * Returns the tolerated errors of each route that has `minCount` of them and was never served.
+   * Only the last `size` calls keep a route in play, since the workload may have stopped using it.
+   */
+  #denied(minCount: number): ClientCall[] {
+    const errorsByRoute = new Map<string, ClientCall[]>();
+    for (const attempt of this.attempts) {
+      const { call } = attempt;
+      if (attempt.result === 'tolerated' && this.#goal.kinds.has(call.f)) {
+        // Neither a node nor a key is to blame for what other clients do, such as holding a lock.
+        const routes = attempt.dependsOnOthers ? [call.f] : routesOf(call);
+        for (const route of routes.filter((each) => !this.#servedRoutes.has(each))) {
+          addToList(errorsByRoute, route, call);
+        }
+      }
+    }
+    const latest = new Set(this.attempts.slice(-this.size).map(({ call }) => call));
+    const denied = [...errorsByRoute.values()].filter((calls) => calls.length >= minCount && latest.has(calls.at(-1)!));
+    return [...new Set(denied.flat())];
   }
 }
 

@@ -43,3 +43,8 @@ export function convergenceTimeoutMsOf(options: RunSpec): number {
 export function maxPauseMsAfter(waitedMs: number): number {
   return waitedMs > 2 * shortWaitMs ? Math.ceil(waitedMs / 10) : 5000;
 }
+
+/** The pause between expensive polls, such as a user's queries or an operator's actions. */
+export function doublingPauseMs(waitedMs: number): number {
+  return Math.min(maxPauseMsAfter(waitedMs), 250 + waitedMs);
+}

@@ -1,4 +1,6 @@
-// Finds bugs that cost availability rather than data. The monitor has three parts:
+// Finds bugs that cost availability rather than data. This is the rule of liveness
+// (`checker/health/liveness.ts`) seen from the inside: knowing every fault and step, the monitor
+// can tell when a node could serve, and so needs much shorter timeouts. It has three parts:
 //
 // 1. `onFaultsChanged` tracks which nodes and links are healthy.
 // 2. `#onStep` follows the leader, and `#updateServing` derives which members must be able to

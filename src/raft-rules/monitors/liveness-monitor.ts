@@ -2,7 +2,8 @@
 // (`after`) and effects.
 //
 // The monitor counts votes and responses itself, and reports a node that fails to act on them, or
-// acts without them.
+// acts without them. This is the rule of liveness (`checker/health/liveness.ts`) for a single step:
+// a node owes the progress that it can make.
 
 import type { RuleViolation } from '../../checker/protocol.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';

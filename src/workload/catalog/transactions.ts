@@ -91,7 +91,7 @@ class TransactionRun implements WorkloadRun {
     this.#writeOp = write;
     const { keys, writes, length } = { ...defaults, ...context.options };
     // The callback says when to replace a key with a fresh one. A key on which an operation has
-    // just failed in the closing phase stays in use, to reveal whether it remains broken.
+    // failed in the closing phase stays in use, to reveal whether it remains broken.
     this.#keys = new Keys(
       context,
       keys,

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { analyzeHistory } from '../../../src/checker/analyze.ts';
+import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
-import { checkSettled } from '../../../src/checker/health/settle.ts';
 import { checkTotalOrder } from '../../../src/checker/log/total-order.ts';
 import type { MachineLoadValue } from '../../../src/history/event-values.ts';
 import { NemesisScript } from '../nemesis-script.ts';

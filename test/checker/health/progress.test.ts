@@ -25,6 +25,18 @@ describe('no-progress', () => {
     expect(result.anomalies[0]?.sentence).toMatchSnapshot();
   });
 
+  test.each([
+    [[4, 5, 6], false],
+    [[5, 6], true],
+    [[2, 5, 6], true],
+  ])('after failures at %j s of an outage that may last 3 s, valid is %s', (seconds, valid) => {
+    const script = new NemesisScript().success();
+    for (const second of seconds) {
+      deniedFrom(script, second, second + 1);
+    }
+    expect(checkProgress(script.at(7).success().history).valid).toBe(valid);
+  });
+
   test('successes at the beginning of a fault do not excuse the rest of it', () => {
     const script = new NemesisScript().start('kill-1', one).at(1).success();
     deniedFrom(script, 2, 8).stop('kill-1');

@@ -15,7 +15,7 @@ function run(system: string, style: string, directory: string) {
 it.each([
   ['ok-plain', 0, /had equal digests at equal indexes/],
   ['bad-digest', 1, /diverged: .*at index \d+, .*n3 has/],
-  ['bad-unapplied', 1, /diverged: .*still differed after 30 s: .*n3 at index 20/],
+  ['bad-unapplied', 1, /not-converged: n3 .*still differed after 30 s: .*n3 at index 20/],
 ])('compares replicas that no client reads: %s', async (style, expectedStatus, output) => {
   const { status, stdout } = await withDirectory((directory) => run(followers, style, directory));
   expect(stdout.replace(/\s+/g, ' ')).toMatch(output);

@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
-import { type Attempt, showsLoss } from '../../../src/controller/settle/baseline.ts';
+import type { Attempt } from '../../../src/controller/settle/attempts.ts';
+import { showsLoss } from '../../../src/controller/settle/baseline.ts';
 
 /** In `results`, o is a served operation, and x a failure. */
 const attempts = (results: string) =>
-  [...results].map((result) => ({ failure: result === 'x' ? {} : null }) as Attempt);
+  [...results].map((result) => ({ result: result === 'x' ? 'failed' : 'served' }) as Attempt);
 const degraded = 'oxx'.repeat(40);
 
 it.each([

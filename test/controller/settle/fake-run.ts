@@ -2,6 +2,7 @@ import { deadlineAfter } from '../../../src/base/ports/clock.ts';
 import type { Cluster } from '../../../src/cluster/cluster.ts';
 import { CrashMonitor } from '../../../src/controller/monitors/crash-monitor.ts';
 import type { Run } from '../../../src/controller/run-state.ts';
+import { recordEvent } from '../../../src/history/events.ts';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
@@ -39,4 +40,10 @@ export function fakeRun(changes: object = {}, clusterChanges: object = {}) {
     ...changes,
   } as unknown as Run;
   return { run, clock, history, machine };
+}
+
+/** Records that the nodes serve clients again, without which `recovery` has no verdict. */
+export function recordRecovery({ record }: Run): void {
+  const wait = { condition: 'nodes-serve', timeoutMs: 0, durationNs: 0, gaps: [] };
+  recordEvent(record, 'settle', { ...wait, check: 'recovery', outcome: 'settled' });
 }

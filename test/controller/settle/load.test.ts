@@ -2,8 +2,8 @@
 
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import { MachineLoad } from '../../../src/checker/health/machine.ts';
-import { checkSettled } from '../../../src/checker/health/settle.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import { waitsFor } from '../../../src/history/events.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { checkSettled } from '../../../src/checker/health/settle.ts';
+import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import { RunCounters } from '../../../src/controller/run-counters.ts';
 import { nodesServe, requireWorkingClients } from '../../../src/controller/settle/nodes-serve.ts';
 import { settle } from '../../../src/controller/settle/settle.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
-import { checkSettled } from '../../../src/checker/health/settle.ts';
+import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import { type Condition, settle } from '../../../src/controller/settle/settle.ts';
 import { fakeRun } from './fake-run.ts';
 

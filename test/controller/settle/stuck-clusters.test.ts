@@ -131,9 +131,7 @@ describe('on the Raft library', () => {
     let calls = 0;
     const action = (...args: unknown[]) =>
       ++calls > workingCalls ? Promise.reject(new Error('busy')) : Reflect.apply(raft.actions![name]!, null, args);
-    // A failure is excused unless a client writes between the attempts.
-    const busy = { ...request, rate: 40 };
-    const { found } = await run({ ...opaque, actions: { ...raft.actions, [name]: action } }, busy);
+    const { found } = await run({ ...opaque, actions: { ...raft.actions, [name]: action } }, request);
     expect(found).toMatch(new RegExp(`^no-recovery: .*the action ${name} still failed .*busy`));
   });
 

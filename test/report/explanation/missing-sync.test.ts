@@ -114,7 +114,7 @@ describe('a simulated power cut', { tags: 'integration' }, () => {
     ['unsynced-contents', 'set', 2, cuts, /^A missing fsync: .* to \/data\/db /],
     ['unsynced-rename', 'set', 2, cuts, /^A missing fsync of a directory: .*directory \/data .*rename/],
     ['unsynced-creation', 'set', 2, cuts, /missing fsync of a directory: .*directory \/data .*creation/],
-    ['unawaited-sync', 'set', 2, `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
+    ['unawaited-sync', 'set', 5, `${cuts},disk:fault=slow:at=0:for=3`, /^A response before the end of fsync: /],
   ])('shows the mistake %s in the workload %s', slow, async (style, workload, seed, nemesis, expected) => {
     const { cause, output } = await explain(style, workload, nemesis, seed);
     expect(cause).toMatch(expected);

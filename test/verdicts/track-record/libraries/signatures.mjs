@@ -15,14 +15,12 @@ const safetyKinds = [
 ];
 
 const anomaliesOf = ({ anomalies }, kinds) => anomalies.filter(({ kind }) => kinds.includes(kind));
-const lastValue = ({ history }, event) => history.findLast(({ type, f }) => type === 'info' && f === event)?.value;
 
 /** Returns the sentence of the first anomaly about a node that `accepts` accepts. */
 const findAbout = (anomalies, accepts) => anomalies.find(({ nodes = [] }) => nodes.some(accepts))?.sentence;
 
-/** Replicas that stay at different indexes are `diverged` too, but have no `divergence` event. */
-const stallsOf = (run) => anomaliesOf(run, lastValue(run, 'divergence') ? stallKinds : [...stallKinds, 'diverged']);
-const violationsOf = (run) => anomaliesOf(run, safetyKinds).filter((anomaly) => !stallsOf(run).includes(anomaly));
+const stallsOf = (run) => anomaliesOf(run, stallKinds);
+const violationsOf = (run) => anomaliesOf(run, safetyKinds);
 const memberAnomaliesOf = (run) => anomaliesOf(run, ['membership-change']);
 
 /** A loop that explains a stall must still be running at the end of the log. */

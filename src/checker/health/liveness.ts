@@ -1,11 +1,19 @@
-// The liveness verdicts. A run waits for conditions such as "every node serves clients", and
-// records each wait as a `settle` event, which names the check that it belongs to. That check is
+// The rule of liveness: a system owes service whenever it can give it.
+//
+// *During faults*, while they stay the same and leave a majority healthy, it serves each kind of
+// operation within `failoverMs`. *After faults*, it has the recovery timeout, and then owes all
+// that it did before them: each node serves its load, replicas and subscriptions catch up, and the
+// operator's actions work. A breach takes proof: `minFailures` attempts have failed, the last of
+// them too late, or nothing has advanced for a whole timeout. If the host or the load may be the
+// cause, the verdict is unknown.
+//
+// `progress.ts` applies the first half to a history. For the second, a run waits for *conditions*
+// (`controller/settle/`), and records each wait as a `settle` event, which names its check. This
+// file gives the verdict of that check:
 //
 // - invalid if the cluster was stuck, and no stall of the host explains that;
 // - unknown if a wait ended too early, left a doubt, or never happened;
 // - valid otherwise.
-//
-// A system that does not recover is invalid, no matter how consistent it is.
 
 import { formatList } from '../../base/format.ts';
 import { distinctBy } from '../../base/multimap.ts';
@@ -29,11 +37,13 @@ type Wait = HarnessEvent<'settle'>;
 export const minUsableShare = 0.9;
 
 /**
- * How many operations must fail after the recovery timeout to show that the system has not
- * recovered. A single failure may come from a connection that a fault broke, and that was still in
- * a client's pool.
+ * How many attempts must fail to prove a breach. One may have used a connection that a fault broke,
+ * and another may have met an election.
  */
-export const minLateFailures = 3;
+export const minFailures = 3;
+
+/** How many elections a failover may need, because votes can split. */
+export const electionsPerFailover = 5;
 
 /**
  * How long after a stall of the host a failure may still be due to that stall. For example, a stall
@@ -106,12 +116,10 @@ function mayBeStall({ index, time = 0, value }: Wait, history: readonly Operatio
   switch (evidence) {
     case 'timeout':
       return stalledNs > 0 && durationNs - stalledNs < minUsableShare * timeoutMs * 1e6;
-    case 'attempts':
-      return stalledNs > durationNs / 4;
     case 'last-failures':
       return requestsOf(history.slice(0, index))
         .filter(({ outcome }) => outcome === 'failed')
-        .slice(-minLateFailures)
+        .slice(-minFailures)
         .some(({ beginNs, endNs }) => machine.stalledNs(beginNs - stallAftermathNs, endNs) > 0);
     case 'certain':
       return false;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkSettled } from '../../../src/checker/health/settle.ts';
+import { checkSettled } from '../../../src/checker/health/liveness.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import type { Settlement } from '../../../src/history/settlement.ts';
 

@@ -3,20 +3,27 @@ import { type FailedRequest, failedRequests, isExpected } from '../../checker/he
 import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Run } from '../run-state.ts';
 
-type CallResult =
-  | { readonly kind: 'served' | 'unsent' }
-  | { readonly kind: 'failed'; readonly failure: FailedRequest }
-  | { readonly kind: 'tolerated'; readonly isDeclared: boolean; readonly dependsOnOthers: boolean };
+/** A client's call, and what it says about the system. */
+export type Attempt = { readonly call: ClientCall } & (
+  | { readonly result: 'served' | 'unsent' }
+  | { readonly result: 'failed'; readonly failure: FailedRequest }
+  | { readonly result: 'tolerated'; readonly dependsOnOthers: boolean }
+);
+
+export function failuresOf(attempts: readonly Attempt[]) {
+  return attempts.filter((attempt) => attempt.result === 'failed');
+}
 
 /**
- * A *tolerated* error neither adds to a streak nor restarts it. Errors are tolerated if the system
+ * An operation is *served* if it succeeds or gets a normal refusal, such as a failed comparison. A
+ * *tolerated* error neither adds to a streak nor ends it. Errors are tolerated if the system
  * declares them in `expectedErrors`, if other clients may have caused them, for example by holding
  * a lock, or if the server closed an idle connection.
  */
-export function classify(run: Run, call: ClientCall): CallResult {
+export function toAttempt(run: Run, call: ClientCall): Attempt {
   const { completion, outcome } = call;
   if (outcome !== 'failed') {
-    return { kind: outcome === 'unsent' ? outcome : 'served' };
+    return { call, result: outcome === 'unsent' ? outcome : 'served' };
   }
   const failure = toFailedRequest(run, call);
   const isDeclared = isExpected(failure, run.options.system.expectedErrors);
@@ -28,10 +35,10 @@ export function classify(run: Run, call: ClientCall): CallResult {
   // A declared error counts as served, unless it is a timeout, a connection error or has an HTTP
   // status.
   if (isDeclared && failure.kind === 'other' && failure.status === undefined) {
-    return { kind: 'served' };
+    return { call, result: 'served' };
   }
   const isTolerated = isDeclared || dependsOnOthers || completion.error?.idleConnection;
-  return isTolerated ? { kind: 'tolerated', isDeclared, dependsOnOthers } : { kind: 'failed', failure };
+  return isTolerated ? { call, result: 'tolerated', dependsOnOthers } : { call, result: 'failed', failure };
 }
 
 function toFailedRequest({ cluster, options, traits }: Run, call: ClientCall): FailedRequest {
