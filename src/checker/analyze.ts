@@ -94,7 +94,7 @@ function buildResults(
   for (const result of Object.values(rawResults)) {
     all.addAll(result);
   }
-  const findings = groupFindings(anomalies, all, faults, overview);
+  const findings = groupFindings(anomalies, all, faults, overview, checked['logs']?.anomalies);
 
   const summary =
     valid === false && findings.length > 0

@@ -19,10 +19,18 @@ export type Family =
   | 'protocol';
 
 /**
- * The severity of each category. A category says how `controller/signature.ts` identifies an
- * anomaly across runs.
+ * The classes of anomalies, the most severe first. A violation of `safety` is wrong however long
+ * one waits, and so is a `crash` or an error. One of `liveness` is service that the system owed and
+ * did not give (`health/liveness.ts`), which mostly depends on a timeout.
  */
-export const severityByCategory = {
+export const severities = ['safety', 'crash', 'liveness'] as const;
+export type Severity = (typeof severities)[number];
+
+/**
+ * The severity of each category, unless a kind has its own. A category says how
+ * `controller/signature.ts` identifies an anomaly across runs.
+ */
+const severityByCategory = {
   /** A wrong result that clients saw, identified by its family and the workload. */
   result: 'safety',
   /** A violation of one of Raft's safety rules, identified by the rule. */
@@ -47,6 +55,7 @@ interface AnomalyKind {
   /** Without a family, the kind forms a finding of its own. */
   readonly family?: Family;
   readonly category: Category;
+  readonly severity?: Severity;
   /** Words the headline of a finding, such as `3 reads were stale`. */
   readonly title: (count: number, kind: string) => string;
   /** Replaces the kind's name after a number, where it would be unclear, as in `3 realtime`. */
@@ -192,6 +201,7 @@ const rows: Rows = {
   // behind must not serve linearizable reads at all.
   'not-converged': {
     family: 'non-convergence',
+    severity: 'liveness',
     title: counted('replica did not converge', 'replicas did not converge'),
     noun: ['failure to catch up', 'failures to catch up'],
     logDescription: 'a reader had time to catch up, but still lacks the end of the log',
@@ -300,6 +310,7 @@ const rows: Rows = {
   hang: { category: 'hang', title: counted('request or job never ended', 'requests or jobs never ended') },
   'dropped-request': {
     category: 'shutdown',
+    severity: 'crash',
     title: counted('request was dropped in a graceful shutdown', 'requests were dropped in graceful shutdowns'),
   },
   'shutdown-timeout': {
@@ -394,7 +405,7 @@ export const ruleRows = {
   'spurious-error': { ...livenessRule, demand: 'a request must not fail without cause' },
   'bounded-resources': { ...livenessRule, demand: 'logs and queues must not grow without limit' },
   'catch-up': { ...livenessRule, demand: 'one snapshot must be enough for a follower to catch up' },
-  'true-status': { ...livenessRule, demand: "a node's status and metrics must be true" },
+  'true-status': { ...livenessRule, severity: 'safety', demand: "a node's status and metrics must be true" },
   handover: { ...livenessRule, demand: 'a leader that cannot go on must hand over, after its job' },
 } satisfies Rows;
 
@@ -421,6 +432,17 @@ for (const [rank, [kind, given]] of Object.entries<Rows[string]>({ ...rows, ...r
 /** Returns the row of a kind of anomaly, or the default row if it has none. */
 export function anomalyKind(kind: string): RankedKind {
   return table.get(kind) ?? { ...defaultRow, rank: table.size };
+}
+
+/** Returns the class of a kind of anomaly. `category` is from `categoryOf`. */
+export function severityOf(kind: string, category: Category): Severity {
+  const row = anomalyKind(kind);
+  return (category === row.category ? row.severity : undefined) ?? severityByCategory[category];
+}
+
+/** A line in a log may have any kind, because users name their own patterns. */
+export function categoryOf(kind: string, logged: readonly { readonly kind: string }[] = []): Category {
+  return logged.some((line) => line.kind === kind) ? 'log' : anomalyKind(kind).category;
 }
 
 /** Counts the anomalies of one kind, as in `2 duplicated` or `3 stale reads`. */

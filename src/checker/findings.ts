@@ -7,7 +7,15 @@
 import { formatCount, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
 import { recordOf } from '../base/value-checks.ts';
-import { anomalyKind, countAnomalies, type Family } from './anomaly-kinds.ts';
+import {
+  anomalyKind,
+  categoryOf,
+  countAnomalies,
+  type Family,
+  type Severity,
+  severities,
+  severityOf,
+} from './anomaly-kinds.ts';
 import { episodeAt } from './health/episodes.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
 import type { Overview } from './overview.ts';
@@ -33,16 +41,21 @@ export const concurrencyNs = 1e9;
 /**
  * Groups a run's anomalies by cause. `listed` is `Results.anomalies`, and `all` also knows the
  * unlisted ones. A history cannot prove that two anomalies have one cause, so only kinds that are
- * known to go together are grouped, and `related` keeps their counts.
+ * known to go together are grouped, and `related` keeps their counts. `logged` are the anomalies
+ * in the nodes' logs. Findings keep the order of their checkers, but those of liveness are last.
  */
 export function groupFindings(
   listed: readonly Anomaly[],
   all: AnomalyCollector,
   faults: readonly FaultRecord[],
   overview: Overview,
+  logged?: readonly Anomaly[],
 ): Finding[] {
-  const groups = groupKinds(all.kinds, (kind) => timesAt(all.marks(kind), overview));
-  const findings = groups.map((kinds) => toFinding(kinds, { listed, all, faults, overview }));
+  const worstOf = (kinds: readonly string[]): Severity =>
+    severities.find((severity) => kinds.some((kind) => severityOf(kind, categoryOf(kind, logged)) === severity))!;
+  const findings = groupKinds(all.kinds, (kind) => timesAt(all.marks(kind), overview), worstOf)
+    .map((kinds) => toFinding(kinds, worstOf(kinds), { listed, all, faults, overview }))
+    .sort((a, b) => Number(a.severity === 'liveness') - Number(b.severity === 'liveness'));
   collectors.set(findings, all);
   return findings;
 }
@@ -67,7 +80,7 @@ interface Evidence {
 }
 
 /** `kinds` is a group from `groupKinds`, so its first kind names the finding. */
-function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
+function toFinding(kinds: readonly string[], severity: Severity, evidence: Evidence): Finding {
   const { listed, all, faults, overview } = evidence;
   const kind = kinds[0]!;
   const others = kinds.slice(1);
@@ -87,6 +100,7 @@ function toFinding(kinds: readonly string[], evidence: Evidence): Finding {
 
   return {
     kind,
+    severity,
     title: countedTitle(kind, evidence) + totalNote,
     count,
     related: others.length === 0 ? undefined : Object.fromEntries(others.map((other) => [other, all.count(other)])),
@@ -141,24 +155,25 @@ function indicesOfKinds(anomalies: readonly Anomaly[], kinds: readonly string[])
   return anomalies.flatMap(({ kind }, index) => (kinds.includes(kind) ? [index] : []));
 }
 
-/**
- * Returns the kinds of each finding, with the kind that names it first. Findings keep the order of
- * their checkers, but liveness is last.
- */
-function groupKinds(kinds: readonly string[], timesOf: (kind: string) => readonly number[]): string[][] {
+/** Returns the kinds of each finding, with the kind that names it first. */
+function groupKinds(
+  kinds: readonly string[],
+  timesOf: (kind: string) => readonly number[],
+  worstOf: (kinds: readonly string[]) => Severity,
+): string[][] {
   const groups = groupByFamily(kinds);
   mergeConsequences(groups, timesOf);
 
   // If one of Raft's invariants was violated (`protocol`) and clients saw wrong results, assume
   // that the violation caused them, and add it to the first finding about such results.
-  const seenByClients = [...groups.keys()].find((family) => !['protocol', 'crash', 'liveness'].includes(family));
+  const [seenByClients] =
+    [...groups].find(
+      ([family, group]) => !['protocol', 'crash', 'liveness'].includes(family) && worstOf(group) !== 'liveness',
+    ) ?? [];
   if (seenByClients !== undefined) {
     mergeGroup(groups, { from: 'protocol', into: seenByClients });
   }
-
-  const liveness = groups.get('liveness');
-  const others = [...groups.values()].filter((group) => group !== liveness);
-  return liveness === undefined ? others : [...others, liveness];
+  return [...groups.values()];
 }
 
 /** The kinds that occurred, by the name of their family. */
@@ -241,6 +256,11 @@ function countedTitle(kind: string, { listed, all }: Evidence): string {
   const marks = countsReads ? all.marks(kind) : [];
   const repeatCount = marks.length - new Set(marks).size;
   return (isOfLog ? anomalyKind('stale').title : title)(count - repeatCount, kind);
+}
+
+/** Returns a finding's title, which tells a failure of liveness from a certain violation. */
+export function titleWithClass({ title, severity }: Finding): string {
+  return severity === 'liveness' ? `${title} (liveness)` : title;
 }
 
 /**

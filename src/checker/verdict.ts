@@ -11,7 +11,7 @@ import { addToList } from '../base/multimap.ts';
 import { sumOf } from '../base/numbers.ts';
 import type { Caveat } from '../history/event-values.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
-import { countAnomalies } from './anomaly-kinds.ts';
+import { countAnomalies, type Severity } from './anomaly-kinds.ts';
 
 /**
  * A verdict: true if everything was checked and found valid, false if there is an anomaly, and
@@ -195,6 +195,8 @@ export interface HardCaseRecord {
 export interface Finding {
   /** The kind of the anomaly that users notice, such as `lost`. */
   readonly kind: string;
+  /** The most severe class among its anomalies. Those of `liveness` mostly depend on a timeout. */
+  readonly severity: Severity;
   /**
    * A statement of what broke and how often, such as `196 of 2,595 acknowledged writes were lost`.
    */

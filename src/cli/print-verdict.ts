@@ -5,6 +5,7 @@ import type { CheckedRun } from '../api/run-result.ts';
 import { escapeControl } from '../base/escape.ts';
 import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
+import { titleWithClass } from '../checker/findings.ts';
 import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
@@ -122,13 +123,16 @@ function findingRows(results: Diagnosed, take: Take): Row[] {
     index === 0
       ? [...describeEvidence(results, finding, results), ...describeIncidents(results, finding, take)]
       : [
-          ['also', finding.title],
+          ['also', titleWithClass(finding)],
           ...describeEvidence(results, finding),
           ...take('background', describeIncidents(results, finding, take)),
         ],
   );
-  const rest = findings.slice(shown.length).map(({ title }) => title);
+  const rest = findings.slice(shown.length).map(titleWithClass);
+  // Findings of liveness come last, so there is no other if one of them is first.
+  const isOnlyLiveness = findings[0]?.severity === 'liveness';
   return [
+    ...noteRows('class', isOnlyLiveness ? ['liveness, not safety: the system failed to make progress'] : []),
     ...noteRows('cause', cause === undefined ? [] : [cause]),
     ...notes.map(noteRow),
     ...noteRows('also', rest.length === 0 ? [] : [abbreviate(rest, maxListed, String).join('; ')]),

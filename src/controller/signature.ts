@@ -13,7 +13,14 @@
 import { parse } from 'node:path';
 import { asSentence, truncateText } from '../base/format.ts';
 import { distinctBy, groupBy } from '../base/multimap.ts';
-import { anomalyKind, type Category, severityByCategory } from '../checker/anomaly-kinds.ts';
+import {
+  anomalyKind,
+  type Category,
+  categoryOf,
+  type Severity,
+  severities,
+  severityOf,
+} from '../checker/anomaly-kinds.ts';
 import { concurrencyNs } from '../checker/findings.ts';
 import { crashMessage, firstExternalKill } from '../checker/health/crashes.ts';
 import { toAnomaly } from '../checker/health/gaps.ts';
@@ -30,7 +37,7 @@ import type { RunSpec } from './spec/run-spec.ts';
 export interface Signature {
   /** Runs with the same failure have the same id. It contains no time, value or line number. */
   readonly id: string;
-  readonly severity: 'safety' | 'crash' | 'liveness';
+  readonly severity: Severity;
   /** The workload, if it is part of the id. */
   readonly workload: string | null;
   /** The id without the workload. */
@@ -114,11 +121,6 @@ function clientOf({ workload: { name, module } }: SignedSpec): string {
   return workloads.find((builtIn) => module === null && builtIn.name === name)?.client ?? name;
 }
 
-/** A line in a log may have any kind, because users name their own patterns. */
-function categoryOf({ kind }: Anomaly, { checkers }: Results): Category {
-  return checkers['logs']?.anomalies.some((logged) => logged.kind === kind) ? 'log' : anomalyKind(kind).category;
-}
-
 function familyOrKind({ kind }: Pick<Anomaly, 'kind'>): string {
   return anomalyKind(kind).family ?? kind;
 }
@@ -126,7 +128,7 @@ function familyOrKind({ kind }: Pick<Anomaly, 'kind'>): string {
 /** Returns the anomalies of some categories, in the order in which they were proven. */
 function anomaliesIn(run: InvalidRun, ...wanted: readonly Category[]): Anomaly[] {
   return run.results.anomalies
-    .filter((anomaly) => wanted.includes(categoryOf(anomaly, run.results)))
+    .filter((anomaly) => wanted.includes(categoryOf(anomaly.kind, run.results.checkers['logs']?.anomalies)))
     .sort((a, b) => provenNs(a, run) - provenNs(b, run) || (a.operations[0] ?? 0) - (b.operations[0] ?? 0));
 }
 
@@ -151,7 +153,7 @@ function toFailure(
   workload: string | null = null,
 ): Failure {
   const id = workload === null ? symptom : `${symptom} in ${workload}`;
-  const severity = severityByCategory[category];
+  const severity = severityOf(anomaly.kind, category);
   const source = category === 'crash' || category === 'error' ? detailOf(anomaly, 'source') : null;
   return { signature: { id, severity, workload, symptom, title, sentence: anomaly.sentence, source }, anomaly };
 }
@@ -389,8 +391,6 @@ function detailOf({ details }: Anomaly, name: string): string | null {
 function withDetail(symptom: string, anomaly: Anomaly, name: string): string {
   return [symptom, detailOf(anomaly, name)].filter(Boolean).join(': ');
 }
-
-const severities: readonly Signature['severity'][] = ['safety', 'crash', 'liveness'];
 
 /** Sorts safety violations before crashes, and crashes before failures of liveness. */
 export function bySeverity(a: Pick<Signature, 'severity'>, b: Pick<Signature, 'severity'>): number {

@@ -1,5 +1,6 @@
 import { formatCount, plural, truncateText } from '../base/format.ts';
 import { describeLatency, describeOperationCounts, describeThroughput } from '../checker/figures.ts';
+import { titleWithClass } from '../checker/findings.ts';
 import { describeErrors } from '../checker/health/failed-requests.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
@@ -77,7 +78,7 @@ function findings(run: RunData, explanations: readonly Explanation[]): string[] 
   const sections = all.slice(0, maxFindings).flatMap((finding, index) => {
     const facts = findingFacts(run, finding, explanations[index]);
     const items = facts.map(([label, text]) => `**${label}**: ${escapeMarkdown(text)}`);
-    return list(`### ${escapeMarkdown(finding.title)}`, items);
+    return list(`### ${escapeMarkdown(titleWithClass(finding))}`, items);
   });
   return [...sections, ...andMore(all.length - maxFindings)];
 }

@@ -37,6 +37,37 @@ function fault(nemesis: string, from: number, to: number, hit: readonly string[]
 const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);
 
 describe('findings', () => {
+  it.each([
+    [
+      ['not-converged', 'duplicated'],
+      ['safety: duplicated', 'liveness: not-converged'],
+    ],
+    [
+      ['not-converged', 'log-matching'],
+      ['safety: log-matching', 'liveness: not-converged'],
+    ],
+    [
+      ['hang', 'log-matching'],
+      ['safety: log-matching', 'liveness: hang'],
+    ],
+    [['election-timer', 'one-vote'], ['safety: election-timer']],
+    [['no-recovery', 'stalled'], ['liveness: no-recovery']],
+    [['node-crash'], ['crash: node-crash']],
+    [['true-status'], ['safety: true-status']],
+  ])('keeps safety apart from liveness: %j', (kinds, expected) => {
+    const anomalies = kinds.map((kind) => ({ kind, sentence: 'Wrong.', operations: [1] }));
+    const { findings } = analyzeHistory(historyOf(...call(1)), { a: () => ({ valid: false, reason: '', anomalies }) });
+    expect(findings.map(({ severity, kind }) => `${severity}: ${kind}`)).toEqual(expected);
+  });
+
+  it('classes a forbidden line in a log as a crash, whatever its name', () => {
+    const anomalies = [{ kind: 'not-converged', sentence: 'Logged.', operations: [] }];
+    const { findings } = analyzeHistory(historyOf(...call(1)), {
+      logs: () => ({ valid: false, reason: '', anomalies }),
+    });
+    expect(findings).toMatchObject([{ severity: 'crash' }]);
+  });
+
   it('names a fault that the run ended too early to measure, as a shrunk run often does', () => {
     const start = call(0, { f: 'start-network', process: 'nemesis', type: 'info', value: { fault: 'F1' } }, 0);
     const anomalies = [{ kind: 'duplicated', sentence: 'Twice.', operations: [3] }];

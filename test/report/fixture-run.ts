@@ -69,6 +69,7 @@ export function lostRun(perSecond = 100, durationS = 30): RunData {
       findings: [
         {
           kind: 'lost',
+          severity: 'safety',
           title: '4 of 2,200 acknowledged writes were lost',
           count: 4,
           related: { 'split-brain': 1 },

@@ -3,6 +3,7 @@
 
 import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
+import { severities } from '../../checker/anomaly-kinds.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { hardCase } from '../../history/event-values.ts';
@@ -117,6 +118,7 @@ export const resultsSchema = v.object({
   findings: v.array(
     v.object({
       kind: v.string(),
+      severity: v.picklist(severities),
       title: v.string(),
       count: number,
       related: v.optional(v.record(v.string(), number)),

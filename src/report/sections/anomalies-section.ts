@@ -7,7 +7,7 @@
 // traces show none.
 
 import { plural } from '../../base/format.ts';
-import { describeRelated } from '../../checker/findings.ts';
+import { describeRelated, titleWithClass } from '../../checker/findings.ts';
 import { tellEpisode } from '../../checker/health/episodes.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { DiagramRow, Explanation } from '../../system/explanation.ts';
@@ -78,7 +78,7 @@ export function findingsSection(
     const [first, ...others] = listed[index] ?? [];
     const cause = explanations[index]?.cause ?? null;
     const description = describeAnomalyKind(finding.kind, first === undefined ? undefined : results.anomalies[first]);
-    const heading = html`<h2>${finding.title}</h2> <span class="note">${description}</span>`;
+    const heading = html`<h2>${titleWithClass(finding)}</h2> <span class="note">${description}</span>`;
     const open = index === 0 || index === firstExplained ? html` open` : null;
     const best = first !== undefined ? example(finding, first, cause, context) : null;
     const more = moreExamples(finding, others, context);

@@ -37,7 +37,15 @@ function testExplanations(cases: readonly (typeof short | typeof slow)[number][]
     const operations = pairs.filter((_, at) => at % Math.ceil(pairs.length / 300) === 0);
     // The operations of a finding are checked against the traces.
     const findings = operations.map(({ invocation }) => {
-      return { kind: 'lost', title: '', count: 1, anomalies: [], operations: [invocation.index], faults: [] };
+      return {
+        kind: 'lost',
+        severity: 'safety' as const,
+        title: '',
+        count: 1,
+        anomalies: [],
+        operations: [invocation.index],
+        faults: [],
+      };
     });
     const rows = unpacked((await readDiagram(run.folder, { ...run, results: { ...run.results, findings } })).runRows);
     expect(rows.length).toBeGreaterThan(operations.length);
