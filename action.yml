@@ -23,7 +23,7 @@ inputs:
 
 outputs:
   folder:
-    description: The folder of the nightly run, with index.html and nightly.json.
+    description: The folder of the nightly run, with index.html and summary.json.
     value: ${{ steps.report.outputs.folder }}
 
 runs:

@@ -1,6 +1,7 @@
 import type { CheckOptions } from './api/check/options.ts';
-import type { ChaosOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
-import type { NightlyOptions } from './nightly/options.ts';
+import type { ReplayOptions, ShrinkOptions } from './api/options.ts';
+import type { NightlyOptions } from './runner/nightly/options.ts';
+import type { ChaosOptions } from './runner/options.ts';
 
 /**
  * A project's default options. Those at the top apply to every command that has the option, and

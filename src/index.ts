@@ -3,25 +3,26 @@
  * running tests with them.
  */
 
+export type { CallOptions } from './api/call.ts';
 export type { ChaosResult } from './api/chaos-result.ts';
 export type { CheckResult } from './api/check/check.ts';
 export type { CheckOptions } from './api/check/options.ts';
-export { check, replay, runChaos, shrink } from './api/index.ts';
-export type { ChaosOptions, ReplayOptions, ShrinkOptions } from './api/options.ts';
+export { check, nightly, replay, runChaos, shrink } from './api/index.ts';
+export type { ReplayOptions, ShrinkOptions } from './api/options.ts';
 export type { ReplayResult } from './api/replay.ts';
-export type { RunResult } from './api/run-result.ts';
 export type { ShrinkResult } from './api/shrink/shrink.ts';
-export type { SwarmResult } from './api/swarm.ts';
 export { UsageError } from './base/errors.ts';
 export type { WatchEvent, WatchResponse } from './checker/log/watch.ts';
 export type { Breakpoint } from './cluster/breakpoints.ts';
 export { type Config, defineConfig } from './config.ts';
 export type { OperationTraits } from './history/operation-traits.ts';
 export { defineNemesis, type InjectionContext, type NemesisDefinition } from './nemesis/define-nemesis.ts';
-export type { NightlyResult } from './nightly/finalize.ts';
-export { type CallOptions, nightly } from './nightly/index.ts';
-export type { NightlyOptions } from './nightly/options.ts';
-export type { ProgressEvent } from './nightly/progress.ts';
+export type { ManyResult } from './runner/many/report/write-report.ts';
+export type { SeedsResult } from './runner/many/seeds.ts';
+export type { NightlyOptions } from './runner/nightly/options.ts';
+export type { ChaosOptions } from './runner/options.ts';
+export type { ProgressEvent } from './runner/progress.ts';
+export type { RunResult } from './runner/run-result.ts';
 export { type PostgresOptions, postgres } from './simulator/databases/postgres.ts';
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export type { Action, Actions, ClusterChanges } from './system/actions.ts';

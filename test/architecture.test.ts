@@ -22,10 +22,9 @@ const layers = [
   'nemesis',
   'workload',
   'controller',
-  'search',
   'report',
+  'runner',
   'api',
-  'nightly',
   'cli',
 ];
 
@@ -123,7 +122,7 @@ describe('layers', () => {
   });
 
   it('imports the built-in node only through its system definition, and its reader for the traces of other Raft systems', () => {
-    const harness = /^(system|simulator|cluster|nemesis|workload|controller|search|report|api|nightly|cli)\//;
+    const harness = /^(system|simulator|cluster|nemesis|workload|controller|report|runner|api|cli)\//;
     // These commands are about the Raft library itself.
     const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
     const imports = files
@@ -193,7 +192,7 @@ describe('services', () => {
   });
 
   it('keep their subjects out of the code that plans, executes and reports runs', () => {
-    const generic = outside.filter((file) => /^(controller|search|report|api|nightly|cli)\//.test(file));
+    const generic = outside.filter((file) => /^(controller|report|runner|api|cli)\//.test(file));
     const subject = /cron|stub|5xx|http-?errors|late-?writes|onShutdown|handlesSigterm/i;
     expect(generic.filter((file) => subject.test(sourceOf(file)))).toEqual([]);
   });

@@ -1,7 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { exitStatus } from '../src/api/status.ts';
 import { ruleRows } from '../src/checker/anomaly-kinds.ts';
 import { anomalyNames, sessionAnomalies, snapshotAnomalies } from '../src/checker/elle/anomalies.ts';
 import { consistencyModelNames } from '../src/checker/elle/models.ts';
@@ -16,8 +15,9 @@ import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
 import { nemesisKinds } from '../src/nemesis/spec.ts';
 import { targets } from '../src/nemesis/targets.ts';
 import { timingOptions } from '../src/nemesis/timing.ts';
-import { nightlyFiles } from '../src/nightly/folder.ts';
 import { routes } from '../src/node/program/client-api.ts';
+import { resultFiles } from '../src/runner/many/report/write-report.ts';
+import { exitStatus } from '../src/runner/status.ts';
 import * as combinators from '../src/workload/generators.ts';
 import { workloads } from '../src/workload/workloads.ts';
 import { fieldsOf, sourceOf } from './support/modules.ts';
@@ -122,7 +122,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
   'docs/guides/nightly.md': {
     'files of a nightly run': [
       table('| file |'),
-      Object.values(nightlyFiles).map((file) => (file === 'runs' ? 'runs/' : file)),
+      Object.values(resultFiles).map((file) => (file === 'runs' ? 'runs/' : file)),
     ],
   },
   'src/node/README.md': {

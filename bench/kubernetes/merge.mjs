@@ -6,12 +6,10 @@ import { linkSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { listFilesRecursive } from '#dist/base/real/folder-files.js';
-import { createNightly, readNightly, writeBatches } from '#dist/nightly/folder.js';
+import { createNightly, readNightly, writeRecords } from '#dist/runner/nightly/folder.js';
 
 const shardCount = 1000;
-const batchesPerShard = 5;
-const batchSize = 200;
-/** Valid runs are only counted, so the work depends on how many fail. */
+const runsPerShard = 1000;
 const failureRates = [0.01, 0.1];
 const program = join(import.meta.dirname, '../../dist/cli/main.js');
 const printMemory = 'data:text/javascript,process.on("exit",()=>console.error("rss",process.resourceUsage().maxRSS))';
@@ -41,19 +39,22 @@ function measure(template, rate) {
 }
 
 /** Writes a shard whose failures are copies of a real one. The first has its folder. */
-function generateShard({ folder: source, manifest, batches: [batch] }, shardIndex, rate) {
-  const { shrunk: _, ...failure } = batch.runs.find(({ valid, folder }) => valid === false && folder !== null);
+function generateShard({ folder: source, manifest, records: templates }, shardIndex, rate) {
+  const { shrunk: _, ...failure } = templates.find(({ valid, folder }) => valid === false && folder !== null);
   const shard = { number: shardIndex + 1, count: shardCount };
   const nightly = createNightly(join(directory, 'shards'), { ...manifest, id: `shard-${shard.number}`, shard });
-  const invalid = rate * batchSize;
-  const batches = Array.from({ length: batchesPerShard }, (_, round) => {
+  const { cause: _cause, ...common } = failure;
+  const passed = { ...common, valid: true, summary: 'No anomalies were found.', signatures: [], anomalies: [] };
+  const records = Array.from({ length: runsPerShard }, (_, round) => {
     const index = round * shardCount + shardIndex;
-    const runs = Array.from({ length: invalid }, (_, offset) => {
-      return { ...failure, seed: index * batchSize + offset, folder: round + offset === 0 ? failure.folder : null };
-    });
-    return { ...batch, index, valid: batchSize - invalid, invalid, inconclusive: [], runs };
+    return {
+      ...(round < rate * runsPerShard ? failure : passed),
+      index,
+      seed: index,
+      folder: round === 0 ? failure.folder : null,
+    };
   });
-  writeBatches({ ...nightly, batches });
+  writeRecords({ folder: nightly.folder, records });
   for (const { path } of listFilesRecursive(join(source, failure.folder))) {
     const copy = join(nightly.folder, failure.folder, path);
     mkdirSync(dirname(copy), { recursive: true });

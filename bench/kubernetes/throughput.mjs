@@ -1,14 +1,13 @@
 // Compares two shards of a Job with a local swarm on two cores, on the same seeds. They must reach
 // 0.8 of its runs per second. It needs an idle machine with two cores, and the cluster of
 // test/kubernetes/cluster.sh. Usage: npm run build && node bench/kubernetes/throughput.mjs [SEEDS].
-// A multiple of 400 gives both shards equal work.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Kubectl } from '#dist/cluster/kubernetes/kubectl.js';
-import { readNightly, timeUsedMs } from '#dist/nightly/folder.js';
+import { readNightly, timeUsedMs } from '#dist/runner/nightly/folder.js';
 
 const [seeds = '800'] = process.argv.slice(2);
 const root = join(import.meta.dirname, '../..');
@@ -30,16 +29,13 @@ try {
   writeFileSync(join(directory, 'package.json'), '{}');
   const image = node('test/kubernetes/runner-image.mjs', directory);
   const local = swarm();
-  assert.equal(local.completed, Number(seeds));
-  const { id } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
-  // This excludes the start of the pods, but not that of each batch's processes.
-  const { batches } = readNightly(join(directory, 'runs/swarms', id));
-  for (const { index, startedAt, seconds, valid } of batches) {
-    process.stdout.write(`batch ${index}: started at ${startedAt}, ${valid} valid runs in ${seconds} s\n`);
-  }
-  const seconds = timeUsedMs(batches) / 1000;
-  const ratio = local.seconds / seconds;
-  process.stdout.write(`${seeds} runs: local ${local.seconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
+  assert.equal(local.tests[0].counts.valid + local.tests[0].counts.inconclusive, Number(seeds));
+  const { folder } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
+  // This excludes the start of the pods, but not that of their processes.
+  const seconds = timeUsedMs(readNightly(folder).records) / 1000;
+  const localSeconds = (Date.parse(local.endedAt) - Date.parse(local.startedAt)) / 1000;
+  const ratio = localSeconds / seconds;
+  process.stdout.write(`${seeds} runs: local ${localSeconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);
   if (!(ratio >= 0.8)) {
     process.exitCode = 1;
   }

@@ -6,8 +6,6 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { loadCode } from '#dist/controller/spec/user-module.js';
-import { swarm } from '#dist/search/swarm/swarm.js';
 import { measure, print } from './measure.mjs';
 import { parseCommandLine } from './options.mjs';
 import { summarizeSingleRuns, writeMechanical, writeMistakes, writeSingleRuns } from './page.mjs';
@@ -26,7 +24,6 @@ const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all'
 const handWrittenBudget = { maxEvents: 14_000_000, cpuS: 1800 };
 
 const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
-const product = { root, swarm, loadCode };
 const { firstSeeds = [1, 100_001, 200_001] } = options;
 
 const passed = await (options.subject === undefined
@@ -51,7 +48,7 @@ async function measureLibrary() {
 
 async function measureHandWritten(mutants) {
   const budget = options.cpuS === undefined ? handWrittenBudget : {};
-  const { results, alarms } = await measure(product, mutants, { ...budget, ...options, firstSeeds });
+  const { results, alarms } = await measure(root, mutants, { ...budget, ...options, firstSeeds });
   if (!options.keepGoing) {
     writeMistakes(page, results);
   }
@@ -61,7 +58,7 @@ async function measureHandWritten(mutants) {
 
 async function measureMechanical(mutants, total) {
   const settings = { cpuS: 60, ...options, firstSeeds };
-  const { results, alarms } = await measure(product, mutants, settings);
+  const { results, alarms } = await measure(root, mutants, settings);
   // Mutants that someone has named are no longer a sample.
   const writesPage = !options.keepGoing && names.length === 0;
   if (writesPage) {

@@ -3,28 +3,29 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Interrupt } from '#dist/base/interrupt.js';
+import { resolveInRotation } from '#dist/controller/spec/resolve.js';
+import { loadRequest } from '#dist/runner/run-seed.js';
 import { Search } from './search.mjs';
 import { buildWithSwitches } from './switches.mjs';
 import { Workers } from './workers.mjs';
 
 /**
- * `product` is `{ root, swarm, loadCode }` of a built checkout. The options are `{ firstSeeds,
+ * `root` is the folder of a built checkout. The options are `{ firstSeeds,
  * cpuS, maxEvents?, groups, keepGoing }`. Returns the seeds that fail without a mutant, and for
  * each mutant one tally per first seed.
  */
-export async function measure(product, mutants, options) {
+export async function measure(root, mutants, options) {
   const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-mutants-'));
   const budget = options.maxEvents === undefined ? `${options.cpuS} CPU s` : `${options.maxEvents} events`;
   const searches = [];
   let workers;
   try {
-    const switchable = buildWithSwitches(product.root, mutants, folder);
+    const switchable = buildWithSwitches(root, mutants, folder);
     workers = new Workers(join(folder, 'dist'), switchable);
     for (const firstSeed of options.firstSeeds) {
       print(`# first seed ${firstSeed}: ${mutants.length} mutants, ${budget} each`);
       const search = new Search(switchable, workers, { ...options, print });
-      await runSwarm(product, firstSeed, search, workers);
+      await runSwarm(firstSeed, search, workers);
       printSummary(search, workers, options);
       searches.push(search);
     }
@@ -38,35 +39,15 @@ export async function measure(product, mutants, options) {
   };
 }
 
-/** The real swarm chooses the runs and their order. The search takes the place of its pool. */
-async function runSwarm({ swarm, loadCode }, firstSeed, search, workers) {
-  const interrupt = new Interrupt();
-  let last;
-  let failure;
-  const run = async (_worker, { options }) => {
-    try {
-      // The swarm repeats some runs to check them. They must not count twice.
-      if (last?.options.seed !== options.seed) {
-        await workers.warmUp(options);
-        const { reachedStates = [] } = await search.examine(options);
-        last = { options, valid: true, reachedStates };
-      }
-    } catch (error) {
-      // The swarm would take this for a failed run, and continue.
-      failure = error;
-    }
-    if (failure !== undefined || search.isOver()) {
-      interrupt.request();
-    }
-    return last ?? { options, valid: null };
-  };
-
-  const runRequest = { backend: 'sim', ...(await loadCode({})) };
-  const pool = { size: 1, run, abortBlocked() {}, close() {} };
-  await swarm({ runRequest, pool, firstSeed, count: 1e6, keepGoing: true, interrupt, onRun() {} });
-  if (failure !== undefined) {
-    throw failure;
-  }
+/** Gives the search the runs of the default swarm, which their seeds alone determine. */
+async function runSwarm(firstSeed, search, workers) {
+  const request = { ...(await loadRequest({})), backend: /** @type {const} */ ('sim') };
+  let seed = firstSeed;
+  do {
+    const spec = resolveInRotation(request, seed++);
+    await workers.warmUp(spec);
+    await search.examine(spec);
+  } while (!search.isOver());
 }
 
 function printSummary({ tallies, unattributed }, { spentS }, { keepGoing }) {

@@ -9,6 +9,7 @@ const ticksPerSecond = 100;
 
 const { dist, options, budgetS } = JSON.parse(process.argv[2]);
 const { runChaos } = await import(pathToFileURL(join(dist, 'index.js')).href);
+const { wasAborted } = await import(pathToFileURL(join(dist, 'runner/many/verdict.js')).href);
 const result = await (budgetS === undefined ? runOnce() : runSwarm()).catch((error) => ({
   verdict: 'error',
   summary: error.message,
@@ -24,26 +25,30 @@ async function runSwarm() {
   const budget = new AbortController();
   let spent;
   let firstFailure = null;
-  const onProgress = ({ type, counts, failure }) => {
+  const onProgress = ({ type, counts, record }) => {
     // One more run may have started before the swarm notices the signal. It does not count.
-    if (type !== 'swarm' || budget.signal.aborted) {
+    if (type !== 'record' || budget.signal.aborted || firstFailure !== null) {
       return;
     }
-    spent = { runs: counts.completed, unknown: counts.unknown, cpuS: cpuSecondsOf(process.pid) };
-    firstFailure = failure;
-    if (failure === null && spent.cpuS >= budgetS) {
+    spent = {
+      runs: counts.valid + counts.invalid + counts.inconclusive,
+      unknown: counts.inconclusive,
+      cpuS: cpuSecondsOf(process.pid),
+    };
+    if (record.valid === false || wasAborted(record)) {
+      firstFailure = record;
+    } else if (spent.cpuS >= budgetS) {
       budget.abort();
     }
   };
   const { details } = await runChaos({ ...options, onProgress, signal: budget.signal });
 
   if (firstFailure === null) {
-    const { unknownReason } = details;
+    const { unknownReason } = details.summary.tests[0];
     return { ...spent, verdict: unknownReason === null ? 'valid' : 'unknown', summary: unknownReason };
   }
-  // Only a stored run has a cause.
-  const stored = details.runs.find(({ seed }) => seed === firstFailure.seed);
-  const run = { ...stored, ...firstFailure, scenario: firstFailure.options.scenario };
+  const anomalies = firstFailure.anomalies.map((kind) => ({ kind }));
+  const run = { ...firstFailure, anomalies, valid: firstFailure.valid === false ? false : null };
   return { ...spent, ...describe(run), command: firstFailure.command };
 }
 

@@ -4,7 +4,7 @@
 
 import { fork } from 'node:child_process';
 import { expectedLoadMs } from '#dist/controller/spec/run-spec.js';
-import { workerFlags } from '#dist/search/pool.js';
+import { workerFlags } from '#dist/runner/simulation-pool.js';
 
 const maxProcesses = 12;
 const warmUpRuns = 3;

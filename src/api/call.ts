@@ -10,10 +10,10 @@ import { escapeControlLines } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { redact } from '../base/secrets/secrets.ts';
 import type { SubprocessOptions, TaskContext } from '../base/subprocess/subprocess.ts';
-import type { ApiEvent } from './progress.ts';
+import type { ProgressEvent } from '../runner/progress.ts';
 
 /** Lets the caller of a function of the API follow its progress, and stop it. */
-export interface CallControls<Event = ApiEvent> {
+export interface CallControls<Event = ProgressEvent> {
   /**
    * Stops the call like the first Ctrl-C: a run heals its faults and checks the history so far, but
    * its verdict cannot be "valid". The promise resolves to what was done until then. The API
@@ -23,6 +23,9 @@ export interface CallControls<Event = ApiEvent> {
   /** Receives progress events. If it throws, the call stops and rejects with that error. */
   readonly onProgress?: ((event: Event) => void) | undefined;
 }
+
+/** The options that every function of the API takes: `signal` and `onProgress`. */
+export type CallOptions = CallControls;
 
 interface WorkerCall<Task, Event> extends CallControls<Event> {
   readonly task: Task;

@@ -1,17 +1,16 @@
-// Condenses the result of a single run, a series or a swarm into the one shape that `runChaos`
-// returns, so that a test need not know which of them it got. A *series* is several runs in
-// containers. A result's `status` is the exit status that the CLI would have, which is that of the
-// worst run.
+// Condenses the result of one run or of many into the one shape that `runChaos` returns, so that a
+// test need not know which it got.
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
-import { describeVerdicts } from '../checker/figures.ts';
 import { faultTitle } from '../checker/health/faults.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
-import type { RunSeries, RunsResult } from './run.ts';
-import type { CheckedRun, RunResult } from './run-result.ts';
-import { exitStatus } from './status.ts';
-import type { SwarmResult } from './swarm.ts';
+import type { SeedsResult } from '../runner/many/seeds.ts';
+import { describeSeeds } from '../runner/many/seeds.ts';
+import type { CheckedRun, RunResult } from '../runner/run-result.ts';
+import type { ErrorJson } from '../runner/status.ts';
+import { exitStatus } from '../runner/status.ts';
+import type { RunsResult } from './run.ts';
 
 /**
  * The result of `runChaos`. If there were several runs, the anomalies, the report and the seed are
@@ -24,7 +23,7 @@ export interface ChaosResult {
   readonly anomalies: readonly Anomaly[];
   /** Caveats on the verdict, such as restarts after crashes and untested features. */
   readonly warnings: readonly string[];
-  /** The path of the HTML report. Null for a swarm that stored no run. */
+  /** The path of the HTML report. For many runs without a worst one, that of their page. */
   readonly report: string | null;
   readonly seed: number;
   /**
@@ -32,7 +31,7 @@ export interface ChaosResult {
    * `replay`.
    */
   readonly shrunk: CheckedRun | null;
-  /** Everything that `raft-chaos run --json` prints. */
+  /** The run's results, or the summary and the stored results of many runs. */
   readonly details: RunsResult;
   /**
    * Throws a ChaosError unless the verdict is valid. Its message has the failure, its cause if one
@@ -41,66 +40,48 @@ export interface ChaosResult {
   assertValid(): void;
 }
 
-type Summary = Omit<ChaosResult, 'details' | 'assertValid'> & {
+type Condensed = Omit<ChaosResult, 'details' | 'assertValid'> & {
   /** The harness error that prevented a verdict, or null if there was none. */
   readonly error: ChaosError | null;
   /** The message with which `assertValid` fails. */
   readonly explanation: string;
 };
 
-export function summarize(details: RunsResult): Summary {
-  if (details.kind === 'swarm') {
-    return summarizeSwarm(details);
-  }
-  return summarizeSeries(details.kind === 'series' ? details : { status: details.status, runs: [details] });
+export function condense(details: RunsResult): Condensed {
+  return details.kind === 'seeds' ? condenseSeeds(details) : condenseRun(details);
 }
 
-/**
- * Summarizes a series by its worst run. `fallback` supplies the summary and the seed if that run is
- * not among `series.runs`.
- */
-function summarizeSeries(series: RunSeries, fallback = { summary: '', seed: 0 }): Summary {
-  const valid = validityOf(series.status);
-  const worst = worstRun(series);
-  const checked = asChecked(worst);
-  const summary = checked?.summary ?? worst?.error?.message ?? fallback.summary;
-  const warnings = series.runs.flatMap((run) => asChecked(run)?.warnings ?? []);
+function condenseRun(run: RunResult): Condensed {
+  const valid = validityOf(run.status);
+  const checked = asChecked(run);
+  const summary = run.kind === 'checked' ? run.summary : run.error.message;
   return {
     valid,
     summary,
     anomalies: checked?.anomalies ?? [],
-    warnings: [...new Set(warnings.map(({ sentence }) => sentence))],
+    warnings: [...new Set(checked?.warnings?.map(({ sentence }) => sentence))],
     report: checked?.report ?? null,
-    seed: worst?.seed ?? fallback.seed,
+    seed: run.seed,
     shrunk: null,
-    error: errorOf(series.status, worst, summary),
+    error: errorOf(run.status, run.error, summary),
     explanation: [headline(valid, summary), ...describeRun(checked)].join('\n'),
   };
 }
 
-function summarizeSwarm(swarm: SwarmResult): Summary {
-  const verdicts = describeVerdicts({
-    valid: swarm.valid,
-    invalid: swarm.invalid,
-    'without a verdict': swarm.unknown,
-    'ended by an error': swarm.failed,
-  });
-  const counts = `${swarm.completed} of ${swarm.requested} runs${verdicts && `: ${verdicts}`}.`;
+function condenseSeeds(result: SeedsResult): Condensed {
+  const { status, worstSeed } = result;
+  const valid = validityOf(status);
+  const worst = result.notValid.find(({ seed }) => seed === worstSeed);
+  const stored = result.runs.find(({ seed }) => seed === worstSeed);
+  const original = asChecked(stored);
+  const shrunk = asChecked(result.shrunk?.run);
+  const counts = `${describeSeeds(result)}.`;
+  const summary = worst?.summary ?? counts;
 
-  // A swarm stores only some of its runs, so a failed run may be listed in `notValid` but be
-  // missing from `runs`.
-  const failure = swarm.notValid.find((run) => run.valid !== 'unknown');
-  const stored = summarizeSeries(swarm, failure ?? { summary: counts, seed: swarm.firstSeed });
-  const shrunk = asChecked(swarm.shrunk?.run);
-
-  const lines = [headline(stored.valid, stored.summary)];
-  if (failure !== undefined || worstRun(swarm) !== undefined) {
-    lines.push(counts);
+  const lines = [headline(valid, summary), ...(worst === undefined ? [] : [counts])];
+  if (valid === 'unknown') {
+    lines.push(result.summary.summary);
   }
-  if (swarm.unknownReason !== null) {
-    lines.push(swarm.unknownReason);
-  }
-  const original = asChecked(worstRun(swarm));
   if (shrunk !== null) {
     // Shrinking may remove the operations that were the evidence for the cause.
     if (shrunk.cause === undefined && original?.cause !== undefined) {
@@ -110,8 +91,17 @@ function summarizeSwarm(swarm: SwarmResult): Summary {
   }
   lines.push(...describeRun(shrunk ?? original));
 
-  const warnings = swarm.warnings.map(({ sentence }) => sentence);
-  return { ...stored, warnings, shrunk, explanation: lines.join('\n') };
+  return {
+    valid,
+    summary,
+    anomalies: original?.anomalies ?? [],
+    warnings: result.summary.warnings,
+    report: original?.report ?? result.report,
+    seed: worstSeed ?? result.firstSeed,
+    shrunk,
+    error: errorOf(status, stored?.error, summary),
+    explanation: lines.join('\n'),
+  };
 }
 
 function validityOf(status: number): Validity {
@@ -119,10 +109,6 @@ function validityOf(status: number): Validity {
     return true;
   }
   return status === exitStatus.invalid ? false : 'unknown';
-}
-
-function worstRun({ status, runs }: RunSeries): RunResult | undefined {
-  return runs.find((run) => run.status === status);
 }
 
 /** Returns the run if it was checked and stored, and null if an error ended it before that. */
@@ -146,14 +132,14 @@ function describeRun(run: CheckedRun | null): readonly string[] {
 }
 
 /** Restores the class of a run's error, which was lost when the result became plain data. */
-function errorOf(status: number, worst: RunResult | undefined, summary: string): ChaosError | null {
-  const { code = 'harness-failure', message = summary, remedy } = worst?.error ?? {};
+function errorOf(status: number, error: ErrorJson | undefined, summary: string): ChaosError | null {
+  const { code = 'harness-failure', message = summary, remedy } = error ?? {};
   if (status === exitStatus.usage) {
     return new UsageError(code, message, { remedy });
   }
   if (status === exitStatus.failure) {
     return new ChaosError(code, message, { remedy });
   }
-  const wasAborted = status === exitStatus.unknown && worst?.error !== undefined && code !== 'interrupted';
+  const wasAborted = status === exitStatus.unknown && error !== undefined && code !== 'interrupted';
   return wasAborted ? new AbortedError(code, message, { remedy }) : null;
 }

@@ -3,11 +3,14 @@
 
 import { ChaosError } from '../base/errors.ts';
 import { resolveLatest } from '../base/real/latest-run.ts';
-import { adaptForTestRunner, type CallControls, callWorker, captureCallerStack } from './call.ts';
+import type { ManyResult } from '../runner/many/report/write-report.ts';
+import type { NightlyOptions } from '../runner/nightly/options.ts';
+import type { ChaosOptions } from '../runner/options.ts';
+import { adaptForTestRunner, type CallOptions, callWorker, captureCallerStack } from './call.ts';
 import type { ChaosResult } from './chaos-result.ts';
 import type { CheckResult } from './check/check.ts';
 import type { CheckOptions } from './check/options.ts';
-import type { ChaosOptions, ReplayOptions, ShrinkOptions } from './options.ts';
+import type { ReplayOptions, ShrinkOptions } from './options.ts';
 import type { ReplayResult } from './replay.ts';
 import type { RunsResult } from './run.ts';
 import type { ShrinkResult } from './shrink/shrink.ts';
@@ -23,12 +26,12 @@ export async function runChaos({
   signal,
   onProgress,
   ...options
-}: ChaosOptions & CallControls = {}): Promise<ChaosResult> {
+}: ChaosOptions & CallOptions = {}): Promise<ChaosResult> {
   const callerStack = captureCallerStack(runChaos);
   const details = await call<RunsResult>({ name: 'run', options }, { signal, onProgress }, callerStack);
 
-  const { summarize } = await import('./chaos-result.ts');
-  const { error, explanation, ...summary } = summarize(details);
+  const { condense } = await import('./chaos-result.ts');
+  const { error, explanation, ...summary } = condense(details);
   if (error !== null) {
     throw adaptForTestRunner(error, callerStack);
   }
@@ -50,7 +53,7 @@ export async function runChaos({
  */
 export async function replay(
   path: string,
-  { signal, onProgress, ...options }: ReplayOptions & CallControls = {},
+  { signal, onProgress, ...options }: ReplayOptions & CallOptions = {},
 ): Promise<ReplayResult> {
   return call(
     { name: 'replay', path: resolveLatest(path), options },
@@ -65,7 +68,7 @@ export async function replay(
  */
 export async function shrink(
   path: string,
-  { signal, onProgress, ...options }: ShrinkOptions & CallControls = {},
+  { signal, onProgress, ...options }: ShrinkOptions & CallOptions = {},
 ): Promise<ShrinkResult> {
   return call(
     { name: 'shrink', path: resolveLatest(path), options },
@@ -82,14 +85,26 @@ export async function shrink(
  */
 export async function check(
   path: string,
-  { signal, onProgress, ...options }: CheckOptions & CallControls = {},
+  { signal, onProgress, ...options }: CheckOptions & CallOptions = {},
 ): Promise<CheckResult> {
   const callerStack = captureCallerStack(check);
   const { checkIsolated } = await import('./check/isolated.ts');
   return checkIsolated(resolveLatest(path), options, { signal, onProgress, callerStack });
 }
 
-async function call<Result>(task: ApiCall, controls: CallControls, callerStack: string): Promise<Result> {
+/**
+ * Runs tests until the time budget ends and groups their failures, like `raft-chaos nightly`. A
+ * custom system or workload must be given as the path of its module, not as an object.
+ */
+export async function nightly({
+  signal,
+  onProgress,
+  ...options
+}: NightlyOptions & CallOptions = {}): Promise<ManyResult> {
+  return call({ name: 'nightly', options }, { signal, onProgress }, captureCallerStack(nightly));
+}
+
+async function call<Result>(task: ApiCall, controls: CallOptions, callerStack: string): Promise<Result> {
   const result = await callWorker({
     ...controls,
     task,

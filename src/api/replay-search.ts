@@ -10,8 +10,8 @@ import { addToList } from '../base/multimap.ts';
 import { type AnalyzedRun, type Recurrence, recurrenceIn, type TargetFailure } from '../controller/recurrence.ts';
 import { signaturesOf } from '../controller/signature.ts';
 import type { RunSpec } from '../controller/spec/run-spec.ts';
-import type { Context } from './progress.ts';
-import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
+import type { Context } from '../runner/progress.ts';
+import { type ReportedRun, type ReportedRunRequest, runAndReport } from '../runner/reported-run.ts';
 
 const nearbySeedCount = 8;
 

@@ -24,8 +24,19 @@ import {
 import { replayCommandOf, specToRepeat, type TestRecord } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
 import { isDifferentBuild, versions } from '../controller/versions.ts';
+import type { Context } from '../runner/progress.ts';
+import { type ReportedRun, type ReportedRunRequest, runAndReport } from '../runner/reported-run.ts';
+import type { RunResult } from '../runner/run-result.ts';
+import { exitStatus, mergeStatuses } from '../runner/status.ts';
+import {
+  commandWith,
+  loadStoredCode,
+  requireNamedCode,
+  resolveSymlinks,
+  restoreSpec,
+  withNamedModules,
+} from '../runner/stored-code.ts';
 import { type ReplayOptions, replayOptions } from './options.ts';
-import type { Context } from './progress.ts';
 import {
   attemptOf,
   describeAttempts,
@@ -34,17 +45,6 @@ import {
   type SearchResult,
   searchNearby,
 } from './replay-search.ts';
-import { type ReportedRun, type ReportedRunRequest, runAndReport } from './reported-run.ts';
-import type { RunResult } from './run-result.ts';
-import { exitStatus, mergeStatuses } from './status.ts';
-import {
-  commandWith,
-  loadStoredCode,
-  requireNamedCode,
-  resolveSymlinks,
-  restoreSpec,
-  withNamedModules,
-} from './stored-code.ts';
 
 /** `original` is the folder or report of the original run, and `runs` are the replays. */
 export type ReplayResult = {

@@ -1,14 +1,15 @@
+import type { NightlyOptions } from '../runner/nightly/options.ts';
+import type { ChaosOptions } from '../runner/options.ts';
+import type { Context } from '../runner/progress.ts';
 import type { CheckOptions } from './check/options.ts';
-import type { ChaosOptions, ReplayOptions, ShrinkOptions } from './options.ts';
-import type { Context } from './progress.ts';
-import type { SeedCall } from './series.ts';
+import type { ReplayOptions, ShrinkOptions } from './options.ts';
 
 /** A call of the API as data, which can be sent to another process. */
 export type ApiCall =
-  | SeedCall
-  | { readonly name: 'run' | 'batch'; readonly options: ChaosOptions }
+  | { readonly name: 'run'; readonly options: ChaosOptions }
+  | { readonly name: 'nightly'; readonly options: NightlyOptions }
   | { readonly name: 'replay'; readonly path: string; readonly options: ReplayOptions }
-  | { readonly name: 'shrink'; readonly path: string; readonly options: ShrinkOptions; readonly signature?: string }
+  | { readonly name: 'shrink'; readonly path: string; readonly options: ShrinkOptions }
   | { readonly name: 'check'; readonly path: string; readonly options: CheckOptions };
 
 /** Executes a call in this process, and loads only the code that it needs. */
@@ -16,17 +17,23 @@ export default async function executeCall(call: ApiCall, context: Context): Prom
   switch (call.name) {
     case 'run':
       return (await import('./run.ts')).executeRuns(call.options, context);
-    case 'seed':
-      return [await (await import('./run.ts')).executeSeed(call, context), call.missing];
-    case 'batch':
-      // A batch is a group of runs within a nightly run. There are so many that the traces of valid
-      // runs would fill the disk, so those are discarded.
-      return (await import('./run.ts')).executeRuns(call.options, context, { discardTraces: true, runsAllSeeds: true });
+    case 'nightly':
+      return executeNightlyCall(call.options, context);
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);
     case 'shrink':
-      return (await import('./shrink/shrink.ts')).shrinkPath(call.path, call.options, context, call.signature);
+      return (await import('./shrink/shrink.ts')).shrinkPath(call.path, call.options, context);
     case 'check':
       return (await import('./check/check.ts')).checkRunOrFile(call.path, call.options, context);
   }
+}
+
+async function executeNightlyCall(options: NightlyOptions, context: Context): Promise<unknown> {
+  const { wantsJob } = await import('../runner/nightly/options.ts');
+  if (!wantsJob(options)) {
+    return (await import('../runner/nightly/run-nightly.ts')).runNightly(options, context);
+  }
+  const { prepareNightlyJob } = await import('../runner/nightly/kubernetes/prepare-job.ts');
+  const { runJob } = await import('../runner/nightly/kubernetes/run-job.ts');
+  return runJob(await prepareNightlyJob(options, context), context);
 }

@@ -398,17 +398,6 @@ export function mergeValidity(parts: Iterable<Validity>): Validity {
   return all.has('unknown') ? 'unknown' : true;
 }
 
-/** One example of each kind of anomaly. */
-export function firstOfEachKind(anomalies: readonly Anomaly[]): readonly Pick<Anomaly, 'kind' | 'sentence'>[] {
-  const first = new Map<string, string>();
-  for (const { kind, sentence } of anomalies) {
-    if (!first.has(kind)) {
-      first.set(kind, sentence);
-    }
-  }
-  return [...first].map(([kind, sentence]) => ({ kind, sentence }));
-}
-
 /**
  * Returns the last non-blank line of a node's output, without its timestamp or trailing period.
  * Returns null if there is none.

@@ -1,4 +1,4 @@
-import type { NightlyContext } from '../nightly/progress.ts';
+import type { Context } from '../runner/progress.ts';
 import { progressPrinter } from './print-progress.ts';
 import { Terminal, withInterrupt } from './terminal.ts';
 
@@ -8,7 +8,7 @@ import { Terminal, withInterrupt } from './terminal.ts';
  */
 export async function callAndPrint<Result extends { readonly status: number }>(
   json: boolean | undefined,
-  call: (context: NightlyContext) => Promise<Result>,
+  call: (context: Context) => Promise<Result>,
   print: (terminal: Terminal, result: Result) => void,
   toJson: (result: Result) => unknown = (result) => result,
 ): Promise<number> {

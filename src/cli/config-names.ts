@@ -1,7 +1,8 @@
 import { checkOptions } from '../api/check/options.ts';
-import { replayOptions, runCommandOptions, shrinkOptions } from '../api/options.ts';
+import { replayOptions, shrinkOptions } from '../api/options.ts';
 import { optionNames } from '../base/options.ts';
-import { nightlyOptions, nightlyOutputOptions } from '../nightly/options.ts';
+import { nightlyOptions, nightlyOutputOptions } from '../runner/nightly/options.ts';
+import { runCommandOptions } from '../runner/options.ts';
 
 /** The option names allowed at the top level of the configuration file. */
 export const configNames = optionNames({ ...runCommandOptions, ...nightlyOutputOptions });

@@ -1,9 +1,9 @@
 import { stringify } from 'yaml';
-import type { Context } from '../api/progress.ts';
-import { type PreparedJob, reusableManifestOf } from '../nightly/kubernetes/prepare-job.ts';
-import { runJob } from '../nightly/kubernetes/run-job.ts';
+import { type PreparedJob, reusableManifestOf } from '../runner/nightly/kubernetes/prepare-job.ts';
+import { runJob } from '../runner/nightly/kubernetes/run-job.ts';
+import type { Context } from '../runner/progress.ts';
 import { callAndPrint } from './call-api.ts';
-import { printNightly } from './print-results.ts';
+import { jsonOfMany, printNightly } from './print-results.ts';
 
 /**
  * Runs tests as a Kubernetes Job and prints the result. With `dryRun`, only prints its manifest.
@@ -15,7 +15,7 @@ export function executeJob(
 ): Promise<number> {
   const run = async (context: Context) => runJob(await prepare(context), context);
   if (!dryRun) {
-    return callAndPrint(json, run, printNightly, ({ record }) => record);
+    return callAndPrint(json, run, printNightly, jsonOfMany);
   }
   return callAndPrint(
     json,

@@ -12,6 +12,7 @@ import { defaultWidth, type Row, type Terminal, terminalWidth, wrapBeside } from
 
 /** The most important first. */
 const details = [
+  'page',
   'servers',
   'other failures',
   'steps',

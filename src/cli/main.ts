@@ -61,7 +61,7 @@ async function executeInProcess(): Promise<number> {
 }
 
 const command = args.find((arg, index) => !arg.startsWith('-') && args[index - 1] !== '--config');
-const runsTestedCode = ['run', 'replay', 'shrink'].includes(command ?? '');
+const runsTestedCode = ['run', 'replay', 'shrink', 'nightly'].includes(command ?? '');
 // If a debugger is attached to this process, the code to debug must run here.
 const isIsolated = runsTestedCode && debuggerUrl() === undefined;
 exit(isIsolated ? await executeInSubprocess() : await executeInProcess());

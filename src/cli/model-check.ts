@@ -1,10 +1,10 @@
-import { exitStatus, mergeStatuses, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import { checkOutput, writeOutput } from '../base/real/folder-files.ts';
 import { searchInParallel } from '../model/parallel/search-in-parallel.ts';
 import { outcomeOf, type SearchProgress, type SearchResult } from '../model/search.ts';
 import { sequenceDiagram } from '../model/sequence-diagram.ts';
+import { exitStatus, mergeStatuses, statusOfError } from '../runner/status.ts';
 import {
   type ModelArguments,
   resolveModel,

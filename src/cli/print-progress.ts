@@ -1,13 +1,13 @@
-import type { RunResult } from '../api/run-result.ts';
-import type { SwarmCounts } from '../api/swarm-tally.ts';
 import { shellQuote } from '../base/escape.ts';
 import { formatCount, plural } from '../base/format.ts';
 import { describeOutcomes } from '../checker/figures.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
-import type { BatchRecord } from '../nightly/batch-record.ts';
-import type { ProgressEvent } from '../nightly/progress.ts';
-import { formatRunCounts } from '../nightly/report/format.ts';
+import { verdictLabel } from '../report/format.ts';
+import type { RunRecord } from '../runner/many/record.ts';
+import { wasInterrupted } from '../runner/many/record.ts';
+import type { ProgressEvent } from '../runner/progress.ts';
+import type { RunResult } from '../runner/run-result.ts';
 import { IncidentPrinter } from './print-incidents.ts';
 import { hasVerdict, printRun } from './print-run.ts';
 import { defaultServePort, type Terminal } from './terminal.ts';
@@ -63,21 +63,21 @@ export function progressPrinter(terminal: Terminal, json: boolean): (event: Prog
         ended = event.result;
         return printRunError(terminal, ended);
       case 'swarm-start':
-        return terminal.setStatus(
-          `starting ${Math.round(event.elapsedMs / 1000)} s: the simulator is loading, and no run has ended yet`,
-        );
-      case 'swarm':
         isSwarm = true;
-        return terminal.setStatus(describeSwarmStatus(event.counts));
+        return terminal.setStatus(describeLoading(event.elapsedMs));
       case 'shrink':
         return terminal.setStatus(`shrunk to ${describeSize(event.size)} so far; ${event.attempts} runs tried`);
-      case 'batch':
-        if (event.batch.test !== test) {
-          test = event.batch.test;
-          terminal.log('');
-          terminal.logText(`test: ${test}`);
+      case 'record':
+        // A nightly run is long, so its log gets a few lines for each run that has a report.
+        if (event.requested === null && (event.record.folder !== null || event.record.noVerdict !== undefined)) {
+          if (event.record.test !== test) {
+            test = event.record.test;
+            terminal.log('');
+            terminal.logText(`test: ${test}`);
+          }
+          terminal.logText(describeRecord(event.record));
         }
-        return terminal.logText(describeBatch(event.batch));
+        return terminal.setStatus(describeProgress(event));
     }
   };
 }
@@ -127,24 +127,29 @@ export function describeStatus(event: PhaseEvent): string {
   return fault === '' ? status : `${status}; now: ${fault}`;
 }
 
-/** The status is empty after the last run, because the verdict follows with the same counts. */
-function describeSwarmStatus({ completed, requested, invalid }: SwarmCounts): string {
-  const failures = invalid === 0 ? '' : `, ${formatCount(invalid)} of them invalid`;
-  return completed === requested ? '' : `${formatCount(completed)} of ${plural(requested, 'run')} done${failures}`;
+function describeLoading(elapsedMs: number): string {
+  const seconds = Math.round(elapsedMs / 1000);
+  return seconds === 0 ? '' : `starting ${seconds} s: the simulator is loading, and no run has ended yet`;
 }
 
-/** Summarizes a batch: a group of runs of one test within a nightly run. */
-function describeBatch({ variant, valid, invalid, runs, inconclusive }: BatchRecord): string {
-  const unchecked = inconclusive.reduce((sum, reason) => sum + reason.runs, 0);
-  const total = valid + invalid + unchecked;
-  if (total === 0) {
-    return 'time ran out during a run, which is not counted';
+/** The status is empty after the last run, because the verdict follows with the same counts. */
+function describeProgress({ counts, requested }: Extract<ProgressEvent, { type: 'record' }>): string {
+  const completed = counts.valid + counts.invalid + counts.inconclusive;
+  const share =
+    requested === null ? plural(completed, 'run') : `${formatCount(completed)} of ${plural(requested, 'run')}`;
+  const failures = counts.invalid === 0 ? '' : `, ${formatCount(counts.invalid)} of them invalid`;
+  return completed === requested ? '' : `${share} done${failures}`;
+}
+
+function describeRecord(record: RunRecord): string {
+  const { seed, workload, scenario, valid, summary, noVerdict } = record;
+  if (wasInterrupted(record)) {
+    return 'a run was stopped, and is not counted';
   }
-  const counts = formatRunCounts({ valid, invalid, inconclusive: unchecked });
   const lines = [
-    `${plural(total, 'run')}${variant ? ` of the ${variant.workload} workload` : ''}: ${counts}`,
-    variant?.scenario && `scenario ${describeScenario(variant.scenario)}`,
-    runs.find((run) => run.valid === false)?.summary ?? inconclusive[0]?.sentence,
+    `seed ${seed}${workload && `, ${workload} workload`}: ${verdictLabel(valid)}`,
+    scenario && `scenario ${describeScenario(scenario)}`,
+    valid !== true && (noVerdict?.sentence ?? summary),
   ];
   return lines.filter(Boolean).join('\n');
 }

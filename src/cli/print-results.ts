@@ -1,26 +1,32 @@
-// Prints the final result of a command that executes runs: a series of runs, a swarm, a shrink or a
+// Prints the final result of a command that executes runs: many seeds, replays, a shrink or a
 // nightly run. print-run.ts prints a single run, and print-verdict.ts the verdict within it.
 
-import type { RunSeries, RunsResult } from '../api/run.ts';
-import type { RunResult, SwarmRunResult } from '../api/run-result.ts';
+import { dirname, resolve } from 'node:path';
+import type { ReplayResult } from '../api/replay.ts';
+import type { RunsResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
-import type { RunShrinkResult } from '../api/shrink/run.ts';
-import { exitStatus } from '../api/status.ts';
-import { type SwarmResult, shownRunOf } from '../api/swarm.ts';
-import type { SwarmCounts } from '../api/swarm-tally.ts';
-import { abbreviate, formatCount, formatDuration, formatList, plural } from '../base/format.ts';
+import { abbreviate, formatDuration, plural } from '../base/format.ts';
 import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
 import { describeErrors, describeUnexplained } from '../checker/health/failed-requests.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { groupBySignature, oftenOccursWith } from '../controller/signature.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
-import { currentFailures, failsJob } from '../nightly/failures.ts';
-import type { NightlyResult } from '../nightly/finalize.ts';
-import { formatCoverage } from '../nightly/report/coverage-section.ts';
-import { failureFacts, reproduceCommand, titleOf } from '../nightly/report/format.ts';
-import { describeNotTested, unavailableNames } from '../report/digest.ts';
-import { situationNouns } from '../search/swarm/situations.ts';
+import { isReached } from '../runner/many/coverage.ts';
+import { currentFailures, failsJob } from '../runner/many/failures.ts';
+import type { RunRecord } from '../runner/many/record.ts';
+import { wasInterrupted } from '../runner/many/record.ts';
+import { formatCoverage } from '../runner/many/report/coverage-section.ts';
+import { failureFacts, reproduceCommand, titleOf } from '../runner/many/report/format.ts';
+import type { ManyResult } from '../runner/many/report/write-report.ts';
+import type { SeedsResult } from '../runner/many/seeds.ts';
+import { describeSeeds } from '../runner/many/seeds.ts';
+import { situationNouns } from '../runner/many/situations.ts';
+import { sumCounts } from '../runner/many/summarize.ts';
+import type { Summary, TestResult } from '../runner/many/summary.ts';
+import { wasAborted } from '../runner/many/verdict.ts';
+import type { RunShrinkResult } from '../runner/shrink/shrink-run.ts';
+import { exitStatus } from '../runner/status.ts';
 import { printFitted, type Take } from './layout.ts';
 import { hasVerdict, printRun, runRows, scenarioRows } from './print-run.ts';
 import {
@@ -37,146 +43,116 @@ import {
 } from './print-verdict.ts';
 import { type Row, rowLabel, type Terminal, verdictRow } from './terminal.ts';
 
+/** What `--json` prints for many runs. The paths in the summary are relative to `folder`. */
+export function jsonOfMany({ report, summary }: ManyResult): object {
+  return { folder: resolve(dirname(report)), ...summary };
+}
+
 export function printRuns(terminal: Terminal, result: RunsResult): void {
-  if (result.kind === 'swarm') {
-    printSwarm(terminal, result);
-  } else if (result.kind === 'series') {
-    printSeries(terminal, result);
+  if (result.kind === 'seeds') {
+    printSeeds(terminal, result);
   } else {
-    printSeries(terminal, { status: result.status, runs: [result] });
+    printRun(terminal, result);
   }
 }
 
-/**
- * Prints the last run, and a summary if there were several. The earlier ones have been printed
- * already. `extraNotes` are labelled lines to print with the result.
- */
-export function printSeries(terminal: Terminal, result: RunSeries, extraNotes: readonly Note[] = []): void {
-  const { runs } = result;
+/** Prints the last replay, and counts if there were several. The others have been printed. */
+export function printReplays(terminal: Terminal, { runs, status, summary }: ReplayResult): void {
+  const notes: Note[] = [['outcome', summary]];
   const last = runs.at(-1);
-  // Say what was not tested only if all runs passed.
-  const notes = (take: Take) =>
-    result.status === exitStatus.valid ? [...notTestedByAnyRun(result, take), ...extraNotes] : extraNotes;
   if (last !== undefined) {
-    printRun(terminal, last, runs.length === 1 ? notes : undefined);
+    printRun(terminal, last, runs.length === 1 ? notes : []);
   }
   if (runs.length < 2) {
     return;
   }
 
-  const count = (status: number): number => runs.filter((run) => run.status === status).length;
+  const count = (wanted: number): number => runs.filter((run) => run.status === wanted).length;
   const valid = count(exitStatus.valid);
   const invalid = count(exitStatus.invalid);
   const undecided = runs.length - valid - invalid;
   terminal.print('');
   terminal.print(`${runs.length} runs: ${describeVerdicts({ valid, invalid, 'without a verdict': undecided })}`);
-  printFitted(terminal, true, (take) => notes(take).map(noteRow));
-  const worst = runs.find(({ status }) => status === result.status);
+  printNotes(terminal, notes);
+  const worst = runs.find((run) => run.status === status);
   if (worst?.kind === 'checked') {
     printReportPath(terminal, worst.report);
   }
 }
 
-/** Returns a note on what none of the runs has tested, according to their summaries (`digest`). */
-function notTestedByAnyRun({ runs }: RunSeries, take: Take): Note[] {
-  const [first, ...others] = runs.flatMap((run) => (run.kind === 'checked' ? [run.digest] : []));
-  if (first === undefined) {
-    return [];
-  }
-  // A fault that this machine cannot inject is listed only by the runs that planned to use it. So
-  // take the union of those faults, but the intersection of everything else that was not tested.
-  const unavailable = runs.flatMap((run) => (run.kind === 'checked' ? unavailableNames(run) : []));
-  const common = first.notTested.filter((gap) => others.every((other) => other.notTested.includes(gap)));
-  const notTested = [...new Set([...unavailable, ...common])];
-  const untestedFaults = first.untestedFaults.filter((kind) =>
-    others.every((other) => other.untestedFaults.includes(kind)),
-  );
-  const gaps = describeNotTested({ notTested, untestedFaults });
-  return gaps === null ? [] : [['not tested', [gaps, ...take('advice', [`try \`${first.nextCommand}\``])].join('; ')]];
-}
-
 const maxPrintedSeeds = 10;
 
 /**
- * Prints a swarm's counts and its groups of failures. Then prints one failed run in full: the
- * shrunk run, if there is one.
+ * Prints the counts of many seeds and their groups of failures. Then prints the worst run in full,
+ * shrunk if it has been. What does not fit is on the page, or in `--json`.
  */
-function printSwarm(terminal: Terminal, swarm: SwarmResult): void {
-  const { status, notValid } = swarm;
+function printSeeds(terminal: Terminal, result: SeedsResult): void {
+  const { status, summary, notValid, worstSeed, runs } = result;
   const isValid = status === exitStatus.valid;
-  const failures = isValid
-    ? []
-    : notValid.filter(({ valid, abortCode }) => valid !== 'unknown' || abortCode !== undefined);
-  // Prefer a stored run, because it has a report.
-  const shown = isValid
-    ? undefined
-    : (shownRunOf(swarm) ?? failures.find(({ valid }) => valid === false) ?? failures[0]);
-  const others = otherFailures(failures, shown?.seed);
+  // Runs in containers are printed when the next one begins, which leaves the last.
+  const last = runs.at(-1);
+  if (last?.kind === 'checked' && last.backend === 'docker' && (last.seed !== worstSeed || last.detached)) {
+    printRun(terminal, last);
+    terminal.print('');
+  }
 
+  const worst = notValid.find(({ seed }) => seed === worstSeed);
+  const others = isValid ? [] : otherFailures(notValid, worstSeed);
   printFitted(terminal, isValid, (take) => {
     const listed = take('other failures', others);
     const rest = others.length - listed.length;
     const text = [
-      describeCounts(swarm),
-      swarm.interrupted && 'interrupted',
-      rest > 0 && `--json has ${plural(rest, 'more failure')}`,
+      describeSeeds(result),
+      describeSpeed(summary),
+      result.wasInterrupted && 'interrupted',
+      rest > 0 && `the page has ${plural(rest, 'more failure')}`,
     ]
       .filter(Boolean)
       .join('; ');
     return [
       isValid || status === exitStatus.unknown ? verdictRow(isValid || 'unknown', text) : { label: '', text },
-      ...swarmRows(swarm, take),
+      ...summaryRows(result, take),
       ...listed,
-      ...(shown === undefined ? [] : [{ label: '', text: '' }, ...shownRunRows(swarm, shown, take)]),
+      ...take('page', [verbatimRow('all runs', result.report)]),
+      ...(worst === undefined ? [] : [{ label: '', text: '' }, ...worstRunRows(result, worst, take)]),
     ];
   });
 }
 
-/** Sums up a swarm, as in `6 of 6 runs: 6 valid; simulated in 12 s, at 30 runs a minute`. */
-export function describeCounts({
-  completed,
-  requested,
-  valid,
-  invalid,
-  unknown,
-  failed,
-  seconds,
-}: SwarmCounts): string {
-  const total = `${formatCount(completed)} of ${plural(requested, 'run')}`;
-  if (completed === 0) {
-    return total;
-  }
-  const verdicts = describeVerdicts({ valid, invalid, 'without a verdict': unknown, 'ended by an error': failed });
-  const perMinute = Number(((60 * completed) / Math.max(seconds, 0.001)).toPrecision(2));
-  return `${total}: ${verdicts}; simulated in ${formatDuration(seconds * 1e9)}, at ${plural(perMinute, 'run')} a minute`;
+/** For example, `simulated in 12 s, at 30 runs a minute`. It leaves out the time for shrinking. */
+export function describeSpeed({ startedAt, endedAt, tests }: Summary): string {
+  const { valid, invalid, inconclusive } = sumCounts(tests);
+  const durationMs = Math.max(Date.parse(endedAt) - Date.parse(startedAt), 1);
+  const perMinute = Number(((60_000 * (valid + invalid + inconclusive)) / durationMs).toPrecision(2));
+  const speed = `simulated in ${formatDuration(durationMs * 1e6)}, at ${plural(perMinute, 'run')} a minute`;
+  return tests[0]?.backend === 'sim' ? speed : '';
 }
 
-/** A swarm has no report, so what does not fit is only in `--json`. */
-function swarmRows(swarm: SwarmResult, take: Take): Row[] {
-  const tested = describeTested(swarm);
-  const warnings = swarm.warnings.map(
-    ({ sentence, runs, seed }) => `${sentence} (${plural(runs, 'run')}, such as seed ${seed})`,
-  );
+function summaryRows({ status, summary, notValid, firstSeed }: SeedsResult, take: Take): Row[] {
+  const [test] = summary.tests;
+  if (test === undefined) {
+    return [];
+  }
+  const { warnings, notTested: gaps } = summary;
+  const tested = describeTested(summary, test, firstSeed);
   // The failure needs the room. What was not tested matters only if no anomaly was found.
-  if (swarm.status === exitStatus.invalid) {
+  if (status === exitStatus.invalid) {
     return [
       ...noteRows('tested', take('tested', tested.slice(0, 1))),
       ...noteRows('warning', take('background', warnings)),
     ];
   }
 
-  const unknown = swarm.notValid.filter(({ valid }) => valid === 'unknown');
-  const effect = swarm.unknownReason ?? "too few runs to change the swarm's verdict";
-  const gaps = describeGaps(swarm);
-  const rules = rulesOf(swarm.systemKind);
-  const errors = describeUnexplained(swarm.errors, rules);
+  const unknown = notValid.filter((run) => !wasInterrupted(run));
+  const effect = test.unknownReason ?? 'too few runs to change the verdict';
+  const errors = describeUnexplained(test.errors, rulesOf(test.kind));
   // These show how the user's code handles faults.
-  const located = swarm.errors.filter(({ source, unexplained }) => source !== undefined && unexplained === undefined);
+  const located = test.errors.filter(({ source, unexplained }) => source !== undefined && unexplained === undefined);
   const allErrors = [...errors, ...describeErrors(located)];
   return [
     noteRow(['tested', take('tested', tested, 1).join('\n')]),
-    ...noteRows('server', take('servers', swarm.servers)),
-    ...noteRows('operations', take('operations', [describeOutcomes(swarm.outcomes)])),
+    ...noteRows('server', take('servers', test.servers)),
+    ...noteRows('operations', take('operations', [describeOutcomes(test.outcomes)])),
     ...partialRows('errors', take('errors', allErrors, Math.min(errors.length, 1)), allErrors.length, '--json'),
     ...partialRows('not tested', take('gaps', gaps, 1), gaps.length, '--json'),
     ...noteRows('no verdict', unknown.length === 0 ? [] : [`${seedsOf(unknown)}; ${effect}`]),
@@ -184,89 +160,62 @@ function swarmRows(swarm: SwarmResult, take: Take): Row[] {
   ];
 }
 
-function describeTested({ situations, firstSeed, livenessChecked, verified }: SwarmResult): string[] {
+function describeTested({ coverage }: Summary, { milestones }: TestResult, firstSeed: number): string[] {
   const reached = (['workload', 'fault', 'scenario'] as const).flatMap((kind) => {
-    const names = situations.filter((each) => each.kind === kind && each.runs > 0).map(({ name }) => name);
+    const names = coverage.filter((entry) => entry.kind === kind && isReached(entry)).map(({ name }) => name);
     if (names.length > 1) {
       return plural(names.length, ...situationNouns[kind]);
     }
     return names.map((name) => `the ${kind} "${name}"`);
   });
+  const { availability = 0, determinism = 0 } = milestones;
   const lines = [
     [...reached, `seeds from ${firstSeed} up`].join(', '),
-    livenessChecked > 0 &&
-      `availability during a fault, in the ${plural(livenessChecked, 'run')} with one long and mild enough`,
-    verified > 0 && `determinism, by repeating ${plural(verified, 'run')} and getting the same history`,
+    availability > 0 &&
+      `availability during a fault, in the ${plural(availability, 'run')} with one long and mild enough`,
+    determinism > 0 && `determinism, by repeating ${plural(determinism, 'run')} and getting the same history`,
   ];
   return lines.filter((line) => line !== false);
 }
 
-/** Lists what no run has tested, because a bug that depends on it cannot have been found. */
-function describeGaps(swarm: SwarmResult): string[] {
-  const { status, untestedFaults, livenessChecked, skippedScenarios, rareStates, coverage } = swarm;
-  const gaps = [...swarm.unseen];
-  if (status === exitStatus.valid && untestedFaults.length > 0) {
-    gaps.push(`${formatList(untestedFaults)} faults under load; try more --seeds, or choose them with --nemesis`);
-  }
-  if (livenessChecked === 0) {
-    gaps.push('whether clients are served during a fault; none was long and mild enough');
-  }
-  if (skippedScenarios.length > 0) {
-    const noun = skippedScenarios.length === 1 ? 'scenario' : 'scenarios';
-    gaps.push(`the ${noun} ${formatList(skippedScenarios)}, because --rate or --time-limit is set`);
-  }
-  // Rare states are situations that few runs reach, such as a split vote.
-  const unreached = rareStates.filter((state) => !coverage[state]);
-  if (unreached.length > 0) {
-    const share = `${unreached.length} of ${plural(rareStates.length, ...situationNouns['rare-state'])}`;
-    gaps.push(`${share}, which --json lists`);
-  }
-  return gaps;
-}
-
-function seedsOf(runs: readonly SwarmRunResult[]): string {
+function seedsOf(runs: readonly RunRecord[]): string {
   const seeds = abbreviate(runs, maxPrintedSeeds, ({ seed }) => String(seed));
   return `${runs.length === 1 ? 'seed' : 'seeds'} ${seeds.join(', ')}`;
 }
 
-/** Invalid runs are grouped by signature. Runs that ended in an error get a row each. */
-function otherFailures(failures: readonly SwarmRunResult[], shownSeed: number | undefined): Row[] {
-  const invalid = failures.filter(({ valid }) => valid === false).sort((a, b) => a.seed - b.seed);
-  const groups = invalid.some(({ seed }) => seed !== shownSeed) ? groupBySignature(invalid) : [];
+/** Invalid runs are grouped by signature. Runs that an error has ended get a row each. */
+function otherFailures(notValid: readonly RunRecord[], worstSeed: number | null): Row[] {
+  const invalid = notValid.filter(({ valid }) => valid === false);
+  const groups = invalid.some(({ seed }) => seed !== worstSeed) ? groupBySignature(invalid) : [];
   return [
     ...groups.map(({ signature: { id }, runs }) => {
       const companions = oftenOccursWith(id, invalid).map((other) => `; often occurs with ${other}`);
       const text = `${id}, in ${plural(runs.length, 'run')} (${seedsOf(runs)})${companions.join('')}`;
       return { label: rowLabel(false, `seed ${runs[0]!.seed}`), text };
     }),
-    ...failures
-      .filter(({ seed, valid }) => seed !== shownSeed && valid !== false)
+    ...notValid
+      .filter((run) => run.seed !== worstSeed && wasAborted(run))
       .map((run) => ({ label: rowLabel(shownVerdict(run), `seed ${run.seed}`), text: run.summary.split('\n')[0]! })),
   ];
 }
 
-function shownRunRows({ firstSeed, shrunk }: SwarmResult, shown: RunResult | SwarmRunResult, take: Take): Row[] {
-  if (!('status' in shown)) {
-    return [
-      verdictRow(shownVerdict(shown), `seed ${shown.seed}: ${shown.summary}`),
-      ...scenarioRows(shown.options.scenario, take),
-      verbatimRow('reproduce', shown.command),
-    ];
+function worstRunRows({ runs, shrunk }: SeedsResult, worst: RunRecord, take: Take): Row[] {
+  const { seed, index, summary, noVerdict, scenario, command } = worst;
+  const run = shrunk?.run ?? runs.find((stored) => stored.seed === seed);
+  if (run !== undefined && hasVerdict(run)) {
+    const found: Note = ['found in', `run ${index + 1}, with seed ${seed}`];
+    return runRows(run, [found, ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink'))], take);
   }
-  // Seeds wrap around at 2^32.
-  const found: Note = ['found in', `run ${((shown.seed - firstSeed) >>> 0) + 1}, with seed ${shown.seed}`];
-  const run = shrunk?.run ?? shown;
-  return hasVerdict(run)
-    ? runRows(run, [found, ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink'))], take)
-    : [];
+  return [
+    verdictRow(shownVerdict(worst), `seed ${seed}: ${[summary, noVerdict?.remedy ?? []].flat().join('. ')}`),
+    ...scenarioRows(scenario || undefined, take),
+    verbatimRow('reproduce', command),
+  ];
 }
 
-/**
- * A run is aborted if the tested code hangs, exits or runs out of memory. Such a run is shown as
- * unknown. Null stands for a failure of the harness.
- */
-function shownVerdict({ valid, abortCode }: SwarmRunResult): Validity | null {
-  return abortCode === undefined ? valid : 'unknown';
+/** Null stands for bad usage, or a failure of the harness. */
+function shownVerdict({ valid, noVerdict }: RunRecord): Validity | null {
+  return noVerdict === undefined || noVerdict.status === exitStatus.unknown ? valid : null;
 }
 
 type ShrinkResult = RunShrinkResult | HistoryShrinkResult;
@@ -293,7 +242,7 @@ export function printShrinkResult(terminal: Terminal, result: ShrinkResult): voi
   if (result.to === null) {
     printNotes(terminal, notes);
   } else if ('run' in result) {
-    printRun(terminal, result.run, () => notes);
+    printRun(terminal, result.run, notes);
   } else {
     terminal.printVerdict(false, headlineOf(result));
     printResults(terminal, result);
@@ -304,9 +253,9 @@ export function printShrinkResult(terminal: Terminal, result: ShrinkResult): voi
   }
 }
 
-export function printNightly(terminal: Terminal, { report, record }: NightlyResult): void {
-  terminal.printVerdict(record.valid, record.summary);
-  for (const failure of currentFailures(record)) {
+export function printNightly(terminal: Terminal, { report, summary }: ManyResult): void {
+  terminal.printVerdict(summary.valid, summary.summary);
+  for (const failure of currentFailures(summary)) {
     terminal.print('');
     terminal.printCheck(!failsJob(failure), '', `${failure.state} failure: ${titleOf(failure)}`);
     printNotes(terminal, failureFacts(failure));
@@ -315,10 +264,11 @@ export function printNightly(terminal: Terminal, { report, record }: NightlyResu
     }
   }
   terminal.print('');
-  for (const { code, runs, sentence } of record.inconclusive) {
+  for (const { code, runs, sentence } of summary.inconclusive) {
     terminal.printCheck('unknown', '', `${plural(runs, 'run')} had no verdict (${code}): ${sentence}`);
   }
-  const reached: Note[] = record.coverage.length > 0 ? [['tested', formatCoverage(record.coverage)]] : [];
-  printNotes(terminal, [...record.warnings.map((warning): Note => ['warning', warning]), ...reached]);
+  const reached: Note[] = summary.coverage.length > 0 ? [['tested', formatCoverage(summary.coverage)]] : [];
+  const gaps = summary.notTested.map((gap): Note => ['not tested', gap]);
+  printNotes(terminal, [...summary.warnings.map((warning): Note => ['warning', warning]), ...reached, ...gaps]);
   printReportPath(terminal, report);
 }

@@ -1,21 +1,28 @@
-import type { CheckedRun, RunResult } from '../api/run-result.ts';
-import { exitStatusOf } from '../api/status.ts';
 import type { DetachedNode } from '../cluster/cluster.ts';
 import { describeScenario } from '../controller/scenarios/table.ts';
+import { describeNotTested } from '../report/digest.ts';
 import { describeSignature } from '../report/format.ts';
+import type { CheckedRun, RunResult } from '../runner/run-result.ts';
+import { exitStatusOf } from '../runner/status.ts';
 import { printFitted, type Take } from './layout.ts';
 import { digestRows, type Note, noteRow, noteRows, partialRows, reportRow, verbatimRow } from './print-verdict.ts';
 import type { Row, Terminal } from './terminal.ts';
 
 /**
- * Prints a run's result, ending with the path of its report. It does not print the run's error, if
- * any, because that was printed when the run ended.
+ * Prints a run's result with some more `notes`, ending with the path of its report. It does not
+ * print the run's error, if any, because that was printed when the run ended.
  */
-export function printRun(terminal: Terminal, run: RunResult, notes: (take: Take) => readonly Note[] = () => []): void {
+export function printRun(terminal: Terminal, run: RunResult, notes: readonly Note[] = []): void {
   printDetached(terminal, run.kind === 'checked' ? run.detached : []);
   if (hasVerdict(run)) {
-    printFitted(terminal, run.valid, (take) => runRows(run, notes(take), take));
+    printFitted(terminal, run.valid, (take) => runRows(run, [...notTestedNotes(run, take), ...notes], take));
   }
+}
+
+/** What a run did not test matters only if it found nothing. */
+function notTestedNotes({ valid, digest }: CheckedRun, take: Take): Note[] {
+  const gaps = valid === true ? describeNotTested(digest) : null;
+  return gaps === null ? [] : [['not tested', [gaps, ...take('advice', [`try \`${digest.nextCommand}\``])].join('; ')]];
 }
 
 /** False if the harness failed and no anomaly was found. */

@@ -1,7 +1,6 @@
 // Prints the results of a run or of a checked history.
 
 import { relative } from 'node:path';
-import type { CheckedRun } from '../api/run-result.ts';
 import { escapeControl } from '../base/escape.ts';
 import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../base/format.ts';
 import { describeLatency, describeOutcomes, describeThroughput } from '../checker/figures.ts';
@@ -14,6 +13,7 @@ import { isProtocolRule } from '../checker/protocol.ts';
 import type { Anomaly, FaultRecord, Finding, Results } from '../checker/verdict.ts';
 import { type CheckLine, groupChecks, listChecks } from '../report/digest.ts';
 import { markSimulated } from '../report/format.ts';
+import type { CheckedRun } from '../runner/run-result.ts';
 import type { Take } from './layout.ts';
 import { checkRow, type Row, type Terminal, verdictRow } from './terminal.ts';
 

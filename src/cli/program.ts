@@ -3,10 +3,10 @@
 // statuses.
 
 import { Command, CommanderError } from 'commander';
-import { errorToJson, exitStatus, statusOfError } from '../api/status.ts';
 import { asChaosError, UsageError } from '../base/errors.ts';
 import { escapeControlLines } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
+import { errorToJson, exitStatus, statusOfError } from '../runner/status.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
 import { examplesOf, helpText, helpWidth } from './help.ts';
 import type { Exit } from './options.ts';

@@ -368,7 +368,7 @@ function describeUnreached({ hardCases = [] }: Results, kind: 'missed' | 'tried'
 }
 
 /** The default faults that the machine running the test could not inject. */
-export function unavailableNames({ unavailableFaults = [] }: Results): string[] {
+function unavailableNames({ unavailableFaults = [] }: Results): string[] {
   return [...new Set(unavailableFaults.flatMap(({ faults }) => faults))];
 }
 

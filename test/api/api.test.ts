@@ -117,7 +117,7 @@ describe('a swarm in a test', () => {
         expect.objectContaining({ shrunk: result.shrunk, message: expect.stringContaining(report) }),
       );
       expect(result.assertValid).toThrow(/ runs: ([1-9] valid, )?[1-9] invalid\./);
-      expect([...types]).toEqual(expect.arrayContaining(['log', 'swarm', 'phase', 'run', 'shrink']));
+      expect([...types]).toEqual(expect.arrayContaining(['log', 'record', 'phase', 'run', 'shrink']));
       const [checked, replayed] = await Promise.all([check(folder), replay(folder, { runsDir })]);
       expect(checked).toMatchObject({ status: 1, valid: false });
       expect(replayed).toMatchObject({ status: 1, identical: 1 });
@@ -127,9 +127,9 @@ describe('a swarm in a test', () => {
   it('has no verdict if it is aborted', { tags: 'slow' }, async () => {
     await withDirectory(async (runsDir) => {
       const abort = new AbortController();
-      const onProgress = ({ type }: ProgressEvent) => type === 'swarm' && abort.abort();
+      const onProgress = ({ type }: ProgressEvent) => type === 'record' && abort.abort();
       const result = await runChaos({ ...small, runsDir, seeds: 100_000, signal: abort.signal, onProgress });
-      expect(result).toMatchObject({ valid: 'unknown', details: { interrupted: true } });
+      expect(result).toMatchObject({ valid: 'unknown', details: { wasInterrupted: true } });
       expect(result.assertValid).toThrow(expect.objectContaining({ code: 'unknown' }));
       await expect(runChaos({ ...small, runsDir, signal: abort.signal })).rejects.toMatchObject({ name: 'AbortError' });
     });
@@ -216,8 +216,8 @@ it('executes a nightly run', { tags: 'slow' }, async () => {
   await withDirectory(async (directory) => {
     const output = { nightlyDir: directory };
     const tests = [{ workload: ['set', 'register'] }];
-    const { status, report, record } = await nightly({ ...small, ...output, nemesis: 'kill', seeds: 2, tests });
+    const { status, report, summary } = await nightly({ ...small, ...output, nemesis: 'kill', seeds: 2, tests });
     expect([status, existsSync(report)]).toEqual([0, true]);
-    expect(record.tests.map(({ counts }) => counts.valid)).toEqual([2, 2]);
+    expect(summary.tests.map(({ counts }) => counts.valid)).toEqual([2, 2]);
   });
 });

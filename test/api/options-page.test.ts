@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { checkOptions } from '../../src/api/check/options.ts';
-import { replayOptions, runCommandOptions, shrinkOptions } from '../../src/api/options.ts';
+import { replayOptions, shrinkOptions } from '../../src/api/options.ts';
 import { describeDefault, flagOf, type OptionTable } from '../../src/base/options.ts';
-import { dryRunOption, jobOptions, nightlyOnlyOptions } from '../../src/nightly/options.ts';
 import { raftOptions } from '../../src/node/options.ts';
+import { dryRunOption, jobOptions, nightlyOnlyOptions } from '../../src/runner/nightly/options.ts';
+import { runCommandOptions } from '../../src/runner/options.ts';
 
 const row = (...cells: readonly string[]) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 const header = [row('option', 'meaning', 'default'), row('---', '---', '---')];

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { requireNamedCode } from '../../src/api/stored-code.ts';
+import { requireNamedCode } from '../../src/runner/stored-code.ts';
 import { moduleEnvironment, restoreEnvironment } from '../../src/system/module-environment.ts';
 import { run } from '../cli/command-line.ts';
 import { serverOf, withService } from '../support/tiny-service.ts';

@@ -25,13 +25,13 @@ import { Interrupt } from '../../src/base/interrupt.ts';
 import { flagOf, parseOptions, withDefaults } from '../../src/base/options.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { embeddedRunTag, readEmbeddedRun } from '../../src/controller/store/report-data.ts';
-import { mergeShards } from '../../src/nightly/finalize.ts';
-import { readNightly, type StoredNightly } from '../../src/nightly/folder.ts';
-import { decodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
-import { createManifest } from '../../src/nightly/manifest.ts';
-import { nightlyOptions } from '../../src/nightly/options.ts';
+import { mergeShards } from '../../src/runner/nightly/finalize.ts';
+import { readNightly, type StoredNightly } from '../../src/runner/nightly/folder.ts';
+import { decodeShard } from '../../src/runner/nightly/kubernetes/shard-log.ts';
+import { createManifest } from '../../src/runner/nightly/manifest.ts';
+import { nightlyOptions } from '../../src/runner/nightly/options.ts';
 import { runInProcess, writeFiles } from '../cli/command-line.ts';
-import { withGitHub } from '../nightly/report/github-api.ts';
+import { withGitHub } from '../runner/nightly/report/github-api.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { moduleOf } from '../support/tiny-service.ts';
 
@@ -97,7 +97,7 @@ beforeAll(async () => {
   const { status, stderr } = await runInProcess(['nightly', ...flagsOf({ ...nightly, nightlyDir })]);
   expect(status, stderr).toBe(1);
   night = readNightly(join(nightlyDir, readdirSync(nightlyDir).sort()[0]!));
-  const run = night.batches[0]!.runs[0]!;
+  const run = night.records.find(({ shrunk }) => shrunk !== undefined)!;
   original = join(night.folder, run.folder!);
   shrunk = join(night.folder, Object.values(run.shrunk!)[0]!);
 }, 180_000);
@@ -245,12 +245,12 @@ it('so does a forged history, even with a matching hash', { tags: 'slow' }, () =
   });
 });
 
-it('so does a forged nightly.json, when its issues are opened', async () => {
-  const record = readJson(night.folder, 'nightly.json');
+it('so does a forged summary.json, when its issues are opened', async () => {
+  const record = readJson(night.folder, 'summary.json');
   await withGitHub(async ({ api, name, token }, issues) => {
     const openIssues = async (document: object) => {
       issues.length = 0;
-      writeFiles(runs, { 'sent/nightly.json': JSON.stringify(document) });
+      writeFiles(runs, { 'sent/summary.json': JSON.stringify(document) });
       const environment = { GITHUB_API_URL: api, GITHUB_REPOSITORY: name, GITHUB_TOKEN: token };
       return (await runInProcess(['nightly', 'issues', join(runs, 'sent')], environment)).status;
     };
@@ -288,16 +288,16 @@ it('so does a forged ledger', async () => {
 });
 
 it('so does a forged nightly folder, when it is merged or resumed', () => {
-  const stored = { manifest: { ...night.manifest, isFinished: false, budgetMs: 1 }, batch: night.batches[0] };
+  const stored = { manifest: { ...night.manifest, isFinished: false, budgetMs: 1 }, record: night.records[0] };
   return fuzz(
     stored,
     /^manifest\.(id|commit|isFinished|runsPerTest|shard|tests\.0\.options)/,
-    async ({ manifest, batch }, field) => {
-      // A forged test must get its turn, so it has time left and no finished batch.
+    async ({ manifest, record }, field) => {
+      // A forged test must get its turn, so it has time left and no finished run.
       const isTest = field.startsWith('manifest.tests.0.options');
       writeFiles(runs, {
         'sent/manifest.json': JSON.stringify(isTest ? { ...manifest, budgetMs: 30_000 } : manifest),
-        'sent/batches.jsonl': isTest ? '' : `${JSON.stringify(batch)}\n`,
+        'sent/records.jsonl': isTest ? '' : `${JSON.stringify(record)}\n`,
       });
       // If the folder passed for finished, a new nightly run with the default budget would begin.
       const resumed = await runInProcess(['nightly', '--resume', ...flagsOf({ ...code, nightlyDir: runs })]);
@@ -310,7 +310,7 @@ it('so does a forged nightly folder, when it is merged or resumed', () => {
 it("so does a shard's forged log", async () => {
   const log = {
     run: { path: 'runs/a', files: [['test.json', '']] },
-    shard: { manifest: night.manifest, batches: night.batches },
+    shard: { manifest: night.manifest, records: night.records },
   };
   const collect = async (documents: object) => {
     const lines = Object.entries(documents).map(

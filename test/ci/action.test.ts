@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { withGitHub } from '../nightly/report/github-api.ts';
+import { withGitHub } from '../runner/nightly/report/github-api.ts';
 import { Job, Storage } from './job.ts';
 import { configure, environmentOf, failing, passing, uploadedRecord } from './nightly-job.ts';
 

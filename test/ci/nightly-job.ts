@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import type { NightlyRecord } from '../../src/nightly/nightly-record.ts';
-import type { Repository } from '../../src/nightly/report/issues.ts';
+import type { Summary } from '../../src/runner/many/summary.ts';
+import type { Repository } from '../../src/runner/nightly/issues.ts';
 import type { Job } from './job.ts';
 
 /** One run of two simulated seconds. */
@@ -26,8 +26,8 @@ export function environmentOf({ api, name }: Repository) {
 }
 
 /** Checks that an artifact has a whole report, and returns its record. */
-export function uploadedRecord({ storage }: Job, name = 'nightly'): NightlyRecord {
+export function uploadedRecord({ storage }: Job, name = 'nightly'): Summary {
   const folder = storage.artifact(name);
   expect(readdirSync(folder)).toEqual(expect.arrayContaining(['index.html', 'summary.md', 'junit.xml']));
-  return JSON.parse(readFileSync(join(folder, 'nightly.json'), 'utf8')) as NightlyRecord;
+  return JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8')) as Summary;
 }

@@ -4,14 +4,16 @@ import { join } from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { BatchRecord } from '../../src/nightly/batch-record.ts';
-import { mergeShards } from '../../src/nightly/finalize.ts';
-import { mergeAttempts, type StoredNightly } from '../../src/nightly/folder.ts';
-import type { ShardInput } from '../../src/nightly/kubernetes/run-shard.ts';
-import { decodeShard, encodeShard } from '../../src/nightly/kubernetes/shard-log.ts';
-import { describeStart } from '../../src/nightly/manifest.ts';
-import { BatchScheduler } from '../../src/nightly/scheduler.ts';
-import { signatureOf } from '../nightly/report/fixtures.ts';
+import type { RunRecord } from '../../src/runner/many/record.ts';
+import { describeStart } from '../../src/runner/many/summarize.ts';
+import { countRecords } from '../../src/runner/many/verdict.ts';
+import { mergeShards } from '../../src/runner/nightly/finalize.ts';
+import { mergeAttempts, type StoredNightly } from '../../src/runner/nightly/folder.ts';
+import type { ShardInput } from '../../src/runner/nightly/kubernetes/run-shard.ts';
+import { decodeShard, encodeShard } from '../../src/runner/nightly/kubernetes/shard-log.ts';
+import { Scheduler } from '../../src/runner/nightly/scheduler.ts';
+import { recordOf, recordsOf, undecided } from '../runner/many/records.ts';
+import { signatureOf } from '../runner/nightly/report/fixtures.ts';
 import { runInProcess, withDirectory, writeFiles } from './command-line.ts';
 
 const job = '--kubernetes ci/chaos --shards 2 --runner-image runner:1 --dry-run';
@@ -61,11 +63,9 @@ it.each([2, 401, 40_001])('the shards of a swarm run each of its %i seeds once',
   const { tests, seed = 0 } = (await dryRun(`run --seed 7 --seeds ${seeds}`)).input;
   const all: number[] = [];
   for (const number of [1, 2]) {
-    const scheduler = new BatchScheduler(tests, seed, seeds, { number, count: 2 });
-    for (let batch = scheduler.next('sim', Boolean); batch !== null; batch = scheduler.next('sim', Boolean)) {
-      for (let offset = 0; offset < batch.runs; offset++) {
-        all.push(batch.firstSeed + offset);
-      }
+    const scheduler = new Scheduler(tests, seed, seeds, { number, count: 2 });
+    for (let run = scheduler.next('sim', Boolean); run !== null; run = scheduler.next('sim', Boolean)) {
+      all.push(run.seed);
     }
   }
   expect(all.sort((a, b) => a - b).join()).toBe(Array.from({ length: seeds }, (_, index) => 7 + index).join());
@@ -74,38 +74,28 @@ it.each([2, 401, 40_001])('the shards of a swarm run each of its %i seeds once',
 describe("a shard's log", () => {
   const first = { number: 1, count: 2 };
   const test = 'raft, simulated';
-  const failure = {
-    test,
-    workload: 'set',
-    seed: 1,
-    valid: false,
-    summary: '',
-    signatures: [signatureOf('loss')],
-    faults: [],
-    command: '',
-  };
+  const failure = recordOf(test, { valid: false, signatures: [signatureOf('loss')] });
+  const passed = recordsOf(test, 200);
   const logOf = (shard: StoredNightly) => ['progress', ...encodeShard(shard), ''].join('\n');
 
-  async function shardOf(folder: string, number: number, change: Partial<BatchRecord> = {}): Promise<StoredNightly> {
+  async function shardOf(folder: string, number: number, runs: readonly RunRecord[] = passed): Promise<StoredNightly> {
     const { input } = await dryRun('run --seeds 400');
     const manifest = { ...input, ...describeStart(), seed: 1, shard: { number, count: 2 }, isFinished: true as const };
-    const outcome = { valid: 200, invalid: 0, runs: [], inconclusive: [], recoveryMs: [], duringFaults: {} };
-    const timing = { startedAt: manifest.startedAt, seconds: 1, wasInterrupted: false };
-    return { folder, manifest, batches: [{ test, index: number - 1, ...outcome, ...timing, ...change }] };
+    return { folder, manifest, records: runs.map((run, round) => ({ ...run, index: 2 * round + number - 1 })) };
   }
 
+  const withBank = (change: Partial<RunRecord>) => [
+    ...passed.slice(2),
+    ...recordsOf(test, 2, { workload: 'bank', ...change }),
+  ];
   it.each([
-    ['all seeds were checked', true, [{}, {}]],
-    ['a shard is missing', 'unknown', [{}]],
-    ['no shard could check a workload', 'unknown', [{ unknownReason: 'no run' }, { unknownReason: 'no run' }]],
-    ['only one shard could check a workload', true, [{ unknownReason: 'no run' }, {}]],
-    ['a seed did not run', 'unknown', [{}, { valid: 199 }]],
-    [
-      'many runs have no verdict',
-      'unknown',
-      [{}, { valid: 159, inconclusive: [{ code: 'no-verdict', sentence: '', remedy: null, runs: 41 }] }],
-    ],
-    ['a shard is missing, and the other found a bug', false, [{ invalid: 1, runs: [{ ...failure, folder: null }] }]],
+    ['all seeds were checked', true, [passed, passed]],
+    ['a shard is missing', 'unknown', [passed]],
+    ['no shard could check a workload', 'unknown', [withBank(undecided()), withBank(undecided())]],
+    ['only one shard could check a workload', true, [withBank(undecided()), withBank({})]],
+    ['a seed did not run', 'unknown', [passed, passed.slice(1)]],
+    ['many runs have no verdict', 'unknown', [passed, [...passed.slice(41), ...recordsOf(test, 41, undecided())]]],
+    ['a shard is missing, and the other found a bug', false, [[failure]]],
   ])('is merged: if %s, valid is %s', (_, valid, changes) =>
     withDirectory(async (nightlyDir) => {
       const shards: StoredNightly[] = [];
@@ -113,16 +103,19 @@ describe("a shard's log", () => {
         const shard = await shardOf(nightlyDir, shards.length + 1, change);
         shards.push(decodeShard(logOf(shard), shard.manifest.shard, nightlyDir));
       }
-      expect(mergeShards(shards, { nightlyDir }).record.valid).toBe(valid);
+      expect(mergeShards(shards, { nightlyDir }).summary.valid).toBe(valid);
     }),
   );
 
   it('keeps the failure of a stopped pod, whose retry ran out of time before that seed', async () => {
-    const failed = await shardOf('', 1, { valid: 150, invalid: 1 });
+    const failed = await shardOf('', 1, [...passed.slice(50), failure]);
     const stopped = { ...failed, manifest: { ...failed.manifest, isFinished: false } };
-    const retry = await shardOf('', 1, { valid: 100 });
+    const retry = await shardOf('', 1, passed.slice(100));
     for (const merged of [mergeAttempts(stopped, retry), mergeAttempts(retry, stopped)]) {
-      expect(merged).toMatchObject({ manifest: { isFinished: true }, batches: [{ valid: 150, invalid: 1 }] });
+      expect([merged.manifest.isFinished, countRecords(merged.records)]).toMatchObject([
+        true,
+        { valid: 150, invalid: 1 },
+      ]);
     }
   });
 
@@ -131,16 +124,16 @@ describe("a shard's log", () => {
       const bytes = randomBytes(1000);
       writeFiles(folder, { 'runs/large/file': Buffer.alloc(33 * 2 ** 20), 'runs/small/file': bytes });
       const runs = ['runs/large', 'runs/small'].map((path) => ({ ...failure, folder: path }));
-      const { batches } = decodeShard(logOf(await shardOf(folder, 1, { runs })), first, join(folder, 'copy'));
-      expect(batches[0]?.runs.map((run) => run.folder)).toEqual([null, 'runs/small']);
+      const { records } = decodeShard(logOf(await shardOf(folder, 1, runs)), first, join(folder, 'copy'));
+      expect(records.map((run) => run.folder)).toEqual([null, 'runs/small']);
       expect(readFileSync(join(folder, 'copy/runs/small/file'))).toEqual(bytes);
     }));
 
   it('is untrusted', () =>
     withDirectory(async (folder) => {
       const decode = (log: string) => decodeShard(log, first, join(folder, 'copy'));
-      const shard = await shardOf(folder, 1, { runs: [{ ...failure, folder: null, command: 'rm -r $(x)' }] });
-      expect(decode(logOf(shard)).batches[0]?.runs[0]?.command).toBe("raft-chaos run '$(x)'");
+      const shard = await shardOf(folder, 1, [{ ...failure, command: 'rm -r $(x)' }]);
+      expect(decode(logOf(shard)).records[0]?.command).toBe("raft-chaos run '$(x)'");
       const outside = brotliCompressSync(JSON.stringify({ path: 'runs', files: [['../../x', '']] })).toString('base64');
       for (const log of [
         'killed',

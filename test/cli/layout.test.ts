@@ -1,13 +1,15 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import type { RunsResult } from '../../src/api/run.ts';
-import type { CheckedRun } from '../../src/api/run-result.ts';
-import { exitStatusOf } from '../../src/api/status.ts';
-import type { SwarmResult } from '../../src/api/swarm.ts';
 import type { Validity } from '../../src/checker/verdict.ts';
 import { printRuns } from '../../src/cli/print-results.ts';
 import { Terminal } from '../../src/cli/terminal.ts';
 import { digestOf } from '../../src/report/digest.ts';
+import type { SeedsResult } from '../../src/runner/many/seeds.ts';
+import { summarize } from '../../src/runner/many/summarize.ts';
+import type { CheckedRun } from '../../src/runner/run-result.ts';
+import { exitStatusOf } from '../../src/runner/status.ts';
 import { lostRun } from '../report/fixture-run.ts';
+import { planOf, recordOf, testOf, undecided } from '../runner/many/records.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -80,25 +82,18 @@ it.each(limits)('fits a run whose verdict is %s into %i lines, without hiding it
 
 it.each(limits)('fits a swarm whose verdict is %s into %i lines', (valid, maxLines) => {
   const run = crowdedRun(valid);
-  const counts = { completed: 9, requested: 9, valid: 1, invalid: 4, unknown: 4, failed: 0, seconds: 1 };
-  const swarm = {
-    ...counts,
-    kind: 'swarm',
-    status: run.status,
-    systemKind: 'service',
-    firstSeed: 0,
-    runs: [run],
-    notValid: many((seed) => ({ ...run, seed, valid: seed % 2 ? valid : 'unknown', abortCode: 'hung', options: {} })),
+  const errors = texts.map((message) => ({ message, count: 1, unexplained: 1 }));
+  const failed = (seed: number) =>
+    valid === false && seed % 2 === 0 ? { valid, signatures: run.signatures } : undecided('too-slow');
+  const notValid = many((seed) => recordOf('a', { seed, index: seed, summary: long, errors, ...failed(seed) }));
+  const summary = summarize(notValid, planOf([testOf('a', { backend: 'sim', servers: texts })]));
+  const result = {
+    ...{ kind: 'seeds', status: run.status, report: path, firstSeed: 0, requested: 9, wasInterrupted: false },
+    summary: { ...summary, warnings: texts, notTested: texts },
+    notValid,
+    runs: [{ ...run, seed: 0 }],
+    worstSeed: valid === true ? null : 0,
     shrunk: valid === false ? { to: null, reason: long, isMinimal: false } : null,
-    situations: [],
-    servers: texts,
-    outcomes: run.stats,
-    errors: texts.map((message) => ({ message, count: 1, unexplained: 1 })),
-    warnings: texts.map((sentence) => ({ sentence, runs: 1, seed: 1 })),
-    unseen: texts,
-    untestedFaults: [],
-    skippedScenarios: [],
-    rareStates: [],
   };
-  expect(printed(swarm as unknown as SwarmResult).split('\n')).toHaveLength(maxLines);
+  expect(printed(result as SeedsResult).split('\n')).toHaveLength(maxLines);
 });

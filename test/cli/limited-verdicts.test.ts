@@ -4,8 +4,6 @@ import { readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runChaos } from '../../src/api/index.ts';
-import { SwarmTally } from '../../src/api/swarm-tally.ts';
-import type { SwarmRun } from '../../src/search/swarm/worker.ts';
 import { getWorkload } from '../../src/workload/workloads.ts';
 import { probeProgram } from '../settings/scenario.ts';
 import { serverOf, withService } from '../support/tiny-service.ts';
@@ -104,28 +102,6 @@ describe('a bug in a client', () => {
 });
 
 describe('a swarm', () => {
-  it('is valid despite a few unknown runs, but not despite many, or all of a workload', () => {
-    const statusOf = (valid: number, unknown: readonly string[]) => {
-      const tally = new SwarmTally(valid + unknown.length, []);
-      const add = (workload: string, verdict: true | 'unknown') =>
-        tally.add({
-          valid: verdict,
-          options: { workload: { name: workload }, seed: 1, system: {} },
-          reachedStates: [],
-        } as unknown as SwarmRun);
-      for (let count = 0; count < valid; count++) {
-        add('set', true);
-      }
-      for (const workload of unknown) {
-        add(workload, 'unknown');
-      }
-      return tally.status(false);
-    };
-    expect(statusOf(98, ['set', 'bank'])).toBe(0);
-    expect(statusOf(8, ['set', 'set'])).toBe(2);
-    expect(statusOf(98, ['bank', 'bank'])).toBe(2);
-  });
-
   it('counts warnings that differ in numbers as one, and says that `kind` is not declared', async () => {
     const server = serverOf("console.log('checksum mismatch', Math.random()); const extra = () => 0;");
     const { stdout, stderr } = await withService({ 'server.cjs': server }, (args) => run([...args, '--seeds', '2']));

@@ -1,8 +1,8 @@
 import { expect, it, vi } from 'vitest';
-import { SwarmTally } from '../../src/api/swarm-tally.ts';
 import { IncidentPrinter } from '../../src/cli/print-incidents.ts';
 import { describeStatus, progressPrinter } from '../../src/cli/print-progress.ts';
 import { Terminal } from '../../src/cli/terminal.ts';
+import { recordOf } from '../runner/many/records.ts';
 
 const event = {
   type: 'phase',
@@ -38,7 +38,12 @@ it('leaves the final counts of a swarm to its verdict', () => {
   const setStatus = vi.spyOn(terminal, 'setStatus').mockReturnValue();
   const print = progressPrinter(terminal, false);
   for (const completed of [1, 2]) {
-    print({ type: 'swarm', counts: { ...new SwarmTally(2, []).counts(), completed }, failure: null });
+    print({
+      type: 'record',
+      record: recordOf(''),
+      counts: { valid: completed, invalid: 0, inconclusive: 0 },
+      requested: 2,
+    });
   }
   expect(setStatus.mock.calls.flat()).toEqual(['1 of 2 runs done', '']);
 });

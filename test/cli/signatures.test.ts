@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { CheckedRun } from '../../src/api/run-result.ts';
 import { shrinkPath } from '../../src/api/shrink/shrink.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { runInProcess } from '../cli/command-line.ts';
+import { parseSummary } from '../runner/many/records.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { moduleOf, withService } from '../support/tiny-service.ts';
 
@@ -29,15 +29,23 @@ it('two bugs keep their signatures in untraced, stored and shrunk runs', { tags:
     const runsDir = join(folder, 'runs');
     const flags = '--backend sim --nemesis none --seeds 2 --seed 1 --time-limit 2 --rate 30 --shrink 0 --json';
     const { stdout } = await runInProcess(['run', '--system', system, '--runs-dir', runsDir, ...flags.split(' ')]);
-    const { notValid, runs } = JSON.parse(stdout) as Record<'notValid' | 'runs', CheckedRun[]>;
+    const { failures, stored } = parseSummary(stdout);
     const crash = { id: 'crash: Error: cannot flush # ids at server.flush', source: 'server.js:3' };
     const signatures = [{ id: 'duplicated in unique-ids' }, crash];
-    expect([notValid[0], runs[0]], stdout).toMatchObject([{ signatures }, { signatures }]);
+    expect(failures[0]?.example, stdout).toMatchObject({ signatures });
+    expect(
+      JSON.parse((await runInProcess(['replay', stored, '--system', system, '--runs-dir', runsDir, '--json'])).stdout)
+        .runs,
+    ).toMatchObject([{ signatures }]);
 
     // The duplicate alone needs fewer requests, so its smallest run would have no crash.
-    const context = { interrupt: new Interrupt(), emit: () => {} };
-    const shrunk = await shrinkPath(runs[0]!.folder, { system, runsDir, budget: 30 }, context, crash.id);
-    expect(shrunk).toMatchObject({ run: { signatures } });
+    const nightly = flags.replace('--shrink 0', '--budget 10m').replace('--seeds 2', '--seeds 1').split(' ');
+    const night = parseSummary(
+      (await runInProcess(['nightly', '--system', system, '--nightly-dir', runsDir, ...nightly])).stdout,
+    );
+    const shrunk = join(night.folder, night.failures[0]!.example!.shrunk![crash.id]!);
+    const replayed = await runInProcess(['replay', shrunk, '--system', system, '--runs-dir', runsDir, '--json']);
+    expect(JSON.parse(replayed.stdout).runs).toMatchObject([{ signatures }]);
   });
 });
 

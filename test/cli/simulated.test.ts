@@ -3,14 +3,13 @@
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { SwarmTally } from '../../src/api/swarm-tally.ts';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
-import { describeCounts } from '../../src/cli/print-results.ts';
+import { describeSpeed } from '../../src/cli/print-results.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
-import type { RunSize } from '../../src/controller/store/shrink-record.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
-import { specOf } from '../support/spec.ts';
+import { summarize } from '../../src/runner/many/summarize.ts';
+import { parseSummary, planOf, readRecords, recordOf, sizeOfStored, testOf } from '../runner/many/records.ts';
 import { run, runInProcess, start, withDirectory } from './command-line.ts';
 
 const noEngine = { DOCKER_HOST: 'unix:///no/engine.sock' };
@@ -97,27 +96,9 @@ describe('raft-chaos run without an engine', () => {
 });
 
 describe('raft-chaos run --backend sim --seeds', () => {
-  it('excludes shrinking from the elapsed time', () => {
-    vi.useFakeTimers();
-    try {
-      const tally = new SwarmTally(1, []);
-      vi.advanceTimersByTime(2000);
-      const options = specOf({ backend: 'sim' }, 1);
-      const found = { valid: false, summary: '', anomalies: [], historySha256: '' } as const;
-      tally.add({
-        options,
-        ...found,
-        livenessWindows: 0,
-        virtualNs: 10e9,
-        eventCount: 1,
-        reachedStates: [],
-        signatures: [],
-      });
-      vi.advanceTimersByTime(60_000);
-      expect(describeCounts(tally.counts())).toContain('simulated in 2 s, at 30 runs a minute');
-    } finally {
-      vi.useRealTimers();
-    }
+  it('takes its speed from the end of the last run, which excludes shrinking', () => {
+    const summary = summarize([recordOf('a', { seconds: 2 })], planOf([testOf('a', { backend: 'sim' })]));
+    expect(describeSpeed(summary)).toBe('simulated in 2 s, at 30 runs a minute');
   });
 
   it('rejects incompatible options before the first run', async () => {
@@ -137,7 +118,7 @@ describe('raft-chaos run --backend sim --seeds', () => {
       expect(stdout).not.toContain('errors:');
       expect(status).toBe(0);
       expect(stderr).toContain('seeds from 549');
-      expect(readdirSync(runs)).toEqual([]);
+      expect(readdirSync(runs)).toEqual(['seeds']);
     });
   });
 
@@ -146,20 +127,19 @@ describe('raft-chaos run --backend sim --seeds', () => {
       const args = ['run', '--backend', 'sim', '--seeds', '200', '--seed', '1', '--bug', 'lost-ack', '--nodes', '3'];
       const nemesis = 'partition:shape=isolate-leader:every=2:for=1.5';
       const faultArgs = ['--nemesis', nemesis, '--time-limit', '4', '--shrink', '90', '--runs-dir', runs, '--json'];
+      const startMs = Date.now();
       const { status, stdout, stderr } = await runInProcess([...args, ...faultArgs, ...light]);
       expect(status, stderr).toBe(1);
-      const found = JSON.parse(stdout) as SwarmJson;
-      expect(found).toMatchObject({ requested: 200, firstSeed: 1 });
-      expect(found.completed).toBeLessThan(200);
-      expect(found.invalid).toBeGreaterThan(0);
-      expect(found.failed).toBe(0);
-      const stored = found.notValid.find((entry) => entry.folder !== null);
-      const { from, to, isMinimal, run: small } = found.shrunk;
+      const { folder, inconclusive, stored, shrunk } = parseSummary(stdout);
+      expect(readRecords(folder).length).toBeLessThan(200);
+      expect(inconclusive.filter(({ code }) => code !== 'no-verdict')).toEqual([]);
+      const [from, to] = [sizeOfStored(stored), sizeOfStored(shrunk)];
       expect(to.faults).toBeLessThanOrEqual(3);
       // The budget is wall-clock time, so on a busy machine it may end the search early.
+      const isMinimal = Date.now() - startMs < 90_000;
       expect(to.operations).toBeLessThanOrEqual(isMinimal ? 20 : from.operations - 1);
-      for (const entry of [stored, small]) {
-        const replayed = await runInProcess(['replay', entry?.folder ?? '', '--runs-dir', runs]);
+      for (const entry of [stored, shrunk]) {
+        const replayed = await runInProcess(['replay', entry, '--runs-dir', runs]);
         expect(replayed.stdout).toContain('1 of 1 had the same history');
         expect(replayed.status).toBe(1);
       }
@@ -342,32 +322,18 @@ interface RunJson extends Results {
   readonly historySha256: string;
 }
 
-interface SwarmJson {
-  readonly requested: number;
-  readonly completed: number;
-  readonly firstSeed: number;
-  readonly verified: number;
-  readonly notValid: readonly { readonly historySha256: string; readonly folder: string | null }[];
-  readonly valid: number;
-  readonly invalid: number;
-  readonly failed: number;
-  readonly shrunk: Record<'from' | 'to', RunSize> & { readonly isMinimal: boolean; readonly run: RunJson };
-}
-
 describe('a swarm that is interrupted', { tags: 'slow' }, () => {
   it('is not valid, because some runs were skipped', async () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--backend', 'sim', '--seeds', '100000', '--seed', '1', '--time-limit', '2', ...light];
       const running = start([...args, '--runs-dir', runs, '--json']);
-      await running.waitForStderr('swarm of 100000');
+      await running.waitForStderr('swarm of 100,000');
       await new Promise((resolve) => setTimeout(resolve, 500));
       running.kill('SIGINT');
       const { status, stdout, stderr } = await running.finished;
       expect(stderr).toContain('stopping gracefully');
-      const { completed } = JSON.parse(stdout) as SwarmJson;
-      expect(JSON.parse(stdout)).toMatchObject({ interrupted: true, requested: 100_000 });
-      expect(completed).toBeLessThan(100_000);
-      expect(status).toBe(completed === 0 ? 255 : 2);
+      expect(parseSummary(stdout).summary).toMatch(/cut short.* of 100,000 seeds/);
+      expect(status).toBe(2);
     });
   });
 });

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import type { CheckedRun } from '../../src/api/run-result.ts';
 import { wrap } from '../../src/cli/terminal.ts';
+import type { CheckedRun } from '../../src/runner/run-result.ts';
 import { runInProcess, withDirectory } from './command-line.ts';
 
 const cli = (args: string, environment = {}) => runInProcess(args.split(' '), { COLUMNS: '', ...environment });

@@ -9,6 +9,7 @@ import { simulatedSystem } from '../../src/simulator/nodejs/simulated-system.ts'
 import { clientProgram } from '../../src/system/client-program.ts';
 import type { RegisterClient } from '../../src/system/typed-clients.ts';
 import { run, withDirectory } from '../cli/command-line.ts';
+import { parseSummary, sizeOfStored } from '../runner/many/records.ts';
 import { needsPostgres } from '../support/needs.ts';
 import { withProgramFiles } from '../support/sim-programs.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
@@ -253,15 +254,16 @@ it('a swarm finds the bug in a naive store and shrinks it, and its run is replay
       '10m',
       ...args,
     ]);
-    const { notValid, shrunk } = JSON.parse(swarm.stdout);
+    const { failures, shrunk } = parseSummary(swarm.stdout);
     expect(swarm.status, swarm.stderr).toBe(1);
-    expect(notValid[0].valid).toBe(false);
-    expect(shrunk.to.faults).toBeLessThanOrEqual(1);
-    expect(shrunk.to.operations).toBeLessThanOrEqual(10);
-    const replayed = await run(['replay', shrunk.run.folder, ...args]);
+    expect(failures[0]?.example?.valid).toBe(false);
+    const size = sizeOfStored(shrunk);
+    expect(size.faults).toBeLessThanOrEqual(1);
+    expect(size.operations).toBeLessThanOrEqual(10);
+    const replayed = await run(['replay', shrunk, ...args]);
     expect(JSON.parse(replayed.stdout)).toMatchObject({ status: 1, identical: 1 });
     // A run folder may be untrusted, so it does not determine which module is loaded.
-    const refused = await run(['replay', shrunk.run.folder]);
+    const refused = await run(['replay', shrunk]);
     expect(refused).toMatchObject({ status: 254, stderr: expect.stringContaining('pass it with --system') });
   });
 });

@@ -9,6 +9,7 @@ import { readTestRecord } from '../../src/controller/store/run-folder.ts';
 import { recordEvent } from '../../src/history/events.ts';
 import { raft } from '../../src/node/raft.ts';
 import { run } from '../cli/command-line.ts';
+import { parseSummary, readRecords } from '../runner/many/records.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
 import { fakeRun } from './settle/fake-run.ts';
 
@@ -29,7 +30,9 @@ it("that of a user's system is bad usage with a signature, also in a swarm", { t
     expect([single.status, swarm.status]).toEqual([254, 254]);
     const result = JSON.parse(single.stdout);
     expect(result).toMatchObject({ valid: 'unknown', signatures });
-    expect(JSON.parse(swarm.stdout).notValid[0].signatures).toMatchObject([{ id: result.signatures[0].id }]);
+    expect(readRecords(parseSummary(swarm.stdout).folder)[0]?.signatures).toMatchObject([
+      { id: result.signatures[0].id },
+    ]);
   });
 });
 

@@ -1,6 +1,5 @@
 import * as v from 'valibot';
 import { expect, it } from 'vitest';
-import { loadStoredCode, restoreSpec } from '../../src/api/stored-code.ts';
 import type { UsageError } from '../../src/base/errors.ts';
 import { Interrupt } from '../../src/base/interrupt.ts';
 import { checkRun } from '../../src/controller/check/check-run.ts';
@@ -8,6 +7,7 @@ import { commandOf } from '../../src/controller/spec/command.ts';
 import { runSpecSchema } from '../../src/controller/spec/run-spec.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import type { Operation } from '../../src/history/operation.ts';
+import { loadStoredCode, restoreSpec } from '../../src/runner/stored-code.ts';
 import { defineSystem } from '../../src/system/define-system.ts';
 import { specOf, type TestRequest } from '../support/spec.ts';
 

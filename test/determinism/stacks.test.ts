@@ -1,10 +1,12 @@
 // @module-tag slow
 
+import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { builtFolder } from '../../src/base/real/package-folder.ts';
 import { run } from '../cli/command-line.ts';
+import { parseSummary } from '../runner/many/records.ts';
 import { serverOf, withService } from '../support/tiny-service.ts';
 
 /** Prints whole stacks and exits, so that they become the output of a crash in the history. */
@@ -20,13 +22,14 @@ const server = serverOf(`Error.stackTraceLimit = Infinity;
 it('printed stacks make a history depend neither on the install path nor on the command', () =>
   withService({ 'server.cjs': server }, async (args, folder) => {
     const swarm = await run([...args, '--seeds', '2', '--shrink', '0', '--rate', '20', '--json']);
-    const { runs } = JSON.parse(swarm.stdout) as { runs: { folder: string; historySha256: string }[] };
-    const stored = runs[0]!;
+    const { stored } = parseSummary(swarm.stdout);
 
-    const history = readFileSync(join(stored.folder, 'history.jsonl'), 'utf8');
+    const history = readFileSync(join(stored, 'history.jsonl'), 'utf8');
     expect(history).toContain('last words');
     expect(history).not.toContain(builtFolder);
 
-    const replay = await run(['replay', stored.folder, '--system', './system.ts', '--json'], {}, folder);
-    expect(new Set(replay.stdout.match(/\b[0-9a-f]{64}\b/g))).toEqual(new Set([stored.historySha256]));
+    const replay = await run(['replay', stored, '--system', './system.ts', '--json'], {}, folder);
+    expect(new Set(replay.stdout.match(/\b[0-9a-f]{64}\b/g))).toEqual(
+      new Set([createHash('sha256').update(history).digest('hex')]),
+    );
   }));

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { run, withDirectory } from '../cli/command-line.ts';
+import { parseSummary, readJson, sizeOfStored } from '../runner/many/records.ts';
 
 const shop = join(import.meta.dirname, '../../examples/services/shop/app');
 const timeoutMs = 1_200_000;
@@ -20,7 +21,8 @@ function swarm(mistake: string, seeds: number) {
       runs,
       ...flags,
     ]);
-    return { status, stderr, shrunk: JSON.parse(stdout).shrunk };
+    const { shrunk } = parseSummary(stdout);
+    return { status, stderr, shrunk: shrunk && { ...readJson(shrunk, 'results.json'), size: sizeOfStored(shrunk) } };
   });
 }
 
@@ -37,8 +39,8 @@ describe.runIf(Number.parseInt(process.versions.node, 10) >= 22)('the shop', { t
   ])('has its mistake %s found and shrunk', async (mistake, seeds, sentence) => {
     const { status, stderr, shrunk } = await swarm(mistake, seeds);
     expect(status, stderr).toBe(1);
-    expect(JSON.stringify(shrunk.run.anomalies)).toContain(sentence);
-    expect(shrunk.to.operations).toBeLessThanOrEqual(10);
+    expect(JSON.stringify(shrunk.anomalies)).toContain(sentence);
+    expect(shrunk.size.operations).toBeLessThanOrEqual(10);
   });
 
   it('is valid without a mistake', async () => {

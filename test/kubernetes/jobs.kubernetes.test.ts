@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Kubectl } from '../../src/cluster/kubernetes/kubectl.ts';
-import { readNightly } from '../../src/nightly/folder.ts';
-import type { NightlyRecord } from '../../src/nightly/nightly-record.ts';
+import type { Summary } from '../../src/runner/many/summary.ts';
+import { readNightly } from '../../src/runner/nightly/folder.ts';
 import { type RunningCommand, start, writeFiles } from '../cli/command-line.ts';
 import { root } from '../support/pages.ts';
 
@@ -59,7 +59,7 @@ async function expectStatus({ finished }: RunningCommand, status: number) {
   return result;
 }
 
-async function recordOf(running: RunningCommand, status: number): Promise<NightlyRecord> {
+async function recordOf(running: RunningCommand, status: number): Promise<Summary> {
   return JSON.parse((await expectStatus(running, status)).stdout);
 }
 
@@ -90,7 +90,7 @@ afterAll(async () => {
 });
 
 it('four shards, of which one loses its pod halfway, find a bug once, and it replays locally', async () => {
-  // Each shard gets two of the eight tests, with one batch each.
+  // Each shard gets every fourth run of the eight tests.
   const tests = JSON.stringify([{ concurrency: [3, 4, 5, 6, 7, 8, 9, 10] }]);
   const nightly = command(`nightly ${jobFlags(4)} ${buggy} --tests ${tests} --seeds 25 --seed 5 --json`);
   await expect.poll(() => logOf(2), { ...pollOptions, interval: 300 }).toContain(' INVALID');
@@ -104,10 +104,9 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   const folder = join(project, 'nightly-runs', id);
   expect(readFileSync(join(folder, 'index.html'), 'utf8').match(/<td class="failure"/g)).toHaveLength(failures.length);
 
-  const { batches } = readNightly(folder);
-  const sizes = batches.map(({ valid, invalid, inconclusive }) => valid + invalid + inconclusive.length);
-  expect(sizes).toEqual(Array(8).fill(25));
-  const failed = batches.flatMap(({ runs }) => runs).filter(({ valid }) => valid === false);
+  const { records } = readNightly(folder);
+  expect(records).toHaveLength(8 * 25);
+  const failed = records.filter(({ valid }) => valid === false);
   expect(new Set(failed.map(({ seed }) => seed)).size).toBe(failed.length);
 
   const example = failed.find((run) => run.folder?.includes('shard-2/'));

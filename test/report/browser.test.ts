@@ -10,14 +10,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import type { Operation } from '../../src/history/operation.ts';
-import { renderNightlyJunit } from '../../src/nightly/report/junit.ts';
-import { renderNightlyReport } from '../../src/nightly/report/page.ts';
 import { renderHistoryReport } from '../../src/report/history-page.ts';
 import type { ImportedHistory, RunData } from '../../src/report/input.ts';
 import { renderJunit } from '../../src/report/junit.ts';
 import { renderReport } from '../../src/report/page.ts';
+import { renderSummaryJunit } from '../../src/runner/many/report/junit.ts';
+import { renderSummaryPage } from '../../src/runner/many/report/page.ts';
 import { ok, recorded } from '../checker/linearizability/histories.ts';
-import { failingNightly, hostileNightly, pastNightlyRuns } from '../nightly/report/fixtures.ts';
+import { failingNightly, hostileNightly, pastNightlyRuns } from '../runner/nightly/report/fixtures.ts';
 import { drawn, type OpenedPage, SharedPage } from '../support/browser.ts';
 import { needsChromium } from '../support/needs.ts';
 import { reportInput } from './fixture-input.ts';
@@ -36,8 +36,8 @@ const PAGES = {
   stale: renderHistoryReport(staleHistory()),
   unitless: renderHistoryReport(unitlessHistory()),
   empty: renderReport(reportInput(emptyRun(), { traces: new Map(), files: [] })),
-  nightly: renderNightlyReport(failingNightly(), pastNightlyRuns()),
-  hostileNightly: renderNightlyReport(hostileNightly(HOSTILE), pastNightlyRuns(hostileNightly(HOSTILE))),
+  nightly: renderSummaryPage(failingNightly(), pastNightlyRuns()),
+  hostileNightly: renderSummaryPage(hostileNightly(HOSTILE), pastNightlyRuns(hostileNightly(HOSTILE))),
 };
 
 /** From 1 s to 2 s, n1 cannot send to n2. */
@@ -357,7 +357,7 @@ describe.skipIf(chromiumPath === false)('the report in a browser', () => {
     const { page } = await open('empty', 1280);
     const text = `${HOSTILE}\u0000\u001b\ud800 ]]>&`;
     const ofRuns = [validRun(), lostRun(), emptyRun(), hostileRun(text)].map((run) => renderJunit(run));
-    for (const xml of [...ofRuns, renderNightlyJunit(hostileNightly(text))]) {
+    for (const xml of [...ofRuns, renderSummaryJunit(hostileNightly(text))]) {
       const parse = `new DOMParser().parseFromString(${JSON.stringify(xml)}, 'application/xml')`;
       expect(await page.evaluate(`${parse}.querySelector('parsererror')?.textContent ?? ''`)).toBe('');
     }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { shellSplit } from '../../src/base/escape.ts';
+import { parseSummary, readJson } from '../runner/many/records.ts';
 import { needsPostgres } from '../support/needs.ts';
 import {
   failingNightlyRun,
@@ -49,7 +50,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
         '--json',
         ...passwordFlag,
       ]);
-      expect(JSON.parse(stdout).shrunk.run.valid).toBe(false);
+      expect(readJson(parseSummary(stdout).shrunk, 'results.json').valid).toBe(false);
     }));
 
   it('stay out of nightly runs and issues, and the failure is retested', { tags: 'slow' }, () =>

@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { listFilesRecursive } from '../../src/base/real/folder-files.ts';
 import { type CommandResult, run, withDirectory, writeFiles } from '../cli/command-line.ts';
-import { withGitHub } from '../nightly/report/github-api.ts';
+import { withGitHub } from '../runner/nightly/report/github-api.ts';
 
 const password = `FAKE'option"\\FAKE`;
 const variables = { DB_PASSWORD: 'FAKE/in@URL+FAKE', LICENSE: 'FAKE-1234-FAKE' };
@@ -71,7 +71,7 @@ export async function failingRun({ cli }: Project): Promise<{ readonly folder: s
   return result;
 }
 
-/** Runs a nightly run, and reports its failures as issues. Resolves to its `nightly.json`. */
+/** Runs a nightly run, and reports its failures as issues. Resolves to its `summary.json`. */
 export async function failingNightlyRun({ cli, folder }: Project, budgetSeconds: number): Promise<string> {
   await cli(1, ['nightly', '--seeds', '1', '--budget', String(budgetSeconds), ...passwordFlag]);
   const nights = readdirSync(join(folder, 'nightly-runs')).filter((name) => /^\d/.test(name));
@@ -81,5 +81,5 @@ export async function failingNightlyRun({ cli, folder }: Project, budgetSeconds:
     expect(JSON.stringify(issues)).toContain('password=[redacted]');
     expect(leaksIn(JSON.stringify(issues))).toEqual([]);
   });
-  return readFileSync(join(night, 'nightly.json'), 'utf8');
+  return readFileSync(join(night, 'summary.json'), 'utf8');
 }

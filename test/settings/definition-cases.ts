@@ -251,7 +251,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     sim: async ({ probe }) => {
       const fields = `scenarios: [{ name: 'own', weight: 100, faults: [['pause:for=10ms']] }]`;
       const { json } = await probe(fields, '--seeds 2 --nemesis pause');
-      expect(JSON.stringify(json)).toContain('"own"');
+      expect(json['coverage']).toContainEqual(expect.objectContaining({ name: 'own', reachedRecently: true }));
       await expectUsageError(probe(`scenarios: () => [{ name: 'own', faults: [] }]`), 'scenarios.0.weight');
     },
     docker: ({ probe }) =>

@@ -3,6 +3,8 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Latencies } from '../../src/controller/scenarios/scenario.ts';
 import type { raftOptions } from '../../src/node/options.ts';
+import { sumCounts } from '../../src/runner/many/summarize.ts';
+import type { Summary } from '../../src/runner/many/summary.ts';
 import { run } from '../cli/command-line.ts';
 import { lockClean } from '../support/clean-lock.ts';
 import { type Case, expectUsageError, expectVerdict, invocations, type Outcome, type Runner } from './scenario.ts';
@@ -181,28 +183,28 @@ export const optionCases: Readonly<Record<string, Case>> = {
   },
   '--bug': nodeOptionCase(`--bug lost-ack ${isolatingLeaders}`, ({ status }) => expect(status).toBe(1)),
   '--seeds': {
-    sim: async ({ probe }) => expect((await probe('', '--seeds 2')).json['completed']).toBe(2),
-    docker: async ({ probe }) => expect((await probe('', '--seeds 2')).json['runs']).toHaveLength(2),
+    sim: async ({ probe }) => expect(runCountOf(await probe('', '--seeds 2'))).toBe(2),
+    docker: async ({ probe }) => expect(runCountOf(await probe('', '--seeds 2'))).toBe(2),
   },
-  // test/api/cluster-pool.test.ts has its effect.
+  // test/runner/many/cluster-pool.test.ts has its effect.
   '--parallel': {
     sim: ({ raft }) => expectUsageError(raft('--parallel 2 --seeds 2'), '--parallel'),
     docker: ({ raft }) => expectUsageError(raft('--parallel 2 --seeds 2 --keep'), '--parallel'),
   },
   '--keep-going': {
     sim: async ({ probe }) => {
-      expect((await probe(failing, '--seeds 12 --shrink 0 --keep-going')).json['completed']).toBe(12);
-      expect((await probe(failing, '--seeds 200 --shrink 0')).json['completed']).toBeLessThan(200);
+      expect(runCountOf(await probe(failing, '--seeds 12 --shrink 0 --keep-going'))).toBe(12);
+      expect(runCountOf(await probe(failing, '--seeds 200 --shrink 0'))).toBeLessThan(200);
     },
-    docker: async ({ probe }) => expect((await probe(failing, '--seeds 2 --keep-going')).json['runs']).toHaveLength(2),
+    docker: async ({ probe }) => expect(runCountOf(await probe(failing, '--seeds 2 --keep-going'))).toBe(2),
   },
   '--shrink': async ({ probe, raft, backend }) => {
     await expectUsageError(raft('--shrink 10'), '--shrink');
     if (backend === 'docker') {
       return;
     }
-    expect((await probe(failing, '--seeds 200 --shrink 0')).json['shrunk']).toBeNull();
-    expect((await probe(failing, '--seeds 2 --shrink 5')).json['shrunk']).not.toBeNull();
+    expect(JSON.stringify((await probe(failing, '--seeds 200 --shrink 0')).json)).not.toContain('"shrunk"');
+    expect(JSON.stringify((await probe(failing, '--seeds 2 --shrink 5')).json)).toContain('"shrunk"');
   },
   // test/cli/job.test.ts and test/kubernetes/jobs.kubernetes.test.ts have the effects of a Job's
   // options.
@@ -307,3 +309,8 @@ export const latencyCases: Readonly<Record<keyof Latencies, Case>> = {
     expect(recoveredNs(outcome) - recoveredNs(await raft(catchingUp))).toBeGreaterThan(100e6);
   }),
 };
+
+function runCountOf({ json }: { readonly json: object }): number {
+  const { valid, invalid, inconclusive } = sumCounts((json as Summary).tests);
+  return valid + invalid + inconclusive;
+}

@@ -1,6 +1,6 @@
 // The format of a case in all suites, how it is run, and when it passes.
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
@@ -41,7 +41,7 @@ const verdictByExitStatus = [true, false, 'unknown'];
 
 /**
  * Runs a case's command, and returns a `Run`. Throws if the command is refused or the harness
- * fails, even if another run of the same swarm found an anomaly. `failedStartsOf` is the exception.
+ * fails, even if another run of the same swarm found an anomaly. `isHarnessFailure` has an exception.
  */
 export function runCommand({ command, packages, prepare }, seed, runsDir) {
   prepare?.();
@@ -54,32 +54,42 @@ export function runCommand({ command, packages, prepare }, seed, runsDir) {
   const { status, stdout, stderr } = spawnSync(process.execPath, [...process.execArgv, ...args], options);
   const valid = verdictByExitStatus[status];
   const result = valid === undefined || stdout === '' ? undefined : JSON.parse(stdout);
-  if (result === undefined || result.error || result.failed > failedStartsOf(result).length) {
+  const records = result?.tests === undefined ? null : readRecords(result.folder);
+  if (result === undefined || result.error || records?.some((run) => isHarnessFailure(run, valid))) {
     throw new Error(`status ${status}: ${(stdout + stderr).replace(/\s+/g, ' ').slice(-600)}`);
   }
 
-  // A swarm lists only its runs that are not valid.
-  const runs = (result.notValid ?? [result]).filter((run) => run.valid === valid);
-  const kinds = new Set(runs.flatMap(({ anomalies }) => anomalies.map(({ kind }) => kind)));
+  if (records === null) {
+    const kinds = [...new Set(result.anomalies.map(({ kind }) => kind))].join(' ');
+    return { seed, valid, kinds, summary: result.summary.slice(0, 300), folder: result.folder };
+  }
+  const runs = valid === true ? [] : records.filter((run) => run.valid === valid);
+  const stored = runs.find((run) => run.folder !== null);
   return {
     seed,
     valid,
-    kinds: [...kinds].join(' '),
-    summary: (runs[0]?.summary ?? `${result.valid} simulations are valid.`).slice(0, 300),
-    simulations: result.completed,
-    folder: runs[0]?.folder ?? undefined,
+    kinds: [...new Set(runs.flatMap(({ anomalies }) => anomalies))].join(' '),
+    summary: (runs[0]?.summary ?? result.summary).slice(0, 300),
+    simulations: records.length,
+    folder: stored && join(result.folder, stored.folder),
   };
 }
 
+/** Returns the records of a swarm, by seed. A shrunk run has several lines. */
+function readRecords(folder) {
+  const lines = readFileSync(join(folder, 'records.jsonl'), 'utf8').trim().split('\n');
+  const records = new Map(lines.map((line) => JSON.parse(line)).map((record) => [record.index, record]));
+  return [...records.values()].sort((a, b) => a.index - b.index);
+}
+
 /**
- * The runs of a swarm in which the bug made every node exit at its start. The harness cannot tell
- * that from a wrong system definition, and gives no verdict. Here, an invalid run of the same swarm
- * shows that the definition works.
+ * A bug may make every node exit at its start. The harness cannot tell that from a wrong system
+ * definition, and gives no verdict. Here, an invalid swarm shows that the definition works.
  */
-function failedStartsOf({ invalid, notValid = [] }) {
+function isHarnessFailure({ noVerdict }, validOfSwarm) {
   // This leaves out a timeout, and a database that the harness could not start.
   const nodeExited = /^\S+ did not start: (?!after [\d.]+ s |the server )/;
-  return invalid > 0 ? notValid.filter(({ valid, summary }) => valid === null && nodeExited.test(summary)) : [];
+  return noVerdict?.status > 2 && !(validOfSwarm === false && nodeExited.test(noVerdict.sentence));
 }
 
 function installPackages({ folder, runsScripts = false }) {

@@ -1,8 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { summarizeBatch } from '../../src/nightly/batch-record.ts';
-import { storedManifest } from '../nightly/report/fixtures.ts';
+import { writeRecords } from '../../src/runner/nightly/folder.ts';
+import { recordOf } from '../runner/many/records.ts';
+import { storedManifest } from '../runner/nightly/report/fixtures.ts';
 import { writeSuite } from './fixtures.ts';
 
 const load = (path: string) => import(join(import.meta.dirname, 'track-record', path));
@@ -12,15 +13,11 @@ const { rows } = await load('libraries/rows.mjs');
 /** Matches a nightly run with one invalid run, in which n1 stays behind. */
 function match(changedFiles: Record<string, unknown>) {
   const startedAt = '2027-01-01T00:00:00Z';
-  const run = { valid: false, folder: 'run', seed: 1, command: 'raft-chaos run --seed 1' };
-  const outcome = summarizeBatch(run, storedManifest.tests[0]!, '.');
-  // As in a swarm, a second run that failed alike was not stored.
-  const runs = outcome.runs.flatMap((stored) => [stored, { ...stored, folder: null }]);
+  const run = recordOf('a', { valid: false, folder: 'run', startedAt: '2027-01-01T00:05:00Z', seconds: 61 });
   const files = {
     'ledger.json': { nights: [{ id: 'a' }] },
     'a/manifest.json': manifest,
-    'a/nightly.json': { startedAt, endedAt: startedAt, tests: [] },
-    'a/batches.jsonl': { ...outcome, runs, test: 'a', index: 0, startedAt: '2027-01-01T00:05:00Z', seconds: 61 },
+    'a/summary.json': { startedAt, endedAt: startedAt, tests: [] },
     'a/run/results.json': { anomalies: [{ kind: 'not-converged', sentence: 'n1 is behind.', nodes: ['n1'] }] },
     'a/run/nodes/n1/stderr.log': '',
     ...changedFiles,
@@ -30,6 +27,8 @@ function match(changedFiles: Record<string, unknown>) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), `${JSON.stringify(content)}\n`);
   }
+  // As in a swarm, a second run that failed alike was not stored.
+  writeRecords({ folder: join(folder, 'a'), records: [run, { ...run, index: 1, folder: null }] });
   return matchNightly(folder, { version: '1.0', rows });
 }
 
@@ -41,7 +40,14 @@ it.each([
   ['interrupted by retry installling request', 'A retried snapshot request blocks the follower'],
 ])('credits a stall only to the bug that the log of its node shows: %s', (log, title) => {
   expect(match({ 'a/run/nodes/n1/stderr.log': log }).finds).toEqual({
-    [title]: { minute: 7, workload: 'set', seed: 1, command: 'raft-chaos run --seed 1', evidence: 'n1 is behind.' },
+    [title]: {
+      minute: 7,
+      scenario: 'standard',
+      workload: 'set',
+      seed: 1,
+      command: 'raft-chaos run --seed 1',
+      evidence: 'n1 is behind.',
+    },
   });
   expect(match({ 'a/run/nodes/n2/stderr.log': log }).unmatched).toHaveLength(1);
 });

@@ -9,8 +9,8 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
-import { type Context, loggerOf } from '../progress.ts';
-import { type ErrorJson, exitStatus, exitStatusOf, mergeStatuses } from '../status.ts';
+import { type Context, loggerOf } from '../../runner/progress.ts';
+import { type ErrorJson, exitStatus, exitStatusOf, mergeStatuses } from '../../runner/status.ts';
 import type { CheckedHistory } from './folder.ts';
 import {
   type CheckOptions,

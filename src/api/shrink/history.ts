@@ -13,9 +13,9 @@ import {
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { renderHistoryReport } from '../../report/history-page.ts';
-import { minimizeHistory, type ShrunkHistory } from '../../search/shrink/minimize-history.ts';
-import type { Context } from '../progress.ts';
-import { exitStatus } from '../status.ts';
+import type { Context } from '../../runner/progress.ts';
+import { minimizeHistory, type ShrunkHistory } from '../../runner/shrink/minimize-history.ts';
+import { exitStatus } from '../../runner/status.ts';
 
 interface HistoryShrinkRequest {
   /**

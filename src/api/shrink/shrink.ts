@@ -21,7 +21,17 @@ import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { verdictLabel } from '../../report/format.ts';
 import type { AnalyzedHistory } from '../../report/input.ts';
-import { withPool } from '../../search/pool.ts';
+import { storedCodeOptions } from '../../runner/options.ts';
+import { type Context, loggerOf } from '../../runner/progress.ts';
+import { type RunShrinkResult, shrinkRun } from '../../runner/shrink/shrink-run.ts';
+import { withPool } from '../../runner/simulation-pool.ts';
+import {
+  commandWith,
+  loadStoredCode,
+  resolveSymlinks,
+  restoreSpec,
+  withNamedModules,
+} from '../../runner/stored-code.ts';
 import { checkCommandOf } from '../check/check.ts';
 import {
   checkerOptions,
@@ -31,11 +41,8 @@ import {
   readOptionsOf,
   rejectOptions,
 } from '../check/options.ts';
-import { type ShrinkOptions, shrinkOptions, storedCodeOptions } from '../options.ts';
-import { type Context, loggerOf } from '../progress.ts';
-import { commandWith, loadStoredCode, resolveSymlinks, restoreSpec, withNamedModules } from '../stored-code.ts';
+import { type ShrinkOptions, shrinkOptions } from '../options.ts';
 import { type HistoryShrinkResult, shrinkHistory } from './history.ts';
-import { type RunShrinkResult, shrinkRun } from './run.ts';
 
 /**
  * `original` is the path of the input. A simulated run is shrunk to a smaller run, anything else to
@@ -43,20 +50,14 @@ import { type RunShrinkResult, shrinkRun } from './run.ts';
  */
 export type ShrinkResult = { readonly original: string } & (RunShrinkResult | HistoryShrinkResult);
 
-type ShrinkValues = WithDefaults<typeof shrinkOptions> & { readonly signature: string | undefined };
+type ShrinkValues = WithDefaults<typeof shrinkOptions>;
 
 /**
  * Shrinks a stored run, the report of a simulated run, or a history file. Throws a UsageError if
- * the input shows no failure. If a simulated run has several failures, `signature` is the id of the
- * failure to preserve. The default is the most severe.
+ * the input shows no failure.
  */
-export async function shrinkPath(
-  path: string,
-  options: ShrinkOptions,
-  context: Context,
-  signature?: string,
-): Promise<ShrinkResult> {
-  const values = { ...withDefaults(shrinkOptions, parseOptions(shrinkOptions, options)), signature };
+export async function shrinkPath(path: string, options: ShrinkOptions, context: Context): Promise<ShrinkResult> {
+  const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   const original = resolveSymlinks(path);
   if (/\.html?$/i.test(path)) {
@@ -161,7 +162,7 @@ async function shrinkSimulated(
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult> {
-  const { budgetMs, runsDir: runsDirectory, signature } = values;
+  const { budgetMs, runsDir: runsDirectory } = values;
   rejectOptions(limitOptions, values, 'a history that cannot be replayed');
   const code = await loadStoredCode(recorded, values, context);
   const source = stored === null ? report : dirname(report);
@@ -175,7 +176,7 @@ async function shrinkSimulated(
   const mismatchRemedy =
     `It was interrupted, or recorded by another version (${version}). ` +
     `Run it again, and shrink that run: ${test.command}`;
-  const request = { spec, results, operations, signature, report, budgetMs, runsDirectory, mismatchRemedy };
+  const request = { spec, results, operations, report, budgetMs, runsDirectory, mismatchRemedy };
   return withPool(code, (pool) => shrinkRun({ ...request, pool }, context));
 }
 

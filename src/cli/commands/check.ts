@@ -3,10 +3,10 @@ import { getHeapStatistics } from 'node:v8';
 import type { Command } from 'commander';
 import type { CheckResult } from '../../api/check/check.ts';
 import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
-import type { ApiEvent } from '../../api/progress.ts';
-import { exitStatus } from '../../api/status.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
+import type { ProgressEvent } from '../../runner/progress.ts';
+import { exitStatus } from '../../runner/status.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { headlineOf, printReportPath, printResults } from '../print-verdict.ts';
@@ -26,7 +26,7 @@ export function configure(command: Command, exit: Exit): void {
     .action(async (path: string, { json, ...options }: WithJsonFlag<CheckOptions>) => {
       const terminal = new Terminal();
       // A check cannot stop gracefully, so Ctrl-C keeps its default action.
-      const emit = (event: ApiEvent): void => {
+      const emit = (event: ProgressEvent): void => {
         if ('message' in event) {
           terminal.logText(`${event.type === 'warning' ? 'warning: ' : ''}${event.message}`);
         }
@@ -58,7 +58,7 @@ const smallFileShare = 1 / 4000;
  * Checks a small file in this process, which is faster. Anything else gets a subprocess, so that
  * running out of memory can be reported.
  */
-async function check(path: string, options: CheckOptions, emit: (event: ApiEvent) => void): Promise<CheckResult> {
+async function check(path: string, options: CheckOptions, emit: (event: ProgressEvent) => void): Promise<CheckResult> {
   const input = statSync(path, { throwIfNoEntry: false });
   const maxBytes = smallFileShare * getHeapStatistics().heap_size_limit;
   if (input === undefined || (input.isFile() && input.size <= maxBytes)) {

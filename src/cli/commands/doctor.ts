@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { exitStatus } from '../../api/status.ts';
 import { asChaosError, UsageError } from '../../base/errors.ts';
 import type { DoctorCheck } from '../../cluster/containers/doctor-checks.ts';
 import { cleanDocker } from '../../cluster/docker/cleanup/clean.ts';
@@ -9,6 +8,7 @@ import { simulateRun } from '../../controller/simulation.ts';
 import { resolveSpec } from '../../controller/spec/resolve.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
 import { nemesisSpec, nodeNemesisKinds } from '../../nemesis/spec.ts';
+import { exitStatus } from '../../runner/status.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { Terminal } from '../terminal.ts';
 

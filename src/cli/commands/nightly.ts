@@ -3,16 +3,17 @@
 
 import { basename, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { exitStatusOf } from '../../api/status.ts';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
-import { mergeShards, type NightlyResult } from '../../nightly/finalize.ts';
-import { readNightly } from '../../nightly/folder.ts';
-import { prepareNightlyJob } from '../../nightly/kubernetes/prepare-job.ts';
-import { collectJob } from '../../nightly/kubernetes/run-job.ts';
-import { runShard } from '../../nightly/kubernetes/run-shard.ts';
-import { keyOf, restoreFailures } from '../../nightly/ledger.ts';
+import { keyOf } from '../../runner/many/failures.ts';
+import { mergeShards } from '../../runner/nightly/finalize.ts';
+import { readNightly } from '../../runner/nightly/folder.ts';
+import { readSummary, reportFailures } from '../../runner/nightly/issues.ts';
+import { prepareNightlyJob } from '../../runner/nightly/kubernetes/prepare-job.ts';
+import { collectJob } from '../../runner/nightly/kubernetes/run-job.ts';
+import { runShard } from '../../runner/nightly/kubernetes/run-shard.ts';
+import { restoreFailures } from '../../runner/nightly/ledger.ts';
 import {
   collectOptions,
   dryRunOption,
@@ -20,24 +21,22 @@ import {
   nightlyOptions,
   nightlyOutputOptions,
   wantsJob,
-} from '../../nightly/options.ts';
-import { readNightlyRecord, reportFailures } from '../../nightly/report/issues.ts';
-import { runNightly } from '../../nightly/run-nightly.ts';
+} from '../../runner/nightly/options.ts';
+import { runNightly } from '../../runner/nightly/run-nightly.ts';
+import { exitStatusOf } from '../../runner/status.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { executeJob } from '../job.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
-import { printNightly } from '../print-results.ts';
+import { jsonOfMany, printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
 Without tests in the configuration, this goes through the system's workloads and scenarios, on each backend that can run it.
---json prints nightly.json.
+--json prints summary.json, and its folder.
 
 Exit status: 0 all runs were valid or accepted, 1 a failure is new, ongoing or regressed, 2 a test could not run or had no verdict, or the nightly run was stopped,
 254 bad usage, 255 the harness failed.`;
-
-const toJson = ({ record }: NightlyResult) => record;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, { ...nightlyOptions, ...dryRunOption })
@@ -59,7 +58,7 @@ function executeNightly(command: Command, { json, dryRun, ...options }: NightlyF
   if (wantsJob({ ...options, dryRun })) {
     return executeJob({ json, dryRun }, (context) => prepareNightlyJob(explicit, context, configured));
   }
-  return callAndPrint(json, (context) => runNightly(explicit, context, configured), printNightly, toJson);
+  return callAndPrint(json, (context) => runNightly(explicit, context, configured), printNightly, jsonOfMany);
 }
 
 /** Adds the subcommands for a nightly run that is spread over several machines. */
@@ -70,7 +69,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
       const merge = async () => mergeShards(folders.map(readNightly), output);
-      exit(await callAndPrint(json, merge, printNightly, toJson));
+      exit(await callAndPrint(json, merge, printNightly, jsonOfMany));
     });
 
   addOptions(command.command('collect'), collectOptions)
@@ -79,7 +78,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     .action(async (name: string, { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const values = withDefaults(collectOptions, parseOptions(collectOptions, options));
       const kubectl = new Kubectl(values.kubernetes ?? '');
-      exit(await callAndPrint(json, (context) => collectJob(kubectl, name, values, context), printNightly, toJson));
+      exit(await callAndPrint(json, (context) => collectJob(kubectl, name, values, context), printNightly, jsonOfMany));
     });
 
   command
@@ -110,7 +109,7 @@ function addIssuesCommand(command: Command, exit: Exit): void {
  */
 async function syncIssues(folder: string, { json }: WithJsonFlag<object>): Promise<number> {
   const terminal = new Terminal();
-  const nightlyRecord = readNightlyRecord(folder);
+  const nightlyRecord = readSummary(folder);
   const name = requireEnv('GITHUB_REPOSITORY');
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
   const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;

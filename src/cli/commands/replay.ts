@@ -1,12 +1,11 @@
 import type { Command } from 'commander';
 import { type ReplayOptions, replayOptions } from '../../api/options.ts';
-import { type ReplayResult, replayRun } from '../../api/replay.ts';
+import { replayRun } from '../../api/replay.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
 import { callAndPrint } from '../call-api.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
-import { printSeries } from '../print-results.ts';
-import type { Terminal } from '../terminal.ts';
+import { printReplays } from '../print-results.ts';
 
 const help = `
 If the code has changed since a simulated run, the replay may have a different history. If it then lacks the failure's signature, the
@@ -15,11 +14,9 @@ run before shrinking and eight nearby seeds are tried too. The output says what 
 Exit status: that of the new verdicts, or 255 if unchanged code produced a different history.`;
 
 export function configure(command: Command, exit: Exit): void {
-  const print = (terminal: Terminal, result: ReplayResult): void =>
-    printSeries(terminal, result, [['outcome', result.summary]]);
   addOptions(command.argument('<run>', "a run's folder or its report.html", resolveLatest), replayOptions)
     .addHelpText('after', helpText(help))
     .action(async (path: string, { json, ...options }: WithJsonFlag<ReplayOptions>) =>
-      exit(await callAndPrint(json, (context) => replayRun(path, options, context), print)),
+      exit(await callAndPrint(json, (context) => replayRun(path, options, context), printReplays)),
     );
 }

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { withNamedModules } from '../../api/stored-code.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
@@ -15,6 +14,7 @@ import {
 import { readCrashOrigins, readServerErrors } from '../../controller/store/stored-logs.ts';
 import { hasUnreadTraces } from '../../report/explanation/read-explanation.ts';
 import { writeReport } from '../../report/write-report.ts';
+import { withNamedModules } from '../../runner/stored-code.ts';
 import { Terminal } from '../terminal.ts';
 
 export function configure(command: Command): void {

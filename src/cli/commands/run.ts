@@ -1,18 +1,19 @@
 import type { Command } from 'commander';
-import type { ChaosOptions } from '../../api/options.ts';
+import type { RunsResult } from '../../api/run.ts';
 import { executeRuns } from '../../api/run.ts';
-import { dryRunOption, swarmJobOptions, wantsJob } from '../../nightly/options.ts';
+import { dryRunOption, swarmJobOptions, wantsJob } from '../../runner/nightly/options.ts';
+import type { ChaosOptions } from '../../runner/options.ts';
 import { callAndPrint } from '../call-api.ts';
 import { folderOptions } from '../config.ts';
 import { helpText } from '../help.ts';
 import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
-import { printRuns } from '../print-results.ts';
+import { jsonOfMany, printRuns } from '../print-results.ts';
 
 const help = `
 --nemesis says which kinds of faults may occur, and --scenario how they are arranged. A scenario and a seed always mean the same
 test. In the simulator, the seed also draws the options that you omit (nodes, workload, rate, timeouts, latencies), except in the
 scenarios standard and timed. With --backend sim and --seeds above 1, the runs use all cores, and only those that are not valid are
-stored.`;
+stored. Several seeds get the page and the JSON of a nightly run, in the folder seeds of --runs-dir.`;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, { ...swarmJobOptions, ...dryRunOption })
@@ -21,13 +22,13 @@ export function configure(command: Command, exit: Exit): void {
       // Options such as `--shards` ask for the swarm to run as a Kubernetes Job.
       if (wantsJob({ ...options, dryRun })) {
         const { json, ...swarm } = options;
-        const { prepareSwarmJob } = await import('../../nightly/kubernetes/prepare-job.ts');
+        const { prepareSwarmJob } = await import('../../runner/nightly/kubernetes/prepare-job.ts');
         const { executeJob } = await import('../job.ts');
         return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
       }
 
       // From the configuration or the environment, `shrink` applies only to swarms, and `parallel`
-      // only to series.
+      // only to runs in containers.
       const applies = (name: string, otherBackend: string): boolean =>
         command.getOptionValueSource(name) === 'cli' ||
         (Number(options.seeds ?? 1) > 1 && options.backend !== otherBackend);
@@ -45,5 +46,6 @@ function runAndPrint(
   // These options came from the configuration file in the current folder. They are needed to
   // print a command that repeats the run in this folder.
   const configured = folderOptions.get(command);
-  return callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, { configured }), printRuns);
+  const toJson = (result: RunsResult) => (result.kind === 'seeds' ? jsonOfMany(result) : result);
+  return callAndPrint(json, (context) => executeRuns({ backend, ...options }, context, configured), printRuns, toJson);
 }

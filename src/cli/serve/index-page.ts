@@ -10,13 +10,13 @@ import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { readResults, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
 import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
-import { nightlyFiles } from '../../nightly/folder.ts';
-import { readLedger } from '../../nightly/ledger.ts';
-import { nightlyRunsTable } from '../../nightly/report/trends-section.ts';
 import { describeHeld, listChecks, summarizeChecks } from '../../report/digest.ts';
 import { renderDocument } from '../../report/document.ts';
 import { type Content, type Html, html, linkTo } from '../../report/html.ts';
 import { runningBadge, verdictBadge } from '../../report/sections/header-section.ts';
+import { nightlyRunsTable } from '../../runner/many/report/trends-section.ts';
+import { resultFiles } from '../../runner/many/report/write-report.ts';
+import { readLedger } from '../../runner/nightly/ledger.ts';
 import { headlineOf } from '../print-verdict.ts';
 import { describeFound, isRunning } from './live-report.ts';
 
@@ -85,7 +85,7 @@ function nightlySection(directory: string): Content {
     // The ledger, the file that records past nightly runs, also has those whose folder has been
     // deleted. They are listed without a link.
     const table = nightlyRunsTable(nightlyRuns, ({ id }) => {
-      const path = `${id}/${nightlyFiles.page}`;
+      const path = `${id}/${resultFiles.page}`;
       return resolveFile(directory, path) === null ? null : linkTo(`nightly/${path}`);
     });
     return nightlyRuns.length > 0 && html`<section><h2>Nightly runs</h2>${table}</section>`;

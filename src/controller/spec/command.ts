@@ -15,6 +15,7 @@ import {
 } from '../../base/options.ts';
 import { type Fields, isRecord } from '../../base/value-checks.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
 import { type Definitions, systemOf } from './definitions.ts';
 import { type RunOptions, runOptions } from './run-options.ts';
 import type { RunSpec } from './run-spec.ts';
@@ -69,6 +70,16 @@ export function commandOf(spec: RunSpec, { ignoresConfig = false } = {}): string
     return `runChaos(${inspect(optionsOfValues(values), { breakLength: Infinity, compact: true })})`;
   }
   return `raft-chaos run ${argsOf(runOptions, values).map(shellQuote).join(' ')}${ignoresConfig ? noConfig : ''}`;
+}
+
+/** Returns the command for `count` consecutive seeds from that of `first`, without secrets. */
+export function commandOfSeeds(first: RunSpec, system: SystemDefinition, count: number, scenario?: string): string {
+  const { scenario: _, ...given } = givenValuesOf(redactSpec(first, system));
+  const values = { ...given, ...(scenario !== undefined && { scenario }) };
+  if (hasInlineCode(first)) {
+    return `runChaos(${inspect({ ...optionsOfValues(values), seeds: count }, { breakLength: Infinity, compact: true })})`;
+  }
+  return `raft-chaos run ${argsOf(runOptions, values).map(shellQuote).join(' ')} --seeds ${count}`;
 }
 
 /**

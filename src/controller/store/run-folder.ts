@@ -173,7 +173,7 @@ function freeTextOf(options: Readonly<Record<string, string>>): Record<string, s
 }
 
 /** The system options that a user may have to give again to repeat a run, as `NAME=VALUE`. */
-export function optionsToConfirm({ system: { module, options, overridden } }: RunSpec): string[] {
+function optionsToConfirm({ system: { module, options, overridden } }: RunSpec): string[] {
   const chosen = Object.entries(options).filter(([name]) => module !== null && overridden.includes(name));
   return formatPairs(freeTextOf(Object.fromEntries(chosen)));
 }

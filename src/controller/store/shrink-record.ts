@@ -1,4 +1,4 @@
-// The facts that shrinking (src/search/shrink) stores in a run's `test.json`, for its report.
+// The facts that shrinking (src/runner/shrink) stores in a run's `test.json`, for its report.
 
 import { formatDuration, plural } from '../../base/format.ts';
 

@@ -3,9 +3,9 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readLedger } from '../../../src/nightly/ledger.ts';
-import type { NightlyRecord } from '../../../src/nightly/nightly-record.ts';
-import { createTestCase } from '../../../src/nightly/plan.ts';
+import type { Summary } from '../../../src/runner/many/summary.ts';
+import { readLedger } from '../../../src/runner/nightly/ledger.ts';
+import { createTestCase } from '../../../src/runner/nightly/plan.ts';
 import { type CommandResult, run, runInProcess, start, withDirectory, writeFiles } from '../command-line.ts';
 
 it('labels a swarm with the faults that it is restricted to', async () => {
@@ -113,13 +113,13 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
     ]);
     const { status, stdout, stderr } = await unsharded;
     expect(status, stderr).toBe(1);
-    const parts = [first, second].map((part) => JSON.parse(part.stdout) as NightlyRecord);
+    const parts = [first, second].map((part) => JSON.parse(part.stdout) as Summary);
     const folders = parts.map(({ id }, index) => path(`${['first', 'second'][index]}/${id}`));
     const merged = await run(argsOf('merged', 'nightly', 'merge', ...folders));
     const found = findingsOf(stdout);
     expect(findingsOf(merged.stdout), merged.stderr).toEqual(found);
     expect(found.failures[0]).toMatchObject({ system: 'raft with bug lost-ack', state: 'new' });
-    const { id, failures } = JSON.parse(merged.stdout) as NightlyRecord;
+    const { id, failures } = JSON.parse(merged.stdout) as Summary;
     expect(
       readFileSync(
         path(`merged/${id}/${failures[0]?.example?.shrunk?.[failures[0].signature.id]}/report.html`),
@@ -144,10 +144,10 @@ describe('raft-chaos nightly', { tags: 'integration' }, () => {
 
     const killed = start(argsOf('resumable', 'nightly', '--resume', '--seeds', '20'));
     await expect.poll(() => childrenOf(killed.pid)).toHaveLength(1);
-    const batches = childrenOf(killed.pid);
+    const subprocesses = childrenOf(killed.pid);
     killed.kill('SIGKILL');
     await killed.finished;
-    await expect.poll(() => processes().filter(({ pid }) => batches.includes(pid))).toEqual([]);
+    await expect.poll(() => processes().filter(({ pid }) => subprocesses.includes(pid))).toEqual([]);
 
     const resumed = await run(argsOf('resumable', 'nightly', '--resume'));
     expect(findingsOf(resumed.stdout), resumed.stderr).toEqual(findingsOf((await unsharded).stdout));
@@ -170,7 +170,7 @@ function childrenOf(parent: number) {
 
 /** The findings that do not depend on the time. */
 function findingsOf(document: string) {
-  const { valid, coverage, tests: made, failures } = JSON.parse(document) as NightlyRecord;
+  const { valid, coverage, tests: made, failures } = JSON.parse(document) as Summary;
   return {
     valid,
     coverage,

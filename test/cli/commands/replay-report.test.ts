@@ -2,11 +2,11 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { CheckedRun } from '../../../src/api/run-result.ts';
 import { readRunToReplay } from '../../../src/controller/store/replay.ts';
 import { readRunHistory, readTestRecord } from '../../../src/controller/store/run-folder.ts';
 import { episodesOf } from '../../../src/history/events.ts';
 import { renderRunReport } from '../../../src/report/write-report.ts';
+import type { CheckedRun } from '../../../src/runner/run-result.ts';
 import { runInProcess } from '../command-line.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));

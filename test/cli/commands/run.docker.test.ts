@@ -4,6 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { Results } from '../../../src/checker/verdict.ts';
 import { eventsOf } from '../../../src/history/events.ts';
 import type { DeliveriesValue, Operation } from '../../../src/history/operation.ts';
+import { parseSummary } from '../../runner/many/records.ts';
 import { lockClean } from '../../support/clean-lock.ts';
 import { needsDocker } from '../../support/needs.ts';
 import { expectValidUnlessStalled } from '../../support/real-time.ts';
@@ -170,8 +171,10 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
     await withDirectory(async (runs) => {
       const args = ['run', '--nodes', '3', '--nemesis', 'none', '--time-limit', '2', '--seeds', '2', '--seed', '5'];
       const { status, stdout } = await run([...args, '--runs-dir', runs, '--json']);
-      const combined = JSON.parse(stdout) as { status: number; runs: Results[] };
-      expect(combined.runs.map((result) => result.valid)).toEqual([true, true]);
+      expect(parseSummary(stdout).tests[0]?.reports).toMatchObject([
+        { seed: 5, valid: true },
+        { seed: 6, valid: true },
+      ]);
       expect(status).toBe(0);
     });
   });

@@ -19,8 +19,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LoopbackServer } from '../../../src/base/real/loopback-server.ts';
 import { serveRuns } from '../../../src/cli/serve/server.ts';
 import { findRuns } from '../../../src/controller/store/run-list.ts';
-import { emptyLedger, saveNight } from '../../../src/nightly/ledger.ts';
-import { failingNightly, pastNightlyRuns } from '../../nightly/report/fixtures.ts';
+import { saveNight } from '../../../src/runner/nightly/ledger.ts';
+import { failingNightly, pastNightlyRuns } from '../../runner/nightly/report/fixtures.ts';
 import { SharedPage } from '../../support/browser.ts';
 import { get } from '../../support/get.ts';
 import { needsChromium } from '../../support/needs.ts';
@@ -75,7 +75,7 @@ beforeAll(async () => {
   );
   [valid = ''] = findRuns(runs, 2).map((path) => `runs/${path}`);
   mkdirSync(join(root, 'nightly', failingNightly().id), { recursive: true });
-  saveNight(join(root, 'nightly'), emptyLedger, pastNightlyRuns().at(-1)!, []);
+  saveNight(join(root, 'nightly'), { nights: [], failures: [] }, pastNightlyRuns().at(-1)!, []);
   server = await serveRuns(0, { runs, nightly: join(root, 'nightly') });
 });
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Kubectl } from '../../../src/cluster/kubernetes/kubectl.ts';
 import { resolveSpec } from '../../../src/controller/spec/resolve.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
-import { expandTests } from '../../../src/nightly/plan.ts';
+import { expandTests } from '../../../src/runner/nightly/plan.ts';
 import { runInProcess } from '../../cli/command-line.ts';
 
 const pods = '--system examples/kubernetes/etcd.ts';

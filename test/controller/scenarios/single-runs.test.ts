@@ -1,13 +1,13 @@
 import * as v from 'valibot';
 import { expect, it } from 'vitest';
-import { loadRequest } from '../../../src/api/run.ts';
 import { parseOptions } from '../../../src/base/options.ts';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { commandOf, optionsOfCommand } from '../../../src/controller/spec/command.ts';
 import { randomSeed, resolveSpec, scenarioPeriodOf } from '../../../src/controller/spec/resolve.ts';
 import { runOptions } from '../../../src/controller/spec/run-options.ts';
 import { type RunSpec, runSpecSchema } from '../../../src/controller/spec/run-spec.ts';
-import { scenarioSpecs } from '../../../src/nightly/queue.ts';
+import { scenarioSpecs } from '../../../src/runner/many/test-case.ts';
+import { loadRequest } from '../../../src/runner/run-seed.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import { getWorkload } from '../../../src/workload/workloads.ts';

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { loadRequest } from '../../../src/api/run.ts';
 import { parseOptions } from '../../../src/base/options.ts';
 import type { Feature } from '../../../src/cluster/features.ts';
 import { checkRun } from '../../../src/controller/check/check-run.ts';
 import { commandOf, optionsOfCommand, restoreCommand } from '../../../src/controller/spec/command.ts';
 import { resolveInRotation, resolveSpec } from '../../../src/controller/spec/resolve.ts';
 import { runOptions } from '../../../src/controller/spec/run-options.ts';
-import { summarizeBatch } from '../../../src/nightly/batch-record.ts';
-import { scenarioSpecs } from '../../../src/nightly/queue.ts';
+import { outcomeOf } from '../../../src/runner/many/record.ts';
+import { scenarioSpecs } from '../../../src/runner/many/test-case.ts';
+import { loadRequest } from '../../../src/runner/run-seed.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 import gossip from '../../support/gossip.ts';
 import { nemesesIn, requestOf } from '../../support/spec.ts';
@@ -72,10 +72,11 @@ describe('default faults that the machine lacks', () => {
   });
 
   it('leave a run without any fault unknown, and a nightly run says why', () => {
-    const results = checkRun(planWithout('launcher', { survives: ['power'] }), []);
+    const spec = planWithout('launcher', { survives: ['power'] });
+    const results = checkRun(spec, []);
     expect(results.checkers['faults']?.valid).toBe('unknown');
-    const { warnings } = summarizeBatch(results, { name: 'test', workload: 'register' }, '.');
-    expect(warnings).toEqual([expect.stringMatching(/power.*it is missing/)]);
+    const { warnings } = outcomeOf(spec, results, { signatures: [], milestones: [], rareStates: [] });
+    expect(warnings).toEqual([{ sentence: expect.stringMatching(/power.*it is missing/) }]);
   });
 
   it('are left out again by the command that reproduces the run', async () => {

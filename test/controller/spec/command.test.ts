@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { loadRequest } from '../../../src/api/run.ts';
 import { shellQuote } from '../../../src/base/escape.ts';
 import { parseOptions } from '../../../src/base/options.ts';
 import { seededRandom } from '../../../src/base/random.ts';
@@ -11,6 +10,7 @@ import { type RunOptions, runOptions } from '../../../src/controller/spec/run-op
 import type { RunRequest } from '../../../src/controller/spec/run-request.ts';
 import type { RunSpec } from '../../../src/controller/spec/run-spec.ts';
 import { definitionsOf } from '../../../src/controller/spec/user-module.ts';
+import { loadRequest } from '../../../src/runner/run-seed.ts';
 import { run, runInProcess, withDirectory } from '../../cli/command-line.ts';
 
 const etcd = join(import.meta.dirname, '../../../systems/etcd.ts');

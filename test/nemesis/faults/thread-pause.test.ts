@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { pausesThread } from '../../../src/nemesis/faults/thread-pause.ts';
-import { scenarioSpecs } from '../../../src/nightly/queue.ts';
 import { raft } from '../../../src/node/raft.ts';
+import { scenarioSpecs } from '../../../src/runner/many/test-case.ts';
 import { runInProcess } from '../../cli/command-line.ts';
 import { requestOf } from '../../support/spec.ts';
 

@@ -9,7 +9,7 @@ import { availableParallelism } from 'node:os';
 import { integerType, parseOption } from '../../../dist/base/options.js';
 import { withLoadScaledTimeout } from '../../../dist/base/real/load-scaling.js';
 import { Subprocess } from '../../../dist/base/subprocess/subprocess.js';
-import { workerFlags } from '../../../dist/search/pool.js';
+import { workerFlags } from '../../../dist/runner/simulation-pool.js';
 
 const caseTimeoutMs = 300_000;
 

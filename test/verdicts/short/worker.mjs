@@ -1,13 +1,13 @@
 // Simulates a case of the short suite. A seed gives the same run as in the case's command.
 import { Command } from 'commander';
-import { runCommandOptions } from '../../../dist/api/options.js';
-import { loadRequest } from '../../../dist/api/run.js';
 import { UsageError } from '../../../dist/base/errors.js';
 import { parseOptions } from '../../../dist/base/options.js';
 import { addOptions } from '../../../dist/cli/options.js';
 import { resolveInRotation, resolveSpec, scenarioPeriodOf } from '../../../dist/controller/spec/resolve.js';
 import { definitionsOf } from '../../../dist/controller/spec/user-module.js';
-import simulate from '../../../dist/search/swarm/worker.js';
+import simulate from '../../../dist/runner/many/simulate.js';
+import { runCommandOptions } from '../../../dist/runner/options.js';
+import { loadRequest } from '../../../dist/runner/run-seed.js';
 import { isFind } from '../case.mjs';
 
 /**
@@ -24,8 +24,10 @@ export default async function runCase({ testCase, firstSeed }) {
 
   let run;
   for (const [index, spec] of specsOf(testCase, request, firstSeed).entries()) {
-    const { valid, summary, anomalies } = await simulate({ options: spec }, definitionsOf(request));
-    const kinds = anomalies.map(({ kind }) => kind).join(' ');
+    const { outcome, historySha256 } = await simulate({ spec }, definitionsOf(request));
+    const { summary, anomalies } = outcome;
+    const valid = historySha256 === null ? null : outcome.valid;
+    const kinds = anomalies.join(' ');
     run = { seed: spec.seed, valid, kinds, summary, simulations: index + 1 };
     if (valid === null || (testCase.is === 'broken' ? isFind(testCase, run) : valid !== 'unknown')) {
       break;

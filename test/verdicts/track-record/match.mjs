@@ -2,19 +2,17 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { readNightly } from '#dist/nightly/folder.js';
+import { readNightly } from '#dist/runner/nightly/folder.js';
 
 /** The result has the first find of each row, and the invalid runs that match none. */
 export function matchNightly(nightlyDir, { version, rows }) {
-  const { folder, manifest, batches } = readSingleNightly(nightlyDir, version);
-  const { valid, startedAt, endedAt, tests } = JSON.parse(readFileSync(join(folder, 'nightly.json'), 'utf8'));
+  const { folder, manifest, records } = readSingleNightly(nightlyDir, version);
+  const { valid, startedAt, endedAt, tests } = JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8'));
   const minutesUntil = (time) => (Date.parse(time) - Date.parse(startedAt)) / 60_000;
-  const invalidRuns = batches.flatMap((batch) => {
-    const minute = Math.ceil(minutesUntil(batch.startedAt) + batch.seconds / 60);
-    // Every invalid run in Docker has a folder. A swarm stores only a few runs of each signature.
-    const stored = batch.runs.filter((run) => run.valid === false && run.folder !== null);
-    return stored.map((run) => ({ ...run, ...batch.variant, minute }));
-  });
+  // Every invalid run in Docker has a folder. A swarm stores only a few runs of each signature.
+  const invalidRuns = records
+    .filter((run) => run.valid === false && run.folder !== null)
+    .map((run) => ({ ...run, minute: Math.ceil(minutesUntil(run.startedAt) + run.seconds / 60) }));
 
   const finds = {};
   const unmatched = [];

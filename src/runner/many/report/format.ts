@@ -1,0 +1,96 @@
+// Formats failures and runs for all outputs of a summary.
+
+import { shellQuote } from '../../../base/escape.ts';
+import { formatCount, truncateText } from '../../../base/format.ts';
+import { flagOf } from '../../../base/options.ts';
+import type { Validity } from '../../../checker/verdict.ts';
+import { runFiles } from '../../../controller/store/run-folder.ts';
+import { describeSignature } from '../../../report/format.ts';
+import type { Failure, LedgerEntry, NightlyRef, RunCounts } from '../summary.ts';
+
+export function titleOf({ system, signature: { workload, title } }: LedgerEntry): string {
+  return truncateText(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
+}
+
+/**
+ * Lists the facts that appear below a failure's title in the terminal, the HTML report, the
+ * Markdown summary and the GitHub issue.
+ */
+export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: string, text: string][] {
+  const { signature, state, example, firstSeen, lastGood, commits } = failure;
+  // `example` is one run that had this failure. It may have had other failures too, and its `cause`
+  // explains only the first in its list.
+  const cause = example?.signatures[0]?.id === signature.id && example.cause;
+  const isOpen = state !== 'fixed';
+  // The details of a crash are the node's output, whose error the title already quotes. So show
+  // them only if the example run has no stored report in which to look them up.
+  const hasDetails = isOpen && (signature.severity !== 'crash' || example?.folder === null);
+  // Without a run of tonight, the command comes from the ledger or an issue, which may be forged.
+  const isCommandStored = isOpen && !example;
+  const facts = {
+    status: failure.status,
+    accepted: failure.reason,
+    [cause ? 'cause' : 'example']: hasDetails && truncateText(cause || signature.sentence, 1000),
+    source: signature.source,
+    signature: describeSignature(signature.id),
+    note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,
+    'first seen': state !== 'new' && formatNightlyRun(firstSeen),
+    'absent on': isOpen && lastGood && formatNightlyRun(lastGood),
+    commits: isOpen && commits.join('; '),
+    caution: isCommandStored && 'the command comes from a stored file, so read it before you run it',
+  };
+  return Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1]));
+}
+
+/** Returns the command for the first of `retests`, or without a ledger that of the example. */
+export function reproduceCommand({ retests: [options], example }: LedgerEntry & Partial<Failure>): string {
+  if (options === undefined) {
+    return example?.command ?? '';
+  }
+  const args = Object.entries(options).flatMap(([name, values]) =>
+    [values].flat().flatMap((value) => (value === true ? [flagOf(name)] : [flagOf(name), value])),
+  );
+  return `raft-chaos run ${args.map(shellQuote).join(' ')} --config none`;
+}
+
+/**
+ * Returns the path of a failure's report, preferably that of the shrunk (minimized) run. Null if
+ * none is stored.
+ */
+export function reportOf({ example, signature }: LedgerEntry & Partial<Failure>): string | null {
+  const folder = example?.shrunk?.[signature.id] ?? example?.folder;
+  return folder ? `${folder}/${runFiles.report}` : null;
+}
+
+export function dateOf({ startedAt }: NightlyRef): string {
+  return startedAt.slice(0, 10);
+}
+
+/** The date and commit of a nightly run, such as `2026-12-18 at commit 3f2a9c01be`. */
+export function formatNightlyRun(nightly: NightlyRef): string {
+  return dateOf(nightly) + commitSuffix(nightly);
+}
+
+/**
+ * Returns a suffix such as ` at commit 3f2a9c01be`, or an empty string if the nightly run did not
+ * run in a repository.
+ */
+export function commitSuffix({ commit }: NightlyRef): string {
+  return commit === null ? '' : ` at commit ${shortCommit(commit)}`;
+}
+
+export function shortCommit(commit: string): string {
+  return commit.slice(0, 10);
+}
+
+/**
+ * Formats the run counts that are not zero, as in `412 valid, 7 INVALID`. `verdict` is the verdict
+ * of the whole nightly run. If it is valid, the user has accepted all failures as known, and the
+ * label says so.
+ */
+export function formatRunCounts({ valid, invalid, inconclusive }: RunCounts, verdict?: Validity): string {
+  const failed = verdict === true ? 'with an accepted failure' : 'INVALID';
+  const counts = Object.entries({ valid, [failed]: invalid, 'without a verdict': inconclusive });
+  const labels = counts.filter(([, count]) => count > 0).map(([label, count]) => `${formatCount(count)} ${label}`);
+  return labels.length === 0 ? 'none' : labels.join(', ');
+}

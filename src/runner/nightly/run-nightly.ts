@@ -1,0 +1,221 @@
+// A nightly run executes tests with many seeds until its time budget ends:
+//
+// 1. It plans its tests (manifest.ts, plan.ts), and creates or reopens its folder (folder.ts).
+// 2. It executes the runs that scheduler.ts and execute.ts pick (many/run-many.ts).
+// 3. After each run, it stores the record, and shrinks a failure that is new tonight.
+// 4. It summarizes the records, writes its report, and updates the ledger (finalize.ts).
+//
+// A nightly run's whole state is stored: the records and the manifest. So it can be resumed
+// after a crash, or be split into shards that run on several machines and are merged.
+
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { UsageError } from '../../base/errors.ts';
+import { plural } from '../../base/format.ts';
+import { Interrupt } from '../../base/interrupt.ts';
+import { argsOf, parseOptions, withDefaults } from '../../base/options.ts';
+import { refuseOnWindows } from '../../base/real/platform.ts';
+import { revealOptions } from '../../controller/spec/secret-options.ts';
+import { poolSizeOf } from '../many/cluster-pool.ts';
+import { containerRuns } from '../many/container-runs.ts';
+import type { RunRecord } from '../many/record.ts';
+import { wasInterrupted } from '../many/record.ts';
+import type { Report } from '../many/record-log.ts';
+import { RecordLog } from '../many/record-log.ts';
+import type { ManyResult } from '../many/report/write-report.ts';
+import { resultFiles } from '../many/report/write-report.ts';
+import { SimulatedRuns } from '../many/simulated-runs.ts';
+import type { TestCase } from '../many/test-case.ts';
+import { systemOf } from '../many/test-case.ts';
+import type { Context } from '../progress.ts';
+import { loggerOf } from '../progress.ts';
+import { requireNamedCode } from '../stored-code.ts';
+import { requireConfirmedValues } from '../stored-values.ts';
+import { executeSchedule, usableMs } from './execute.ts';
+import { finalizeNightly } from './finalize.ts';
+import {
+  createNightly,
+  findUnfinished,
+  lockNightly,
+  markFinished,
+  readNightly,
+  type StoredNightly,
+  timeUsedMs,
+  writeRecords,
+} from './folder.ts';
+import { checkWritable } from './ledger.ts';
+import { createManifest } from './manifest.ts';
+import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
+import { Scheduler } from './scheduler.ts';
+import { withheldOptionsOf, withholdSecrets } from './secret-options.ts';
+
+/**
+ * Runs tests until the time budget ends, and groups their failures. Run options in `overrides`
+ * replace those of the tests. Those in `configured`, which come from the configuration file, apply
+ * only where a test has none.
+ */
+export async function runNightly(
+  overrides: NightlyOptions,
+  context: Context,
+  configured: NightlyOptions = {},
+): Promise<ManyResult> {
+  // A nightly run locks its folder with a Unix socket, so it cannot work on Windows.
+  refuseOnWindows('a nightly run');
+  // The options will be stored in the manifest, so take out secret values first.
+  const { options, defaults } = await withholdSecrets(overrides, configured);
+  const values = withDefaults(nightlyOptions, parseOptions(nightlyOptions, { ...defaults, ...options }));
+  const { nightlyDir, resume } = values;
+
+  const unfinished = resume ? findUnfinished(nightlyDir) : null;
+  if (unfinished !== null) {
+    requireSameOptions(unfinished, options);
+    await requireOwnTests(unfinished, [defaults, options, ...(values.tests ?? [])]);
+    // Secret values were not stored, so they must come from environment variables. Throw now if one
+    // is missing, because otherwise every run would fail.
+    revealOptions(withheldOptionsOf(unfinished.manifest.tests));
+  }
+  const manifest = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
+  const poolSize = poolSizeFor(manifest.tests, values.parallel);
+  checkWritable(nightlyDir);
+  const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
+
+  const unlock = await lockNightly({ folder, manifest });
+  try {
+    // Another process may have added results before this one got the lock.
+    const nightly = readNightly(folder);
+    // Rewrite the records, to remove an incomplete last line that a crash may have left.
+    writeRecords(nightly);
+    if (unfinished !== null) {
+      loggerOf(context)(`resuming a nightly run after ${plural(nightly.records.length, 'run')}`);
+    } else if (resume) {
+      loggerOf(context)('no nightly run to resume, starting a new one');
+    }
+
+    const log = openLog(nightly, context, (records, ending) =>
+      finalizeNightly({ ...nightly, records }, ending, values),
+    );
+    await executeNightly(nightly, poolSize, log, context);
+    const wasInterrupted = context.interrupt.requested;
+    const result = log.report({ wasInterrupted });
+    if (!wasInterrupted) {
+      markFinished(nightly);
+    }
+    return result;
+  } finally {
+    unlock();
+  }
+}
+
+function poolSizeFor(tests: readonly TestCase[], parallel: number | undefined): number | null {
+  return poolSizeOf({
+    parallel,
+    hasExistingNodes: tests.some(({ hasExistingNodes }) => hasExistingNodes),
+    isOnKubernetes: tests.some(({ options }) => options.kubernetes !== undefined),
+  });
+}
+
+/** Throws a UsageError if a stored test has a module or free text that the user's options lack. */
+async function requireOwnTests(
+  { folder, manifest }: StoredNightly,
+  named: readonly (NightlyOptions | Matrix)[],
+): Promise<void> {
+  for (const { options, workload, queue = [] } of manifest.tests) {
+    // A test without a workload of its own takes those of its queue in turn.
+    for (const stored of [options, ...(workload === null ? queue : [])]) {
+      requireNamedCode(stored, named, folder);
+    }
+    await requireConfirmedValues(options, named, folder);
+  }
+}
+
+/**
+ * The options that may differ when a nightly run is resumed, because they do not affect what it
+ * tests.
+ */
+const resumeOverridable = ['resume', 'parallel', 'accept', 'nightlyDir'];
+
+function requireSameOptions({ folder, manifest }: StoredNightly, options: NightlyOptions): void {
+  const original: Readonly<Record<string, unknown>> = withDefaults(
+    nightlyOptions,
+    parseOptions(nightlyOptions, manifest.options),
+  );
+  for (const [key, value] of Object.entries(parseOptions(nightlyOptions, options))) {
+    if (resumeOverridable.includes(key) || isDeepStrictEqual(value, original[key])) {
+      continue;
+    }
+    const [flag] = argsOf(nightlyOptions, { [key]: value });
+    throw new UsageError('bad-option', `${folder} was started with a different ${flag}`, {
+      remedy: `Omit ${flag}, or omit --resume to start a new nightly run.`,
+    });
+  }
+}
+
+export function openLog(nightly: StoredNightly, context: Context, report: Report): RecordLog {
+  return new RecordLog({ ...nightly, requested: null, flag: '--nightly-dir' }, context, report);
+}
+
+/** Shrinking one failure takes a quarter of the remaining time, within these limits. */
+const shrinkBudgetMs = { min: 2000, max: 30_000 };
+
+/**
+ * Executes the remaining runs, and adds their records to `log`. If one cannot be stored, waits for
+ * the runs in progress and rejects.
+ */
+export async function executeNightly(
+  { folder, manifest, records }: StoredNightly,
+  parallel: number | null,
+  log: RecordLog,
+  context: Context,
+): Promise<void> {
+  const { tests, seed, runsPerTest, shard, budgetMs } = manifest;
+  const scheduler = new Scheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard, budgetMs);
+  // A resumed nightly run skips its finished runs, and repeats the interrupted ones.
+  for (const record of records.filter((each) => !wasInterrupted(each))) {
+    scheduler.recordResult(record);
+  }
+
+  const deadlineMs = Date.now() + usableMs(budgetMs) - timeUsedMs(records);
+  const until = new Date(deadlineMs).toLocaleTimeString();
+  loggerOf(context)(`running ${plural(tests.length, 'test')} with many seeds until ${until}; results go to ${folder}`);
+
+  // The deadline stops the runs in progress, but does not make the nightly run an interrupted one.
+  const interrupt = new Interrupt();
+  const timer = setTimeout(() => interrupt.request(), deadlineMs - Date.now());
+  context.interrupt.onRequest(() => interrupt.request());
+  context.interrupt.onForce(() => interrupt.force());
+  const settings = { folder, runsDirectory: join(folder, resultFiles.runs), isNightly: true, interrupt };
+  const simulations = new SimulatedRuns(settings);
+  const containers = containerRuns(parallel, settings);
+  const hasSimulations = tests.some(({ backend }) => backend === 'sim');
+
+  // Each signature of each system is shrunk once.
+  const shrink = async (test: TestCase, original: RunRecord): Promise<void> => {
+    const sameSystem = tests.filter((other) => systemOf(other) === systemOf(test)).map(({ name }) => name);
+    const tried = log.records.flatMap((run) => (sameSystem.includes(run.test) ? Object.keys(run.shrunk ?? {}) : []));
+    const quiet = { interrupt, emit: () => undefined };
+    let record = original;
+    for (const { id } of original.signatures.filter((signature) => !tried.includes(signature.id))) {
+      const budgetMs = Math.min(shrinkBudgetMs.max, (deadlineMs - Date.now()) / 4);
+      if (budgetMs >= shrinkBudgetMs.min && !interrupt.requested) {
+        ({ record } = await simulations.shrink(test, record, id, budgetMs, quiet));
+        // The stored duration includes shrinking, which uses up the budget too.
+        log.update({ ...record, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 });
+      }
+    }
+  };
+
+  const schedule = { scheduler, deadlineMs, hasSimulations, interrupt, containers, simulations };
+  try {
+    for await (const record of executeSchedule(schedule)) {
+      log.add(record);
+      scheduler.recordResult(record);
+      const test = tests.find(({ name }) => name === record.test);
+      if (test?.backend === 'sim' && record.valid === false && record.folder !== null) {
+        await shrink(test, record);
+      }
+    }
+  } finally {
+    clearTimeout(timer);
+    await simulations.close();
+  }
+}

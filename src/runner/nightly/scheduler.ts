@@ -1,0 +1,180 @@
+// Decides what a nightly run executes next. The runs of each test are numbered, and the waiting run
+// with the lowest number goes next, so the tests take turns. In containers, a run's number selects
+// its workload and scenario from the test's queue (queue.ts).
+//
+// A run's seed follows from the nightly run's seed, the test and the run's number alone. So shards
+// (parallel jobs that divide the runs among themselves) need not talk to each other, and a resumed
+// nightly run continues with the same seeds.
+//
+// Tests are also added for the failures of earlier nights. A *retest* repeats the seed that failed.
+// Once the failure is fixed, its retest is called a *regression test*. A *further-seeds test* runs
+// the failure's options with new seeds, to gather evidence of a fix.
+
+import { present } from '../../base/assert.ts';
+import { seededRandom } from '../../base/random.ts';
+import type { RunRecord } from '../many/record.ts';
+import type { PlannedRun } from '../many/run-many.ts';
+import type { TestCase, Variant } from '../many/test-case.ts';
+import { systemOf } from '../many/test-case.ts';
+import { isAbandoned } from '../many/verdict.ts';
+
+export interface ScheduledRun extends Pick<PlannedRun, 'test' | 'index' | 'seed'> {
+  readonly variant?: Variant;
+}
+
+/** The part of a nightly run that one machine executes. The shards are merged afterwards. */
+export interface Shard {
+  /** This shard's number, from 1 to `count`. */
+  readonly number: number;
+  readonly count: number;
+}
+
+/** The time in which the simulator can start its processes and finish some runs. */
+const minSimulationMs = 5000;
+/** The time that a cluster is expected to need for starting and stopping. */
+export const clusterOverheadMs = 15_000;
+/** All regression tests together may use this share of the budget. */
+const regressionShare = 0.1;
+/**
+ * The first regression test of each backend may use this larger share of the budget. Otherwise a
+ * long one would never run.
+ */
+const firstRegressionShare = 1 / 3;
+
+/** Returns the time that a run is expected to need. */
+export function estimateDurationMs({ test, variant }: Pick<ScheduledRun, 'test' | 'variant'>): number {
+  return test.backend === 'sim' ? minSimulationMs : (variant?.durationMs ?? test.timeLimitMs) + clusterOverheadMs;
+}
+
+interface TestProgress {
+  readonly test: TestCase;
+  /** This shard's first run that has not started. With `n` shards, it executes every `n`th. */
+  nextIndex: number;
+  /** The duration of each started run, by index. It is an estimate until the run ends. */
+  readonly durationsMs: Map<number, number>;
+  readonly records: RunRecord[];
+}
+
+/** Hands out one shard's runs. */
+export class Scheduler {
+  /**
+   * Sorted by `rankOf`, and then by fewest recent runs. Among runs with the same index, that of
+   * the earlier test starts first.
+   */
+  readonly #tests: readonly TestProgress[];
+  readonly #seed: number;
+  readonly #runsPerTest: number;
+  readonly #shardCount: number;
+  readonly #budgetMs: number;
+  /** The failures (see `TestCase.failure`) that have occurred tonight, in any test. */
+  readonly #unfixed = new Set<string | undefined>();
+
+  /** `runsPerTest` is the number of runs for each test. Infinity means as many as time allows. */
+  constructor(
+    tests: readonly TestCase[],
+    seed: number,
+    runsPerTest: number,
+    shard: Shard,
+    budgetMs = Number.POSITIVE_INFINITY,
+  ) {
+    const progress = tests.map((test, position) => {
+      // Assign each test's first run to the shards in turn. Otherwise shard 1 would get all tests
+      // that have only one run.
+      const nextIndex = (shard.number - 1 - (position % shard.count) + shard.count) % shard.count;
+      return { test, nextIndex, durationsMs: new Map(), records: [] };
+    });
+    const shuffled = seededRandom(seed).fork('order of tests').shuffle(progress);
+    this.#tests = shuffled.toSorted(
+      ({ test: a }, { test: b }) => rankOf(a) - rankOf(b) || (a.recentRuns ?? 0) - (b.recentRuns ?? 0),
+    );
+    this.#seed = seed;
+    this.#runsPerTest = runsPerTest;
+    this.#shardCount = shard.count;
+    this.#budgetMs = budgetMs;
+  }
+
+  /**
+   * Returns the next run and marks it as started, or returns null if there is nothing to do.
+   * `fits` reports whether a run can finish in the remaining time.
+   */
+  next(backend: TestCase['backend'], fits: (run: ScheduledRun) => boolean): ScheduledRun | null {
+    const regressionMsLeft = this.#tests.reduce(
+      (leftMs, { test, durationsMs }) => leftMs - (test.isRegressionTest ? (durationsMs.get(0) ?? 0) : 0),
+      regressionShare * this.#budgetMs,
+    );
+    const isFirstRegressionTest = !this.#tests.some(
+      ({ test, durationsMs }) => test.isRegressionTest && test.backend === backend && durationsMs.size > 0,
+    );
+    const allowedMs = isFirstRegressionTest ? firstRegressionShare * this.#budgetMs : regressionMsLeft;
+    const [run] = this.#tests
+      .filter(({ test, records }) => test.backend === backend && !isAbandoned(test, records))
+      .filter(({ test }) => !test.isRegressionTest || estimateDurationMs({ test }) <= allowedMs)
+      .filter(({ test }) => test.furtherSeeds === undefined || !this.#unfixed.has(test.failure))
+      .flatMap((progress) => this.#waitingRuns(progress).find(fits) ?? [])
+      .sort((a, b) => a.index - b.index);
+    if (run === undefined) {
+      return null;
+    }
+    this.#markStarted(this.#progressOf(run.test.name), run.index, estimateDurationMs(run));
+    return run;
+  }
+
+  /** Records a run that has ended, possibly before the nightly run was resumed. */
+  recordResult(record: RunRecord): void {
+    const { test, index, seconds } = record;
+    const progress = this.#progressOf(test);
+    this.#markStarted(progress, index, seconds * 1000);
+    // `subsumed` lists the other failures that a failure has probably caused. They count too.
+    const signatures = record.signatures.flatMap((each) => [each, ...(each.subsumed ?? [])]);
+    for (const { id } of signatures) {
+      this.#unfixed.add(`${systemOf(progress.test)}: ${id}`);
+    }
+    progress.records.push(record);
+  }
+
+  #markStarted(progress: TestProgress, index: number, durationMs: number): void {
+    progress.durationsMs.set(index, durationMs);
+    while (progress.durationsMs.has(progress.nextIndex)) {
+      progress.nextIndex += this.#shardCount;
+    }
+  }
+
+  #progressOf(name: string): TestProgress {
+    const progress = this.#tests.find(({ test }) => test.name === name);
+    return present(progress, 'the run belongs to an unknown test');
+  }
+
+  /**
+   * Returns a test's next unstarted runs, as many as it has variants. If the first is too long
+   * for the remaining time, a later one may still fit.
+   */
+  #waitingRuns({ test, nextIndex, durationsMs }: TestProgress): readonly ScheduledRun[] {
+    const runs: ScheduledRun[] = [];
+    for (let index = nextIndex; runs.length < (test.queue?.length ?? 1); index += this.#shardCount) {
+      if (!durationsMs.has(index)) {
+        runs.push(this.#runAt(test, index));
+      }
+    }
+    const total = test.seed === undefined ? (test.seedCount ?? test.furtherSeeds ?? this.#runsPerTest) : 1;
+    return runs.filter(({ index }) => index < total);
+  }
+
+  #runAt(test: TestCase, index: number): ScheduledRun {
+    const defaultSeed =
+      test.seedCount === undefined ? seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff) : this.#seed;
+    const baseSeed = test.seed ?? test.firstSeed ?? defaultSeed;
+
+    const variant = test.queue?.[index % test.queue.length];
+    if (variant === undefined) {
+      return { test, index, seed: (baseSeed + index) % 2 ** 32 };
+    }
+    // Only the seeds `first + k * step` select the variant's scenario. Use one near `baseSeed`.
+    const { first, step } = variant.seeds;
+    return { test, index, variant, seed: first + step * (Math.floor(baseSeed / step) + index) };
+  }
+}
+
+/** Ranks retests first, then regression tests, then ordinary tests, and further-seeds tests. */
+function rankOf({ seed, furtherSeeds, isRegressionTest = false }: TestCase): number {
+  return seed === undefined ? 2 + Number(furtherSeeds !== undefined) : Number(isRegressionTest);
+}

@@ -1,0 +1,24 @@
+import { expect, it } from 'vitest';
+import { describeUnseen, type Milestone, milestonesOf } from '../../../src/runner/many/milestones.ts';
+
+it.each<[Milestone[], RegExp[]]>([
+  [[], []],
+  [['replicas'], []],
+  [
+    ['replicas', 'terms'],
+    [/snapshotIndex/, /actions\.changeMembers/],
+  ],
+  [
+    ['replicas', 'snapshotIndex', 'members-requested'],
+    [/threshold/, /--nemesis membership/],
+  ],
+  [['replicas', 'snapshotIndex', 'snapshot', 'catch-up', 'members-changed'], []],
+])('gives the remedies for a swarm that saw %j', (seen, remedies) => {
+  expect(describeUnseen(new Set(seen), false)).toEqual(remedies.map((remedy) => expect.stringMatching(remedy)));
+});
+
+it.each([null, 'timeout'])('counts a change of members only if it succeeded: error %s', (error) => {
+  const value = { fault: 'a', effective: true, evidence: [], observed: { error } };
+  const seen = milestonesOf([{ index: 0, type: 'info', process: 'nemesis', f: 'start-membership', value }]);
+  expect(seen.includes('members-changed')).toBe(error === null);
+});

@@ -1,0 +1,177 @@
+import { describe, expect, it } from 'vitest';
+import { Interrupt } from '../../../src/base/interrupt.ts';
+import { parseOptions } from '../../../src/base/options.ts';
+import { resolveInRotation } from '../../../src/controller/spec/resolve.ts';
+import { type RunOptions, runOptions } from '../../../src/controller/spec/run-options.ts';
+import type { PlannedRun } from '../../../src/runner/many/run-many.ts';
+import { toPastNightly } from '../../../src/runner/many/summarize.ts';
+import type { PastNightly } from '../../../src/runner/many/summary.ts';
+import type { TestCase } from '../../../src/runner/many/test-case.ts';
+import { executeSchedule } from '../../../src/runner/nightly/execute.ts';
+import { firstRunCount } from '../../../src/runner/nightly/first-seed.ts';
+import { expandTests } from '../../../src/runner/nightly/plan.ts';
+import { estimateDurationMs, type ScheduledRun, Scheduler } from '../../../src/runner/nightly/scheduler.ts';
+import { loadRequest } from '../../../src/runner/run-seed.ts';
+import { collect, recordOf } from '../many/records.ts';
+import { passingNightly } from './report/fixtures.ts';
+
+const etcd = { system: 'systems/etcd.ts' };
+
+function plan(overrides: RunOptions, pastRuns: readonly PastNightly[] = []): Promise<readonly TestCase[]> {
+  return expandTests(undefined, {
+    defaults: {},
+    overrides,
+    hasDocker: true,
+    pastRuns,
+    nightlySeed: overrides.backend === 'sim' ? 7 : undefined,
+    onUnavailable: () => expect.unreachable(),
+  });
+}
+
+/** The runs in containers that fit a budget, one after another. */
+function schedule(tests: readonly TestCase[], minutes: number): readonly ScheduledRun[] {
+  const scheduler = new Scheduler(tests, 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 });
+  let leftMs = minutes * 60_000;
+  const next = () => scheduler.next('docker', (run) => estimateDurationMs(run) <= leftMs);
+  const runs: ScheduledRun[] = [];
+  for (let run = next(); run !== null; run = next()) {
+    runs.push(run);
+    leftMs -= estimateDurationMs(run);
+  }
+  return runs;
+}
+
+function pastNightlyOf(runs: readonly ScheduledRun[]): PastNightly {
+  const nightly = passingNightly();
+  const counts = { valid: 1, invalid: 0, inconclusive: 0 };
+  const variants = runs.map(({ variant }) => ({ ...variant!, counts, reports: [] }));
+  return toPastNightly({ ...nightly, tests: [{ ...nightly.tests[0]!, name: runs[0]!.test.name, variants }] });
+}
+
+function plannedOf([test]: readonly TestCase[], kind: string): Set<string> {
+  return new Set(test?.planned?.filter((situation) => situation.kind === kind).map(({ name }) => name));
+}
+
+it.each([
+  { leftS: 600, quietTime: 0, timeLimit: undefined },
+  { leftS: 120, quietTime: 0, timeLimit: 20 },
+  { leftS: 120, quietTime: 20, timeLimit: 20 },
+])('limits a run only if its hard cases could pass the deadline: %j', async ({ leftS, quietTime, timeLimit }) => {
+  const tests = await plan({ ...etcd, workload: 'register', nemesis: 'partition,kill', quietTime });
+  const limits: unknown[] = [];
+  const execute = async ({ options }: PlannedRun) => {
+    limits.push(options.timeLimit);
+    return recordOf('');
+  };
+  const pool = { hasRoom: () => false, execute };
+  await collect(
+    executeSchedule({
+      scheduler: new Scheduler(tests, 7, 1, { number: 1, count: 1 }),
+      deadlineMs: Date.now() + leftS * 1000,
+      hasSimulations: false,
+      interrupt: new Interrupt(),
+      containers: pool,
+      simulations: pool,
+    }),
+  );
+  expect(limits).toEqual([timeLimit]);
+});
+
+describe('the default plan', () => {
+  it('has one test for each backend', async () => {
+    expect(await plan({})).toMatchObject([
+      { backend: 'docker', workload: null },
+      { backend: 'sim', workload: null },
+    ]);
+  });
+
+  it('has every fault in the first runs of its swarm', { tags: 'integration' }, async () => {
+    const tests = await plan({ backend: 'sim' });
+    const { seed: firstSeed } = new Scheduler(tests, 7, Number.POSITIVE_INFINITY, { number: 1, count: 1 }).next(
+      'sim',
+      () => true,
+    )!;
+    const request = { ...(await loadRequest({})), backend: 'sim' } as const;
+    const nemeses = Array.from(
+      { length: firstRunCount },
+      (_, offset) => resolveInRotation(request, firstSeed + offset).nemeses,
+    );
+    expect(new Set(nemeses.flat().map(({ name }) => name))).toEqual(plannedOf(tests, 'fault'));
+  });
+
+  it('has every fault and workload in 13 minutes without simulations', async () => {
+    const tests = await plan(etcd);
+    const runs = schedule(tests, 13);
+    expect(new Set(runs.map(({ variant }) => variant?.workload))).toEqual(plannedOf(tests, 'workload'));
+
+    const request = {
+      ...(await loadRequest(parseOptions(runOptions, etcd))),
+      backend: 'docker',
+    } as const;
+    const faults = runs.flatMap(({ seed: firstSeed }) =>
+      resolveInRotation(request, firstSeed).nemeses.map(({ name }) => name),
+    );
+    expect(new Set(faults)).toEqual(plannedOf(tests, 'fault'));
+    for (const { seed: firstSeed, variant } of schedule(tests, 60)) {
+      expect(resolveInRotation(request, firstSeed).scenario).toBe(variant?.scenario);
+    }
+  });
+
+  it('has all scenarios in each night of 30 minutes on four clusters, and all variants in a week', async () => {
+    const pastRuns: PastNightly[] = [];
+    const tested = new Set<string>();
+    while (pastRuns.length < 7) {
+      const tests = await plan(etcd, pastRuns);
+      const runs = schedule(tests, 4 * 27);
+      expect(runs[0]?.variant?.scenario).toBe('standard');
+      expect(new Set(runs.map(({ variant }) => variant?.scenario))).toEqual(plannedOf(tests, 'scenario'));
+      for (const { variant } of runs) {
+        tested.add(`${variant?.workload} ${variant?.scenario}`);
+      }
+      pastRuns.push(pastNightlyOf(runs));
+    }
+    expect(tested.size).toBe(new Set((await plan(etcd))[0]?.queue).size);
+  });
+
+  it('has all scenarios in a week of such nights on one cluster', async () => {
+    const pastRuns: PastNightly[] = [];
+    const tested: (string | null | undefined)[] = [];
+    while (pastRuns.length < 7) {
+      const runs = schedule(await plan(etcd, pastRuns), 27);
+      tested.push(...runs.map(({ variant }) => variant?.scenario));
+      pastRuns.push(pastNightlyOf(runs));
+    }
+    expect(new Set(tested)).toEqual(plannedOf(await plan(etcd), 'scenario'));
+  });
+
+  it('begins a first night with the standard scenario, and then the most specialized, among episodes', async () => {
+    const [test] = await plan({ system: 'examples/rafts/sofajraft/system.ts', backend: 'docker' });
+    expect(test?.queue?.slice(0, 16).map(({ scenario }) => scenario)).toEqual(
+      ['standard', 'hard-cases', 'thread-pauses', 'crash-points'].flatMap((scenario) => [
+        scenario,
+        'random',
+        'random',
+        'random',
+      ]),
+    );
+  });
+
+  it("keeps the user's time limit and workload", async () => {
+    const runs = schedule(await plan({ backend: 'docker', timeLimit: 60 }), 10);
+    expect(new Set(runs.map(({ variant }) => variant?.timeLimitMs))).toEqual(new Set([60_000]));
+    expect(plannedOf(await plan({ workload: 'set' }), 'workload')).toEqual(new Set(['set']));
+  });
+
+  it('begins with what recent nightly runs left out', async () => {
+    const pastRuns: PastNightly[] = [];
+    const workloads: string[] = [];
+    while (pastRuns.length < 3) {
+      const runs = schedule(await plan({}, pastRuns), 10);
+      const ofEpisodes = runs.filter(({ variant }) => variant?.scenario === 'random');
+      workloads.push(...ofEpisodes.map(({ variant }) => variant!.workload));
+      pastRuns.push(pastNightlyOf(runs));
+    }
+    expect(workloads.length).toBeGreaterThanOrEqual(9);
+    expect(new Set(workloads).size).toBe(workloads.length);
+  });
+});
