@@ -36,7 +36,9 @@ export default async function simulate(task: SimulationTask, definitions: Defini
       milestones: milestonesOf(operations),
       rareStates: rareStates.filter((name) => reachedStates.includes(name)),
     });
-    return { outcome, historySha256, ...(withHistory && { operations }) };
+    // Most runs are valid, and nobody reads their summary, which would be half of the record.
+    const summary = outcome.valid === true ? 'No anomalies were found.' : outcome.summary;
+    return { outcome: { ...outcome, summary }, historySha256, ...(withHistory && { operations }) };
   } catch (error) {
     // The signatures of the crash would be lost if it were sent to the main process as an error.
     if (error instanceof StartupCrashError) {

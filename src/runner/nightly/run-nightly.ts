@@ -94,7 +94,7 @@ export async function runNightly(
     const log = openLog(nightly, context, (records, ending) =>
       finalizeNightly({ ...nightly, records }, ending, values),
     );
-    await executeNightly(nightly, poolSize, log, context);
+    await executeNightly(nightly, { parallel: poolSize }, log, context);
     const wasInterrupted = context.interrupt.requested;
     const result = log.report({ wasInterrupted });
     if (!wasInterrupted) {
@@ -163,7 +163,7 @@ const shrinkBudgetMs = { min: 2000, max: 30_000 };
  */
 export async function executeNightly(
   { folder, manifest, records }: StoredNightly,
-  parallel: number | null,
+  { parallel, maxRuns = Number.POSITIVE_INFINITY }: { readonly parallel: number | null; readonly maxRuns?: number },
   log: RecordLog,
   context: Context,
 ): Promise<void> {
@@ -205,10 +205,14 @@ export async function executeNightly(
   };
 
   const schedule = { scheduler, deadlineMs, hasSimulations, interrupt, containers, simulations };
+  let runCount = records.length;
   try {
     for await (const record of executeSchedule(schedule)) {
       log.add(record);
       scheduler.recordResult(record);
+      if (++runCount >= maxRuns) {
+        interrupt.request();
+      }
       const test = tests.find(({ name }) => name === record.test);
       if (test?.backend === 'sim' && record.valid === false && record.folder !== null) {
         await shrink(test, record);

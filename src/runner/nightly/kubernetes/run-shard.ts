@@ -14,7 +14,7 @@ import { createNightly, type NightlyManifest } from '../folder.ts';
 import { createTestCase } from '../plan.ts';
 import { executeNightly, openLog } from '../run-nightly.ts';
 import { shardVariables } from './job-manifest.ts';
-import { encodeShard } from './shard-log.ts';
+import { encodeShard, maxShardRuns } from './shard-log.ts';
 
 /**
  * The input that all pods of a Job share. If `seed` is undefined, it is derived from the Job's UID,
@@ -31,6 +31,8 @@ export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeo
  * s.
  */
 const lingerMs = 10_000;
+
+const fullLogWarning = `a shard ended early, because its pod's log holds only ${maxShardRuns} runs: use more --shards`;
 
 /**
  * Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit
@@ -51,10 +53,12 @@ export async function runShard(context: Context): Promise<{ status: number; line
   const log = openLog(nightly, context, (all, ending) =>
     writeSummary(nightly.folder, summarize(all, { ...plan, ...ending })),
   );
-  await executeNightly(nightly, null, log, context);
+  await executeNightly(nightly, { parallel: null, maxRuns: maxShardRuns }, log, context);
   const { records } = log;
+  const isFull = records.length >= maxShardRuns;
+  const warnings = [...(manifest.warnings ?? []), ...(isFull ? [fullLogWarning] : [])];
   const encode = ({ isFinished }: { readonly isFinished: boolean }) =>
-    encodeShard({ folder: nightly.folder, manifest: { ...manifest, isFinished }, records });
+    encodeShard({ folder: nightly.folder, manifest: { ...manifest, warnings, isFinished }, records });
 
   if (context.interrupt.requested) {
     if (records.every(({ valid }) => valid !== false)) {

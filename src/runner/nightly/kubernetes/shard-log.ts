@@ -22,6 +22,8 @@ import { nightlySchema, runFilesSchema } from '../stored-schema.ts';
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
 /** The kubelet rotates a log at 10 MiB by default, and serves only the newest file. */
 const maxLogChars = 7 * 2 ** 20;
+/** The records of this many runs take about half of the log, which leaves room for examples. */
+export const maxShardRuns = 25_000;
 /** The limit on the decompressed size of a line. */
 const maxLineBytes = 256 * 2 ** 20;
 const maxFolders = 20;
