@@ -112,7 +112,7 @@ describe('layers', () => {
   });
 
   it('has the layers that ARCHITECTURE.md names', () => {
-    expect(pageAt('ARCHITECTURE.md').replaceAll('\n', ' ')).toContain(`in the order ${layers.join(', ')}.`);
+    expect(pageAt('ARCHITECTURE.md').match(/(?<=^src\/)[\w-]+/gm)).toEqual(layers.toReversed());
   });
 
   it('gives only the simulator and its backend access to simulated hosts', () => {
