@@ -12,8 +12,8 @@ const folder = join(import.meta.dirname, 'stored-runs');
 it.each(readdirSync(folder))('the stored run %s is replayed exactly', async (name) => {
   const { test, results, failure, historySha256 } = readOriginal(join(folder, name));
   const replayed = await simulateRun(test.options);
+  expect(replayed.historySha256, 'if you meant to change what runs do: npm run record-runs').toBe(historySha256);
   expect(isReproduced({ results, failure }, { ...replayed, options: test.options }), replayed.results.summary).toBe(
     true,
   );
-  expect(replayed.historySha256).toBe(historySha256);
 });

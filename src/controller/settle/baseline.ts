@@ -62,7 +62,7 @@ export async function doubtAboutLoad(
   const hasLoss = showsLoss(cleanCount, closing) && (await failsUnderLoad(run, cleanCount / 2));
   return hasLoss || (await failsOneByOne(run, failingNodes))
     ? undefined
-    : `with ${plural(cleanCount, 'operation')} before any fault, it is not known whether the system can bear this load: start the faults later (at= or from=), ${lowerLoad}`;
+    : `with ${plural(cleanCount, 'operation')} before any fault, it is not known whether the system can bear this load: start the faults later (at=), ${lowerLoad}`;
 }
 
 /** Whether a streak of `cleanCount` operations is beyond a system that behaves as in `closing`. */
