@@ -3,7 +3,7 @@
 import { groupBy } from '../../base/multimap.ts';
 import { exitStatus } from '../status.ts';
 import type { RunOutcome, RunRecord } from './record.ts';
-import { noVerdictCodes } from './record.ts';
+import { noVerdictCodes, wasInterrupted } from './record.ts';
 import { faultsOf } from './situations.ts';
 import type { RunCounts } from './summary.ts';
 import type { TestCase } from './test-case.ts';
@@ -18,36 +18,30 @@ export interface TestRuns {
 
 /**
  * The share of a test's runs that may lack a verdict. A few do, because random faults sometimes
- * leave too few operations to check. Seeds that the user has asked for are held to a stricter
- * limit than a nightly run, which may share its machine.
+ * leave too few operations to check, and a nightly run may share its machine. Seeds in containers
+ * are so few that each may be the only one of its scenario.
  */
-const maxUnknownRatio = { seeds: 0.1, nightly: 0.5 };
+const maxUnknownRatio = { nightly: 0.5, sim: 0.1, docker: 0 };
 
-/** The codes of errors that a bug in the tested code may cause, such as an endless loop. */
-const abortCodes = [
-  noVerdictCodes.failedStart,
-  'internal',
-  'did-not-yield',
-  'too-slow',
-  'out-of-memory',
-  'exited',
-  'killed',
-  'client-bug',
-  'wrong-result',
-];
+/** The codes of errors that look like those of the machine, but that the tested code may cause. */
+const bugCodes = [noVerdictCodes.failedStart, 'internal', 'client-bug', 'wrong-result'];
 
 /**
  * Whether an error ended the run, which leaves its test without a verdict however many others pass.
  * Only a nightly `test` in containers tolerates errors of the machine, such as a failed download.
  */
-export function wasAborted({ noVerdict }: RunOutcome, test?: TestCase): boolean {
+export function wasAborted(run: RunOutcome, test?: TestCase): boolean {
+  const { noVerdict } = run;
+  if (noVerdict === undefined || isBadLuck(run) || wasInterrupted(run)) {
+    return false;
+  }
   const toleratesErrors = test?.backend === 'docker' && test.seedCount === undefined;
-  const { code = '', status = exitStatus.unknown } = noVerdict ?? {};
-  return abortCodes.includes(code) || (status !== exitStatus.unknown && !toleratesErrors);
+  // An error with the status of an unknown verdict is a hang, an exit or a lack of memory.
+  return !toleratesErrors || noVerdict.status === exitStatus.unknown || bugCodes.includes(noVerdict.code);
 }
 
 /** Whether a run lacks a verdict by chance, and not because an error has ended it. */
-function isBadLuck({ noVerdict }: RunRecord): boolean {
+function isBadLuck({ noVerdict }: RunOutcome): boolean {
   const { noEffect, busyMachine, undecided } = noVerdictCodes;
   return [noEffect, busyMachine, undecided].some((code) => code === noVerdict?.code);
 }
@@ -59,9 +53,10 @@ export function unknownReasonOf(test: TestCase, runs: readonly RunRecord[]): str
     return aborted.noVerdict!.sentence;
   }
   const example = runs.find(({ valid }) => valid === 'unknown')?.noVerdict?.sentence;
-  const maxRatio = maxUnknownRatio[test.seedCount === undefined ? 'nightly' : 'seeds'];
+  const maxRatio = maxUnknownRatio[test.seedCount === undefined ? 'nightly' : test.backend];
   if (countRecords(runs).inconclusive > maxRatio * runs.length) {
-    return `More than ${100 * maxRatio} % of the runs could not be checked. ${example}`;
+    const share = maxRatio === 0 ? 'Some' : `More than ${100 * maxRatio} %`;
+    return `${share} of the runs could not be checked. ${example}`;
   }
 
   // In containers, each scenario has so few runs that the others must not make up for it.

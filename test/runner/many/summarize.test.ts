@@ -120,6 +120,17 @@ describe('consecutive seeds', () => {
     expect(seedsOf([...recordsOf('a', 99), failed], { backend: 'docker' }).valid).toBe('unknown');
   });
 
+  it.each([
+    ['docker', 'busy-machine', 'unknown'],
+    ['docker', 'no-verdict', 'unknown'],
+    ['sim', 'no-verdict', true],
+    ['sim', 'too-slow', 'unknown'],
+    ['sim', 'an-abort-of-a-new-kind', 'unknown'],
+  ] as const)('in %s, if the only run of a scenario has the code %s, leave valid %s', (backend, code, valid) => {
+    const unchecked = recordOf('a', { ...undecided(code), scenario: 'dense' });
+    expect(seedsOf([...recordsOf('a', 19), unchecked], { backend }).valid).toBe(valid);
+  });
+
   it('group failures without states, also those of an inline system', () => {
     const failure = { valid: false, signatures: [signatureOf('loss')], command: "runChaos({ system: '<mine>' })" };
     const { summary, failures } = seedsOf(recordsOf('a', 2, failure), { seedCount: 9 });
