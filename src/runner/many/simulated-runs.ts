@@ -20,6 +20,7 @@ import type { Pool, PoolSettings, ResolvedRun } from './run-many.ts';
 import { resolveRun } from './run-many.ts';
 import type { Simulated } from './simulate.ts';
 import type { TestCase } from './test-case.ts';
+import { wasAborted } from './verdict.ts';
 
 /** One run in 50 is repeated to check that it is reproducible. */
 const verifyInterval = 50;
@@ -81,7 +82,11 @@ export class SimulatedRuns implements Pool {
     const task = { options: run.spec, runsDirectory, configured, original };
     const context = { interrupt: this.#forcedStop, emit: run.emit ?? (() => undefined) };
     const stored = await repeatRunIn(this.#processesOf(run), task, context);
-    return stored.kind === 'checked' ? withStoredRun(outcome, stored, folder) : outcome;
+    if (stored.kind === 'checked') {
+      return withStoredRun(outcome, stored, folder);
+    }
+    // An anomaly or an earlier error takes precedence over the error of the repetition.
+    return outcome.valid === false || wasAborted(outcome) ? outcome : outcomeOfFailure(stored);
   }
 
   /**

@@ -6,6 +6,7 @@ import type { RunOptions } from '../../../src/controller/spec/run-options.ts';
 import type { RunRecord } from '../../../src/runner/many/record.ts';
 import { runMany } from '../../../src/runner/many/run-many.ts';
 import { SimulatedRuns } from '../../../src/runner/many/simulated-runs.ts';
+import { wasAborted } from '../../../src/runner/many/verdict.ts';
 import { withPool } from '../../../src/runner/simulation-pool.ts';
 import { withDirectory } from '../../cli/command-line.ts';
 import { requestOf, specOf } from '../../support/spec.ts';
@@ -15,10 +16,13 @@ const worker = new URL('./swarm-worker.mjs', import.meta.url);
 const options = { nodes: 1, nemesis: 'none', timeLimit: 1, rate: 10 };
 
 /** Runs consecutive seeds with the fake worker. Returns the records by seed. */
-function recordsFrom(firstSeed: number, count: number, given: RunOptions = options): Promise<readonly RunRecord[]> {
+function recordsFrom(firstSeed: number, count: number, given: RunOptions = options, runsDirectory?: string) {
   return withDirectory(async (folder) => {
     const interrupt = new Interrupt();
-    const pool = new SimulatedRuns({ folder, runsDirectory: folder, isNightly: true, interrupt }, worker);
+    const pool = new SimulatedRuns(
+      { folder, runsDirectory: runsDirectory ?? folder, isNightly: true, interrupt },
+      worker,
+    );
     const test = testOf('swarm', { backend: 'sim' });
     const runs = Array.from({ length: count }, (_, index) => ({
       test,
@@ -57,6 +61,11 @@ describe('a swarm', () => {
   it('does not compare a rerun that did not finish', async () => {
     const failed = { valid: 'unknown', summary: expect.stringContaining('out of luck'), milestones: [] };
     expect(await recordsFrom(2001, 1)).toMatchObject([failed]);
+  });
+
+  it('does not tolerate a run without a verdict that cannot be stored', async () => {
+    const records = await recordsFrom(3000, 1, options, import.meta.filename);
+    expect(records.map((record) => wasAborted(record))).toEqual([true]);
   });
 
   it('gives a seed the same run, wherever the swarm begins', async () => {

@@ -1,5 +1,6 @@
 // A fake worker of a swarm. Seed 5 ends its process, and seed 2001 does so in its second run. Seed
-// 51 gives a different history each time, seed 151 a longer one, and seed 2000 never ends.
+// 51 gives a different history each time, seed 151 a longer one, and seed 2000 never ends. Seed
+// 3000 has no verdict.
 let runCount = 0;
 
 export default function simulate({ spec: { seed } }) {
@@ -16,5 +17,6 @@ export default function simulate({ spec: { seed } }) {
   const operations =
     seed === 151 ? Array(runCount).fill({ f: 'read' }) : [{ f: 'read' }, { f: 'read', value: historySha256 }];
   const outcome = { valid: true, summary: `seed ${seed}`, signatures: [], milestones: [], folder: null };
-  return { outcome, historySha256, operations };
+  const unknown = seed === 3000 && { valid: 'unknown', noVerdict: { code: 'no-verdict', status: 2 } };
+  return { outcome: { ...outcome, ...unknown }, historySha256, operations };
 }
