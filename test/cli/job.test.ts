@@ -51,6 +51,7 @@ describe('--dry-run', () => {
     [`nightly ${job} --backend docker`, 'requires a simulated test'],
     [`run ${job}`, 'requires a swarm'],
     [`run ${job} --seeds 9 --backend docker`, 'requires a simulated test'],
+    [`run ${job} --seeds 50001`, '--shards 3 or more'],
     [`run ${job} --seeds 9 --keep`, '--keep'],
     [`run ${job} --seeds 9 --shrink 5`, '--shrink'],
   ])('refuses %s', async (args, message) => {

@@ -138,7 +138,7 @@ it("a swarm of the user's system is valid, but unknown without the log of one sh
 });
 
 it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
-  const swarm = command(`run ${jobFlags(1)} ${small} --seeds 1000000`);
+  const swarm = command(`run ${jobFlags(1)} ${small} --seeds 25000`);
   const podName = () =>
     kubectl('get pods --field-selector=status.phase=Running --output=jsonpath={.items[*].metadata.name}');
   await expect.poll(() => logOf(1), pollOptions).toContain('running 1 test');

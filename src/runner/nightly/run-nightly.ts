@@ -158,8 +158,8 @@ export function openLog(nightly: StoredNightly, context: Context, report: Report
 const shrinkBudgetMs = { min: 2000, max: 30_000 };
 
 /**
- * Executes the remaining runs, and adds their records to `log`. If one cannot be stored, waits for
- * the runs in progress and rejects.
+ * Executes the remaining runs, and adds their records to `log`. Starts no more once there are over
+ * `maxRuns`. If a record cannot be stored, waits for the runs in progress and rejects.
  */
 export async function executeNightly(
   { folder, manifest, records }: StoredNightly,
@@ -210,7 +210,7 @@ export async function executeNightly(
     for await (const record of executeSchedule(schedule)) {
       log.add(record);
       scheduler.recordResult(record);
-      if (++runCount >= maxRuns) {
+      if (++runCount > maxRuns) {
         interrupt.request();
       }
       const test = tests.find(({ name }) => name === record.test);

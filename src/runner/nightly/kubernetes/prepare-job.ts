@@ -20,6 +20,7 @@ import { type NightlyOptions, type NightlyValues, nightlyOptions, swarmJobOption
 import { withheldOptionsOf, withholdSecrets } from '../secret-options.ts';
 import { jobManifest, secretName } from './job-manifest.ts';
 import type { ShardInput } from './run-shard.ts';
+import { maxShardRuns } from './shard-log.ts';
 
 /** A Job whose options are valid. Preparing it does not contact the cluster. */
 export interface PreparedJob {
@@ -87,6 +88,11 @@ export async function prepareSwarmJob(
   }
   if (seeds === 1) {
     throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
+  }
+  if (seeds > maxShardRuns * job.input.shards) {
+    throw new UsageError('bad-option', `--seeds is too high: a pod's log holds only ${maxShardRuns} runs`, {
+      remedy: `Use --shards ${Math.ceil(seeds / maxShardRuns)} or more.`,
+    });
   }
 
   const tests = job.input.tests.map((test) => ({ ...test, seedCount: seeds }));

@@ -32,13 +32,11 @@ export interface ShardInput extends Omit<NightlyManifest, keyof ReturnType<typeo
  */
 const lingerMs = 10_000;
 
-const fullLogWarning = `a shard ended early, because its pod's log holds only ${maxShardRuns} runs: use more --shards`;
-
 /**
  * Executes the shard that the environment of a Job's pod describes. Resolves to the pod's exit
  * status, and the lines to print.
  */
-export async function runShard(context: Context): Promise<{ status: number; lines: readonly string[] }> {
+export async function runShard(context: Context, maxRuns = maxShardRuns) {
   const manifest = readManifest();
   const { tests } = manifest;
   // Validate all tests first, to fail at once if the image lacks a module that one of them needs.
@@ -53,10 +51,10 @@ export async function runShard(context: Context): Promise<{ status: number; line
   const log = openLog(nightly, context, (all, ending) =>
     writeSummary(nightly.folder, summarize(all, { ...plan, ...ending })),
   );
-  await executeNightly(nightly, { parallel: null, maxRuns: maxShardRuns }, log, context);
+  await executeNightly(nightly, { parallel: null, maxRuns }, log, context);
   const { records } = log;
-  const isFull = records.length >= maxShardRuns;
-  const warnings = [...(manifest.warnings ?? []), ...(isFull ? [fullLogWarning] : [])];
+  const fullLogWarning = `a shard ended early, because its pod's log holds only ${maxRuns} runs: use more --shards`;
+  const warnings = [...(manifest.warnings ?? []), ...(records.length > maxRuns ? [fullLogWarning] : [])];
   const encode = ({ isFinished }: { readonly isFinished: boolean }) =>
     encodeShard({ folder: nightly.folder, manifest: { ...manifest, warnings, isFinished }, records });
 
