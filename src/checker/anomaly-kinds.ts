@@ -397,7 +397,8 @@ export const ruleRows = {
   },
   application: { ...safetyRule, demand: 'a node must keep its contract with its application' },
   'late-request': { ...safetyRule, demand: 'a request that has failed must not be sent' },
-  'membership-change': { ...safetyRule, demand: 'membership changes must be safe, and reach all nodes' },
+  'membership-change': { ...safetyRule, demand: 'membership changes must be safe' },
+  'same-members': { ...safetyRule, category: 'stall', demand: 'nodes that have caught up must agree on the members' },
 
   stalled: { ...livenessRule, demand: 'healthy nodes must make progress' },
   'stuck-request': { ...livenessRule, demand: 'every request must get a response' },

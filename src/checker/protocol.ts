@@ -52,7 +52,8 @@ import type { Anomaly, CheckerResult } from './verdict.ts';
  * - `late-request`: a node never sends a request that has already failed or timed out.
  * - `membership-change`: an acknowledged change has taken effect, does not accidentally undo
  *   another change, and leaves a majority of voters that respond. A new voter is able to serve
- *   requests, and the nodes agree on the members.
+ *   requests, and the nodes use the same members at the same entry.
+ * - `same-members`: nodes that have caught up report the same members within a timeout.
  * - `spurious-election`: no leader is deposed, and no follower times out, while a majority is
  *   healthy and connected.
  * - `spurious-error`: a call fails or ends with an unknown outcome only if a fault or the request

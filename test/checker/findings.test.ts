@@ -52,6 +52,8 @@ describe('findings', () => {
     ],
     [['election-timer', 'one-vote'], ['safety: election-timer']],
     [['no-recovery', 'stalled'], ['liveness: no-recovery']],
+    [['same-members'], ['liveness: same-members']],
+    [['membership-change'], ['safety: membership-change']],
     [['node-crash'], ['crash: node-crash']],
     [['true-status'], ['safety: true-status']],
   ])('keeps safety apart from liveness: %j', (kinds, expected) => {

@@ -55,6 +55,14 @@ function runWith(anomalies: Anomaly[], { workload = 'set', faults = [] as FaultR
 const idsOf = (...run: Parameters<typeof runWith>) => runWith(...run).signatures.map(({ id }) => id);
 
 describe('the signatures of a run', () => {
+  it('do not hide a wrong result behind members that only disagreed for too long', () => {
+    const { signatures } = runWith([at('same-members', 1), at('duplicated', 2)]);
+    expect(signatures.map(({ severity, id }) => `${severity}: ${id}`)).toEqual([
+      'safety: duplicated in set',
+      'liveness: invariant: same-members',
+    ]);
+  });
+
   it.each([
     [
       'omit what follows the first violation',

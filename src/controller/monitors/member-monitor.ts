@@ -126,7 +126,7 @@ export class MemberMonitor {
     });
     const sentence = `${formatList(nodes)} still disagree on the members ${this.timeoutMs / 1000} s after they caught up: ${claims.join(', but ')}`;
     this.#hasViolation = true;
-    this.#deps.onViolation({ rule: 'membership-change', nodes, sentence });
+    this.#deps.onViolation({ rule: 'same-members', nodes, sentence });
   }
 }
 

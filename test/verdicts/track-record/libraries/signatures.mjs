@@ -21,7 +21,7 @@ const findAbout = (anomalies, accepts) => anomalies.find(({ nodes = [] }) => nod
 
 const stallsOf = (run) => anomaliesOf(run, stallKinds);
 const violationsOf = (run) => anomaliesOf(run, safetyKinds);
-const memberAnomaliesOf = (run) => anomaliesOf(run, ['membership-change']);
+const memberAnomaliesOf = (run) => anomaliesOf(run, ['membership-change', 'same-members']);
 
 /** A loop that explains a stall must still be running at the end of the log. */
 const endOfLog = (run, node) => run.logOf(node).split('\n').slice(-200).join('\n');
