@@ -27,7 +27,11 @@ import { Streak, type StreakGoal } from './streak.ts';
  * this many in a row only once in 1,000 tries.
  */
 const operationsPerNode = 66;
-/** A system may fail on a timer, as with a watchdog. A retry outlasts its usual periods. */
+/**
+ * A system may fail on a timer, as with a watchdog, and serve any number of operations in between.
+ * A retry outlasts the usual periods, and the first streak, which every run has, only short ones.
+ */
+const minFirstMs = 1500;
 const minRetryMs = 10_000;
 
 /** The undamaged nodes serve a complete streak of the workload's ordinary operations. */
@@ -90,13 +94,14 @@ function goalOf({ calls, options, requiredNodes }: Run, isRetry: boolean): Strea
   const { recoveryTimeoutMs, rate, timeLimitMs } = options;
   // A streak of twice the longest remission is not just another one.
   const remissionsMs = (2 * calls.longestRemissionNs) / 1e6;
+  // The system owes no more than the main load, but a single node's share is always needed.
+  const timerMs = isRetry ? Math.min(minRetryMs, timeLimitMs) : Math.min(minFirstMs, (1000 * calls.loadCount) / rate);
   return {
-    // The system owes no more than the main load, but a single node's share is always needed.
     sampleSize: Math.max(operationsPerNode, Math.min(operationsPerNode * requiredNodes.length, calls.loadCount)),
     nodes: requiredNodes,
     kinds: calls.loadKinds,
     isRetry,
-    minDurationMs: Math.max(remissionsMs, isRetry ? Math.min(minRetryMs, timeLimitMs) : 0),
+    minDurationMs: Math.max(remissionsMs, timerMs),
     maxDurationMs: Math.max(recoveryTimeoutMs, (1000 * operationsPerNode) / rate),
   };
 }

@@ -5,7 +5,6 @@
 // example, a read of key x on node n1 belongs to three: `read`, `read on n1` and `read of x`.
 
 import { addToList } from '../../base/multimap.ts';
-import { minFailures } from '../../checker/health/liveness.ts';
 import { minFailedAttempts } from '../../checker/health/min-successes.ts';
 import type { ClientCall } from '../monitors/call-monitor.ts';
 import type { Attempt } from './attempts.ts';
@@ -70,7 +69,7 @@ export class Streak {
   isOver(durationMs: number): boolean {
     const { minDurationMs, maxDurationMs } = this.#goal;
     const isLongEnough = this.servedCount >= this.size && durationMs >= minDurationMs;
-    return this.hasFailed || durationMs >= maxDurationMs || (isLongEnough && this.#denied(minFailures).length === 0);
+    return this.hasFailed || durationMs >= maxDurationMs || (isLongEnough && this.#denied(1).length === 0);
   }
 
   /**

@@ -40,6 +40,7 @@ interface Setup {
   readonly kinds?: readonly string[];
   readonly rate?: number;
   readonly loadCount?: number;
+  readonly keyOf?: (nth: number) => string;
 }
 
 function callOf({ seconds, node, f, key }: Omit<Request, 'nth' | 'isSingle'>, error: ReturnType<Store>): ClientCall {
@@ -62,14 +63,21 @@ function callOf({ seconds, node, f, key }: Omit<Request, 'nth' | 'isSingle'>, er
 
 async function close(
   store: Store,
-  { baseline = '', remissionSeconds = 0, kinds = ['read', 'write'], rate = 10, loadCount = 600 }: Setup = {},
+  {
+    baseline = '',
+    remissionSeconds = 0,
+    kinds = ['read', 'write'],
+    rate = 10,
+    loadCount = 600,
+    keyOf = (nth) => `k${nth % 5}`,
+  }: Setup = {},
 ) {
   let listener = (_: ClientCall) => {};
   let timer: Timer | undefined;
   let count = 0;
   const send = (nodes: readonly string[], isSingle: boolean) => {
     const nth = ++count;
-    const target = { node: nodes[nth % nodes.length]!, f: nth % 3 === 0 ? 'read' : 'write', key: `k${nth % 5}` };
+    const target = { node: nodes[nth % nodes.length]!, f: nth % 3 === 0 ? 'read' : 'write', key: keyOf(nth) };
     const request = { ...target, nth, isSingle, seconds: clock.nowNs() / 1e9 };
     listener(callOf(request, store(request)));
   };
@@ -124,6 +132,7 @@ const flaps =
   ({ seconds }) =>
     seconds % (upSeconds + 1) >= upSeconds && 'crash';
 const overloaded: Store = ({ nth, isSingle }) => !isSingle && nth % 7 > 2 && 'timeout';
+const rareKey: Setup = { rate: 100, keyOf: (nth) => (nth % 99 === 0 ? 'rare' : 'common') };
 const clean = 'o'.repeat(60);
 
 it.each<[string, boolean | 'unknown', Store, Setup?]>([
@@ -138,6 +147,10 @@ it.each<[string, boolean | 'unknown', Store, Setup?]>([
 
   ['works for 20 s at a time, as it did between the faults', false, flaps(20), { remissionSeconds: 20 }],
   ['would fail after 20 s, but never worked for over 5 s and then failed', true, flaps(20), { remissionSeconds: 5 }],
+
+  ['has never failed yet, but works for only 1.4 s at a time', false, flaps(1.4), { rate: 200 }],
+  ['would fail after 1.6 s', true, flaps(1.6), { rate: 200 }],
+  ['would fail after 1.4 s, but had load for only 1 s', true, flaps(1.4), { rate: 200, loadCount: 200 }],
 
   [
     'fails once, and then every 9 s',
@@ -163,6 +176,8 @@ it.each<[string, boolean | 'unknown', Store, Setup?]>([
     false,
     ({ f, key }) => f === 'write' && key === 'k2' && 'declared',
   ],
+  ['has only a declared error for a rare key', false, ({ key }) => key === 'rare' && 'declared', rareKey],
+  ['has a declared error for a rare key only once', true, ({ nth }) => nth === 99 && 'declared', rareKey],
   ['serves that kind after 29 s', true, ({ f, seconds }) => f === 'read' && seconds < 29 && 'declared'],
   ['never served that kind before', true, ({ f }) => f === 'read' && 'declared', { kinds: ['write'] }],
   ['has only conflicts for one kind', false, ({ f }) => f === 'write' && 'conflict'],
