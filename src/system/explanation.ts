@@ -2,7 +2,8 @@
 
 import type { RuleViolation } from '../checker/protocol.ts';
 import type { Anomaly } from '../checker/verdict.ts';
-import type { Operation, Pair } from '../history/operation.ts';
+import type { Pair } from '../history/operation.ts';
+import type { TraitTable } from '../history/operation-traits.ts';
 
 /**
  * The anomaly to explain, and the period to show. The report also has a diagram of the whole run,
@@ -21,8 +22,8 @@ export interface AnomalyFocus {
   readonly operations: readonly Pair[];
   /** The indices of the invocations and completions that the anomaly cites. */
   readonly cited: ReadonlySet<number>;
-  /** Whether an operation is read-only, according to its workload. */
-  readonly isRead: (operation: Operation) => boolean;
+  /** What the workload says about its operations, such as whether one is read-only. */
+  readonly traits: Pick<TraitTable, 'isRead' | 'isLocal'>;
   /** Present if the anomaly is a lack of progress. */
   readonly stall?: Stall | undefined;
 }

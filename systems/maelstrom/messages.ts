@@ -105,8 +105,8 @@ function seriesStarts(messages: readonly Message[]): Message[] {
 }
 
 /** Returns what nodes sent and received while they served the writes that an anomaly cites. */
-function duringWrites(messages: readonly Message[], { operations, cited, isRead }: AnomalyFocus): Message[] {
-  const writes = operations.filter(({ invocation }) => cited.has(invocation.index) && !isRead(invocation));
+function duringWrites(messages: readonly Message[], { operations, cited, traits }: AnomalyFocus): Message[] {
+  const writes = operations.filter(({ invocation }) => cited.has(invocation.index) && !traits.isRead(invocation));
   const exchanges = writes.flatMap(({ invocation, completion }) => {
     const node = completion?.node ?? invocation.node;
     const fromNs = (invocation.time ?? 0) - clockErrorNs;

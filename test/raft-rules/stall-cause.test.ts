@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { importedTraits as traits } from '../../src/history/operation-traits.ts';
 import { ClusterView } from '../../src/raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../src/raft-rules/explanation/raft-explainer.ts';
 import type { TraceEvent } from '../../src/raft-rules/trace.ts';
 import type { Stall } from '../../src/system/explanation.ts';
-import { isRead } from '../support/reads.ts';
 
 type Line = { readonly node: string; readonly event: string; readonly [field: string]: unknown };
 
@@ -22,7 +22,7 @@ const message = (from: string, to: string, kind: string, fields = {}): Line[] =>
 function causeOf(phases: readonly (readonly Line[][])[], nodes: Partial<Stall> = {}): string | undefined {
   const stall = { fromNs: 5, untilNs: 12, lagging: [], faulted: [], ...nodes };
   const anomaly = { kind: 'no-progress', sentence: '', operations: [] };
-  const focus = { ...stall, anomaly, stall, rule: null, isRead, operations: [], cited: new Set<number>() };
+  const focus = { ...stall, anomaly, stall, rule: null, traits, operations: [], cited: new Set<number>() };
   const explainer = new RaftExplainer(new ClusterView(['n1', 'n2', 'n3'], { isExact: true }), 300, focus, () => {});
   for (const [phase, lines] of phases.entries()) {
     for (const line of lines.flat()) {

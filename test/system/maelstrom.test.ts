@@ -13,6 +13,7 @@ import {
   type TestedNode,
 } from 'raft-chaos';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { importedTraits } from '../../src/history/operation-traits.ts';
 import { clients } from '../../systems/maelstrom/clients.ts';
 import { messageTraces } from '../../systems/maelstrom/messages.ts';
 import { commandOf, imageOf } from '../../systems/maelstrom/program.ts';
@@ -195,7 +196,7 @@ describe('the messages in the diagram', () => {
       anomaly: {},
       untilNs: 9e9,
       operations: [],
-      isRead: () => false,
+      traits: importedTraits,
       ...about,
     } as unknown as AnomalyFocus;
     const rows: DiagramRow[] = [];

@@ -68,11 +68,11 @@ export class CitedEntries {
   /** The log index that a violated rule names, if any. */
   readonly #index: number | undefined;
 
-  constructor({ operations, anomaly, rule, cited, isRead }: AnomalyFocus) {
+  constructor({ operations, anomaly, rule, cited, traits }: AnomalyFocus) {
     this.#cited = cited;
     this.#index = rule?.entry;
     const writes = operations
-      .filter(({ invocation }) => !isRead(invocation))
+      .filter(({ invocation }) => !traits.isRead(invocation))
       .map(operationQuery)
       .filter(({ groups }) => groups.length > 0);
 

@@ -46,7 +46,7 @@ const slowAfterNs = 200e6;
 export class RaftExplainer implements TraceExplainer {
   readonly #emit: (row: DiagramRow) => void;
   readonly #electionTimeoutNs: number;
-  readonly #isRead: AnomalyFocus['isRead'];
+  readonly #traits: AnomalyFocus['traits'];
   readonly #context: ExplanationContext;
   readonly #messages: MessageTracker;
   /**
@@ -74,7 +74,7 @@ export class RaftExplainer implements TraceExplainer {
   constructor(view: ClusterView, electionTimeoutMs: number, focus: AnomalyFocus, emit: (row: DiagramRow) => void) {
     this.#emit = emit;
     this.#electionTimeoutNs = electionTimeoutMs * 1e6;
-    this.#isRead = focus.isRead;
+    this.#traits = focus.traits;
     this.#context = new ExplanationContext(view, new CitedEntries(focus));
     this.#messages = new MessageTracker(this.#context);
     this.#stallActivity = focus.stall === undefined ? null : new StallActivity(view, focus.stall);
@@ -138,11 +138,11 @@ export class RaftExplainer implements TraceExplainer {
 
     const nodeName = completion?.node ?? invocation.node;
     const node = nodeName ? this.#context.view.node(nodeName) : undefined;
-    // A `deliveries` operation only lists what one node has delivered so far, which may lag.
-    if (node === undefined || invocation.f === 'deliveries') {
+    // A local operation only shows what one node has so far, which may lag.
+    if (node === undefined || this.#traits.isLocal(invocation)) {
       return '';
     }
-    if (this.#isRead(invocation)) {
+    if (this.#traits.isRead(invocation)) {
       return this.#context.describeStaleRead(node, invocation.time ?? 0);
     }
     const [firstCopy] = entries;

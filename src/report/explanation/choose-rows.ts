@@ -62,7 +62,7 @@ export function withMissingSync(
   const rival = explanation.cause;
   const isRead = focus.operations.some(
     ({ invocation, completion }) =>
-      focus.isRead(invocation) && completion !== null && completion.index === rival?.operation,
+      focus.traits.isRead(invocation) && completion !== null && completion.index === rival?.operation,
   );
   if (!isCertain && rival !== null && !rival.isDataLoss && !isRead) {
     return explanation;

@@ -8,7 +8,7 @@ import { isProtocolRule, type RuleViolation } from '../../checker/protocol.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, type Operation, type Pair, writtenValue } from '../../history/operation.ts';
-import { traitsOf } from '../../history/operation-traits.ts';
+import { type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import type { AnomalyFocus } from '../../system/explanation.ts';
 import { logPositionOf } from '../anomaly-descriptions.ts';
 import { stallOf, stallOfUnknown } from './stall.ts';
@@ -32,7 +32,7 @@ export function chooseFocus(
   operations: readonly Operation[],
   allPairs: readonly Pair[],
 ): AnomalyFocus {
-  const isRead = createIsRead(operations);
+  const traits = traitsOf(operations);
   const cited = new Set(anomaly.operations);
   const pairs = allPairs.filter((pair) => indicesOf(pair).some((index) => cited.has(index)));
   const clientPairs = pairs.filter(({ invocation }) => invocation.process !== 'nemesis').slice(0, maxOperations);
@@ -48,7 +48,7 @@ export function chooseFocus(
   const timestamps = [...times, ...starts, ...ends];
   // Only anomalies of append-only workloads, such as Kafka's, have a log position. An append
   // overwrites nothing, so the other writes to the key would not help to explain them.
-  const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs, isRead) : [];
+  const related = logPositionOf(anomaly) === null ? relatedWrites(anomaly, allPairs, clientPairs, traits) : [];
 
   const untilNs = timestamps.length === 0 ? lastNs : Math.max(...timestamps);
   const stall = stallOf(anomaly, operations, untilNs);
@@ -59,7 +59,7 @@ export function chooseFocus(
     fromNs: timestamps.length === 0 ? lastNs : Math.min(...timestamps),
     untilNs: Math.max(untilNs, stall?.untilNs ?? untilNs),
     rule,
-    isRead,
+    traits,
     operations: [...related, ...clientPairs],
     cited: new Set(clientPairs.flatMap(indicesOf)),
   };
@@ -78,7 +78,7 @@ export function unknownVerdictFocus(results: Results, operations: readonly Opera
   const anomaly = { kind: 'unknown', sentence: results.summary, operations: [] };
   const { fromNs, untilNs } = stall;
   return [
-    { anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set(), isRead: createIsRead(operations) },
+    { anomaly, stall, fromNs, untilNs, rule: null, operations: [], cited: new Set(), traits: traitsOf(operations) },
   ];
 }
 
@@ -106,13 +106,8 @@ export function wholeRunFocus(
     rule: null,
     operations,
     cited,
-    isRead: createIsRead(history),
+    traits: traitsOf(history),
   };
-}
-
-function createIsRead(history: readonly Operation[]): AnomalyFocus['isRead'] {
-  const traits = traitsOf(history);
-  return (operation) => traits.isRead(operation);
 }
 
 function sampleEvenly(indices: readonly number[]): number[] {
@@ -129,22 +124,22 @@ function relatedWrites(
   { details }: Anomaly,
   allPairs: readonly Pair[],
   cited: readonly Pair[],
-  isRead: AnomalyFocus['isRead'],
+  traits: TraitTable,
 ): Pair[] {
   const key = details?.['key'] ?? cited.find(({ invocation }) => invocation.key !== undefined)?.invocation.key;
-  const writes = cited.filter(({ invocation }) => !isRead(invocation));
+  const writes = cited.filter(({ invocation }) => !traits.isRead(invocation));
   const citesEnoughWrites = writes.length > 1 || writes[0]?.invocation.key !== undefined;
   // Without keys, a write is related to a read only if the read returned the written value.
   const needsValue = key === undefined || citesEnoughWrites;
   const valuesRead = new Set(
-    cited.filter(({ invocation }) => isRead(invocation)).map(({ completion }) => completion?.value),
+    cited.filter(({ invocation }) => traits.isRead(invocation)).map(({ completion }) => completion?.value),
   );
 
   const untilNs = Math.max(...cited.map(({ invocation, completion }) => (completion ?? invocation).time ?? 0));
   const earlierWrites = allPairs
     .filter(
       ({ invocation }) =>
-        invocation.process !== 'nemesis' && !isRead(invocation) && keysWritten(invocation).includes(key),
+        invocation.process !== 'nemesis' && !traits.isRead(invocation) && keysWritten(invocation).includes(key),
     )
     .filter(({ invocation, completion }) => completion?.type !== 'fail' && (invocation.time ?? 0) <= untilNs);
   const uncited = earlierWrites.filter((pair) => !cited.includes(pair));

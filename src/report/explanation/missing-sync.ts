@@ -75,7 +75,8 @@ export function findMissingSync(lost: readonly StoredLostWrite[], evidence: Evid
   const isSymptom = symptoms.includes(anomalyKind(kind).family ?? kind) || details?.['missing'] !== undefined;
   // A node that has lost a write may hand out the same ID again. But the loss cannot explain why a
   // single read contains a value twice, nor why the cluster stalls.
-  const isReadTwice = kind === 'duplicated' && focus.operations.some(({ invocation }) => focus.isRead(invocation));
+  const isReadTwice =
+    kind === 'duplicated' && focus.operations.some(({ invocation }) => focus.traits.isRead(invocation));
   if (!isSymptom || isReadTwice || focus.stall !== undefined) {
     return null;
   }
@@ -117,9 +118,9 @@ export function focusOn(missing: MissingSync | null, focus: AnomalyFocus): Anoma
 }
 
 /** Returns the period in which a power cut can have caused the anomaly. */
-function periodOfLoss({ anomaly, operations, cited, isRead, fromNs, untilNs }: AnomalyFocus) {
+function periodOfLoss({ anomaly, operations, cited, traits, fromNs, untilNs }: AnomalyFocus) {
   const proof = operations.filter(({ invocation }) => cited.has(invocation.index));
-  const reads = proof.filter(({ invocation }) => isRead(invocation));
+  const reads = proof.filter(({ invocation }) => traits.isRead(invocation));
   if (anomaly.kind === 'lost' && proof.length === 1 && reads.length === 0) {
     // No read shows this loss, as with a queue, so any power cut up to the end of the run may have
     // caused it.
@@ -147,7 +148,7 @@ function hasElement({ completion }: Pair, { details }: Anomaly): boolean | null 
 function operationsBefore(cutNs: number, { focus, pairs }: Evidence): Pair[] {
   const { details = {}, kind } = focus.anomaly;
   const isCandidate = (pair: Pair): boolean =>
-    pair.completion?.type === 'ok' && !focus.isRead(pair.invocation) && startOf(pair) <= cutNs;
+    pair.completion?.type === 'ok' && !focus.traits.isRead(pair.invocation) && startOf(pair) <= cutNs;
   const shown = focus.operations.filter(({ invocation }) => kind !== 'lost' || focus.cited.has(invocation.index));
 
   // A sum that is too low (`missing`) or a repeated `id` can result from the loss of any earlier

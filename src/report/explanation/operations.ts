@@ -10,7 +10,7 @@ import { describeLogRequest, describeLogResult } from '../log/log-text.ts';
 import { formatTransaction } from '../micro-operations.ts';
 import { resultHighlights } from '../sections/cited-operations.ts';
 
-type Focus = Pick<AnomalyFocus, 'anomaly' | 'isRead'>;
+type Focus = Pick<AnomalyFocus, 'anomaly' | 'traits'>;
 
 export const maxValueLength = 80;
 
@@ -21,12 +21,12 @@ export const maxValueLength = 80;
 const slowReadNs = 200e6;
 
 /** Returns the row in which a client sends its request, or null for a fast read. */
-export function requestRow(pair: Pair, { isRead }: Focus): DiagramRow | null {
+export function requestRow(pair: Pair, { traits }: Focus): DiagramRow | null {
   const { invocation, completion } = pair;
   const { index, node, time = 0 } = invocation;
   const isFast = completion?.type === 'ok' && (completion.time ?? 0) - time < slowReadNs;
   // A read without a result, such as one that moves a cursor, needs the row to say what it was.
-  if (isRead(invocation) && isFast && hasResult(pair, true)) {
+  if (traits.isRead(invocation) && isFast && hasResult(pair, true)) {
     return null;
   }
   return { ...operationRow(index, time, node), client: 'request', text: describeRequest(invocation) };
@@ -72,7 +72,7 @@ export function formatRequest(invocation: Operation): string {
  * Describes the response to a request, such as `n1 responds to client 3: ok`. For a read, also
  * explains how the response relates to the anomaly.
  */
-function describeResponse(pair: Pair, { anomaly, isRead }: Focus, showsPosition: boolean): string {
+function describeResponse(pair: Pair, { anomaly, traits }: Focus, showsPosition: boolean): string {
   const { invocation, completion } = pair;
   const { process, key, node: asked } = invocation;
   const responder = responderOf(pair) ?? 'the node';
@@ -86,8 +86,8 @@ function describeResponse(pair: Pair, { anomaly, isRead }: Focus, showsPosition:
     return `The request of client ${process} fails: ${error}`;
   }
 
-  const result = formatResult(pair, isRead(invocation), showsPosition);
-  if (!isRead(invocation)) {
+  const result = formatResult(pair, traits.isRead(invocation), showsPosition);
+  if (!traits.isRead(invocation)) {
     return `${node} responds to client ${process}: ${result}`;
   }
   const subject = key === undefined ? ':' : `'s read of ${key} with`;

@@ -154,7 +154,7 @@ class TrafficExplainer implements TraceExplainer {
     const answered = this.#clientRequests.filter((request) => succeededDuring(pair, request));
 
     // Prefer the requests that mention the value that was written.
-    const hasValue = matchesAny(this.#focus.isRead(invocation) ? [] : wordsOf(invocation.value));
+    const hasValue = matchesAny(this.#focus.traits.isRead(invocation) ? [] : wordsOf(invocation.value));
     const withValue = answered.filter(({ message }) => hasValue(message.text));
     const candidates = withValue.length > 0 ? withValue : answered;
     const nodes = new Set(candidates.map(({ receiver }) => receiver));
@@ -170,7 +170,7 @@ class TrafficExplainer implements TraceExplainer {
    * that says so, to append to the description of the response. Otherwise returns an empty string.
    */
   describeConflict({ invocation }: Pair): string {
-    const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !this.#focus.isRead(invocation);
+    const isMissed = ['lost', 'stale'].includes(this.#focus.anomaly.kind) && !this.#focus.traits.isRead(invocation);
     if (!isMissed || this.#isPassedOn || !this.#isRelevant(wordsOf(invocation.value).join(' '))) {
       return '';
     }
@@ -237,9 +237,9 @@ class TrafficExplainer implements TraceExplainer {
   #findLostSubscription(): Cause | null {
     const { operations, untilNs } = this.#focus;
     const readers = operations.flatMap(({ invocation }) =>
-      this.#focus.isRead(invocation) ? (invocation.node ?? []) : [],
+      this.#focus.traits.isRead(invocation) ? (invocation.node ?? []) : [],
     );
-    const lastWrite = operations.findLast(({ invocation }) => !this.#focus.isRead(invocation));
+    const lastWrite = operations.findLast(({ invocation }) => !this.#focus.traits.isRead(invocation));
     return this.#subscriptions.findLost(readers, lastWrite?.completion?.time ?? untilNs, untilNs);
   }
 

@@ -6,6 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it, type TestOptions } from 'vitest';
 import type { Anomaly } from '../../../src/checker/verdict.ts';
 import { clientPairs, type Pair } from '../../../src/history/operation.ts';
+import { importedTraits as traits } from '../../../src/history/operation-traits.ts';
 import { ClusterView } from '../../../src/raft-rules/explanation/cluster-view.ts';
 import { RaftExplainer } from '../../../src/raft-rules/explanation/raft-explainer.ts';
 import type { RecoveredTrace, TraceEvent, TraceLine } from '../../../src/raft-rules/trace.ts';
@@ -16,7 +17,6 @@ import { responseRow } from '../../../src/report/explanation/operations.ts';
 import { readDiagram } from '../../../src/report/explanation/read-explanation.ts';
 import { RowSampler } from '../../../src/report/explanation/run-rows.ts';
 import type { AnomalyFocus, DiagramRow } from '../../../src/system/explanation.ts';
-import { isRead } from '../../support/reads.ts';
 import { simulate } from '../../support/simulate.ts';
 import { drawnSpecOf, specOf } from '../../support/spec.ts';
 import { lostRun } from '../fixture-run.ts';
@@ -64,7 +64,7 @@ const emptyFocus: AnomalyFocus = {
   fromNs: 0,
   untilNs: 0,
   rule: null,
-  isRead,
+  traits,
   operations: [],
   cited: new Set(),
 };
@@ -98,7 +98,7 @@ function explain(
     fromNs: 0,
     untilNs,
     rule: null,
-    isRead,
+    traits,
     operations: [operation],
     cited: new Set([0]),
     ...more,
@@ -195,6 +195,25 @@ describe('an explanation', () => {
     const rows = explain([...elected(1, 'n1', 2), ...onBoth, committed], read, { anomaly: stale });
     expect(rows.filter(({ isViolation }) => isViolation)).toMatchObject([{ nodes: ['n3'], operation: 1 }]);
     expect(wrongRows(rows)).toMatchSnapshot();
+  });
+
+  it.each([
+    ['read-end', 1],
+    ['poll', 0],
+  ])('blames a lagging node for a read only if that is not local: %s', (f, count) => {
+    const same = { process: 4, f, node: 'n3' };
+    const read: Pair = {
+      invocation: { index: 0, time: 20e6, type: 'invoke', ...same },
+      completion: { index: 1, time: 21e6, type: 'ok', value: 0, ...same },
+    };
+    const onBoth = ['n1', 'n2'].flatMap((node): TimedEvent[] => [
+      [10, node, { event: 'append', index: 7, entries: [{ term: 2, summary: 'message "m"' }] }],
+      [11, node, { event: 'durable', index: 7 }],
+    ]);
+    const committed: TimedEvent = [12, 'n1', { event: 'commit', term: 2, commitIndex: 7, position: 1 }];
+    const stale = { ...anomaly, kind: 'stale-read', details: { position: 1, end: 0, message: 'm' } };
+    const rows = explain([...elected(1, 'n1', 2), ...onBoth, committed], read, { anomaly: stale });
+    expect(wrongRows(rows).filter((text) => text.includes('before the read began'))).toHaveLength(count);
   });
 
   it('flags a leader without a majority', () => {
@@ -450,7 +469,7 @@ describe('an explanation', () => {
   it('names the node that responded if another got the request', () => {
     const { invocation } = writing(1, 2);
     const completion = { ...invocation, type: 'ok', node: 'n3' } as const;
-    const row = responseRow({ invocation, completion }, { anomaly, isRead });
+    const row = responseRow({ invocation, completion }, { anomaly, traits });
     expect(row.nodes).toEqual(['n3']);
     expect(row.text).toMatchSnapshot();
   });
@@ -458,7 +477,7 @@ describe('an explanation', () => {
   it('keeps the key of a read apart from its result', () => {
     const invocation = { ...writing(1, 2).invocation, f: 'read', key: 'k2', value: null };
     const completion = { ...invocation, type: 'ok', value: 5 } as const;
-    expect(responseRow({ invocation, completion }, { anomaly, isRead }).text).toBe(
+    expect(responseRow({ invocation, completion }, { anomaly, traits }).text).toBe(
       "n1 responds to client 4's read of k2 with 5",
     );
   });

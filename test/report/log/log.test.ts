@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { present } from '../../../src/base/assert.ts';
 import { clientPairs } from '../../../src/history/operation.ts';
+import { importedTraits as traits } from '../../../src/history/operation-traits.ts';
 import { describeAnomalyKind } from '../../../src/report/anomaly-descriptions.ts';
 import { requestRow, responseRow } from '../../../src/report/explanation/operations.ts';
 import { renderHistoryReport } from '../../../src/report/history-page.ts';
 import { logDiagram } from '../../../src/report/log/log-diagram.ts';
 import { LogIndex } from '../../../src/report/log/log-rows.ts';
 import { describeOperation, indexPairs } from '../../../src/report/sections/cited-operations.ts';
-import { isRead } from '../../support/reads.ts';
 import {
   broadcast,
   type Call,
@@ -108,8 +108,8 @@ describe('calls on logs', () => {
     const texts = clientPairs(history).map((pair) =>
       [
         describeOperation(pair),
-        requestRow(pair, { anomaly, isRead })?.text ?? '(a read)',
-        responseRow(pair, { anomaly, isRead }).text,
+        requestRow(pair, { anomaly, traits })?.text ?? '(a read)',
+        responseRow(pair, { anomaly, traits }).text,
       ].join('\n  '),
     );
     expect(texts.join('\n')).toMatchSnapshot();
@@ -118,7 +118,7 @@ describe('calls on logs', () => {
   it('say that a read found null, although its request had that value too', () => {
     const [pair] = clientPairs(historyOf([[{ process: 0, f: 'read', value: null }]]));
     const anomaly = { kind: 'stale-read', sentence: '', operations: [], details: {} };
-    expect(responseRow(pair!, { anomaly, isRead }).text).toContain('client 0: null');
+    expect(responseRow(pair!, { anomaly, traits }).text).toContain('client 0: null');
   });
 
   it.each(['send', 'poll', 'update', 'events'])('are not confused with the %s of another workload', (f) => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Operation, Pair } from '../../../src/history/operation.ts';
+import { importedTraits as traits } from '../../../src/history/operation-traits.ts';
 import type { Content } from '../../../src/simulator/tracing/content.ts';
 import { trafficObserver } from '../../../src/simulator/tracing/traffic-explainer.ts';
 import type { DiagramRow } from '../../../src/system/explanation.ts';
-import { isRead } from '../../support/reads.ts';
 
 /** A message that is sent at a time, and arrives at another or never. */
 type Message = readonly [
@@ -45,7 +45,7 @@ function explain(kind: string, messages: readonly Message[], details: Record<str
     fromNs: 0,
     untilNs: 100,
     rule: null,
-    isRead,
+    traits,
     operations: [pair],
     cited: new Set([0]),
   };
@@ -173,7 +173,7 @@ describe('a subscription whose connection has closed', () => {
     const read = { ...invocation, index: 2, f: 'read', node: reader };
     const operations = [pair, { invocation: read, completion: read }];
     const anomaly = { kind: 'lost', sentence: '', operations: [0] };
-    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, isRead, operations, cited: new Set([0]) };
+    const focus = { anomaly, fromNs: 9e9, untilNs: 10e9, rule: null, traits, operations, cited: new Set([0]) };
     const rows: DiagramRow[] = [];
     const explainer = trafficObserver.explain(focus, ['n1', 'db'], true, (row) => rows.push(row), {});
     const events = [
