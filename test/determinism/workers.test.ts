@@ -14,5 +14,5 @@ it("a pool's worker simulates and checks a run as this process does", () =>
 
     const worker = new URL('../../dist/runner/many/simulate.js', import.meta.url);
     const inWorker = await pool.run<Simulated>(worker, { spec: options }, { timeLimitMs });
-    expect(inWorker).toMatchObject({ historySha256, outcome: { summary: results.summary } });
+    expect(inWorker).toMatchObject({ historySha256, outcome: { valid: true, outcomes: { ok: results.stats.ok } } });
   }));
