@@ -27,7 +27,7 @@ const pureRandFolder = dirname(createRequire(import.meta.url).resolve('pure-rand
  * Defines the built-in Raft node as an ordinary system under test. Its image is built from
  * `program`, the directory that holds the compiled package.
  *
- * The node serves the same status and action routes as the probe (src/probe), so it reuses
+ * The node serves the same status and action routes as the probe (node/probe), so it reuses
  * `probedStatus` and `probedActions`. In a simulation it also needs the machine's internal hooks,
  * such as `nodeObserver`, which the public type omits. `assertHooked` narrows the type.
  */

@@ -6,7 +6,7 @@ export interface PageContent {
   readonly title: string;
   readonly body: Content;
   readonly footer: string;
-  /** The name of the page's script, which is also the name of its folder in `src/browser`. */
+  /** The name of the page's script, which is also the name of its folder in `report/browser`. */
   readonly script?: string;
   readonly style?: string;
 }

@@ -1,4 +1,4 @@
-// The data that a page embeds for its script. src/browser imports this file too, so it must not
+// The data that a page embeds for its script. report/browser imports this file too, so it must not
 // depend on Node.js.
 
 import type { NodeUsage } from '../history/event-values.ts';

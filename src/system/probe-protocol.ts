@@ -1,5 +1,5 @@
-// The protocol between the harness and the probe (src/probe), which runs inside a program that uses
-// the Raft library.
+// The protocol between the harness and the probe (node/probe), which runs inside a program that
+// uses the Raft library.
 
 /** The probe serves HTTP on this port, which is below the range of ephemeral ports. */
 export const probePort = 29_471;

@@ -1,5 +1,5 @@
 // Implements the field `raftLibrary` of a system's definition, which declares that the system is
-// built on this project's Raft library. The harness preloads a probe (src/probe) into each node's
+// built on this project's Raft library. The harness preloads a probe (node/probe) into each node's
 // program, and this file derives the definition's `status` and `actions` from the probe's HTTP
 // routes.
 

@@ -18,7 +18,7 @@ export interface PlannedContainer {
 
 /**
  * Evaluates the system definition for one node. A program that uses the Raft library also gets the
- * probe (src/probe), which reports the node's status and is preloaded through `NODE_OPTIONS`.
+ * probe (node/probe), which reports the node's status and is preloaded through `NODE_OPTIONS`.
  * `inherited` lists the image's environment variables as `NAME=value`, so that the image's own
  * `NODE_OPTIONS` are kept.
  */

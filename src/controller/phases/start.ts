@@ -66,7 +66,7 @@ export async function startCluster(run: Run): Promise<boolean> {
   machine.start();
 
   if (cluster.system.raftLibrary !== undefined) {
-    // Wait for the probe (src/probe) in each node, which reports the node's status.
+    // Wait for the probe (node/probe) in each node, which reports the node's status.
     await requireProbes(run);
   }
   const isLeaderless =

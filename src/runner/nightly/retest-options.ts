@@ -1,7 +1,7 @@
 // Chooses the system options (`--option`) for a retest, which repeats a run that failed on an
 // earlier night. Options that the user sets take their values from today's configuration, because
 // the fix may be a change of configuration. The others come from the ledger, the file that records
-// failed runs. That file is untrusted, so its free text must be confirmed (api/stored-values.ts).
+// failed runs. That file is untrusted, so its free text must be confirmed (../stored-values.ts).
 
 import { parseOptions } from '../../base/options.ts';
 import { type RunOptions, runOptions } from '../../controller/spec/run-options.ts';

@@ -122,7 +122,7 @@ async function startProgram(system: ReturnType<typeof programOf>, file: string, 
     allowed: system,
   });
 
-  // A program on the Raft library preloads the probe (src/probe), which writes its trace here.
+  // A program on the Raft library preloads the probe (node/probe), which writes its trace here.
   if (system.raftLibrary !== undefined) {
     Object.assign(program.builtin('process') as object, { [simulatedTraceKey]: machine.probeTrace });
   }

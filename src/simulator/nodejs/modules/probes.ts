@@ -1,5 +1,5 @@
 // Decides whether a shell command is a *probe*: a command such as `git --version`, which only
-// inspects the machine. (This is unrelated to src/probe.) A simulation runs no child processes. It
+// inspects the machine. (This is unrelated to node/probe.) A simulation runs no child processes. It
 // lets a probe fail as if the program were missing, whereas any other command ends the run
 // (child-process.ts).
 
