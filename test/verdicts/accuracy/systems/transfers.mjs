@@ -9,6 +9,7 @@ export default defineSystem({
   name: 'transfers',
   program: '../services/transfers.js',
   nodes: 2,
-  dependencies: { db: postgres({ sql }) },
+  // If the reset from a stopped node is lost, its transaction would keep its locks for hours.
+  dependencies: { db: postgres({ sql, settings: { idle_in_transaction_session_timeout: '10s' } }) },
   clients: { bank },
 });
