@@ -207,7 +207,10 @@ function worstRunRows({ runs, shrunk }: SeedsResult, worst: RunRecord, take: Tak
     return runRows(run, [found, ...(shrunk === null ? [] : describeShrinking(shrunk, '--shrink'))], take);
   }
   return [
-    verdictRow(shownVerdict(worst), `seed ${seed}: ${[summary, noVerdict?.remedy ?? []].flat().join('. ')}`),
+    verdictRow(
+      shownVerdict(worst),
+      `seed ${seed}: ${[noVerdict?.sentence ?? summary, noVerdict?.remedy ?? []].flat().join(' ')}`,
+    ),
     ...scenarioRows(scenario || undefined, take),
     verbatimRow('reproduce', command),
   ];

@@ -44,7 +44,10 @@ const finalPhases: Record<Ending['kind'] | 'decided', readonly FinalPhase[]> = {
  */
 export async function executeRun(context: RunContext): Promise<void> {
   requireInjectable(context);
-  const run = new Run(context);
+  // Operations may still complete while the caller stops the cluster. The history ends before that,
+  // so that it is the same whether or not the run is stored.
+  let isClosed = false;
+  const run = new Run({ ...context, record: (operation) => (isClosed ? undefined : context.record(operation)) });
   try {
     const isUp = await startCluster(run);
     if (!isUp) {
@@ -64,6 +67,7 @@ export async function executeRun(context: RunContext): Promise<void> {
     await collectEvidence(run);
   } finally {
     await run.close();
+    isClosed = true;
   }
 }
 

@@ -152,9 +152,6 @@ async function simulate(options: RunSpec, { prepare, inspect, onOperation, ...de
       crashOrigins: cluster.inspector.crashOrigins(),
     };
   } finally {
-    // If the run failed, operations may still complete while the nodes shut down. Do not record
-    // them.
-    writer = null;
     // Stop the cluster even though it is only simulated, because its programs hold on to memory
     // until their nodes are stopped.
     await cluster.stop();
