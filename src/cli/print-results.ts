@@ -84,7 +84,7 @@ const maxPrintedSeeds = 10;
 
 /**
  * Prints the counts of many seeds and their groups of failures. Then prints the worst run in full,
- * shrunk if it has been. What does not fit is on the page, or in `--json`.
+ * shrunk if it has been. The rest is on the page, or in `--json`.
  */
 function printSeeds(terminal: Terminal, result: SeedsResult): void {
   const { status, summary, notValid, worstSeed, runs } = result;

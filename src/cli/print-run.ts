@@ -19,7 +19,7 @@ export function printRun(terminal: Terminal, run: RunResult, notes: readonly Not
   }
 }
 
-/** What a run did not test matters only if it found nothing. */
+/** Gaps in coverage matter only if a run found nothing. */
 function notTestedNotes({ valid, digest }: CheckedRun, take: Take): Note[] {
   const gaps = valid === true ? describeNotTested(digest) : null;
   return gaps === null ? [] : [['not tested', [gaps, ...take('advice', [`try \`${digest.nextCommand}\``])].join('; ')]];

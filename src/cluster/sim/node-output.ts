@@ -2,14 +2,14 @@ import { lastLines, reportedCause } from '../last-lines.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 import { bufferedChars, Spool } from './spool.ts';
 
-/** What the processes of a simulated node have printed. */
+/** The output of a simulated node's processes. */
 export class NodeOutput {
   readonly all: Spool;
   /** The true time and the source location of each line, as JSON. Empty if tracing is off. */
   readonly origins = new Spool();
   /** The end of `all`. */
   tail = '';
-  /** Where the output of the latest process begins in `tail`. */
+  /** The start of the latest process's output in `tail`. */
   #processStart = 0;
   readonly #traceTime: (() => number) | null;
 

@@ -1,7 +1,7 @@
 import type { MemoryHost } from '../../simulator/world/world.ts';
 import { bufferedChars, Spool } from './spool.ts';
 
-/** Where a program that writes its own trace puts it. */
+/** The location of a trace that the program writes. */
 export const traceFile = '/data/trace.jsonl';
 
 /** The trace of a simulated node, over all of its processes. */

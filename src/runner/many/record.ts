@@ -1,4 +1,4 @@
-// What is kept of each of many runs, on either backend. It must stay small, because all records
+// The record of one of many runs, on either backend. It must stay small, because all records
 // are summarized at once, and those of a shard must fit into its pod's log.
 
 import { relative, sep } from 'node:path';
@@ -108,7 +108,7 @@ export const noVerdictCodes = {
   interrupted: 'interrupted',
 } as const;
 
-/** What a checked run adds to its `Results`. */
+/** A checked run's facts beyond `Results`. */
 interface Findings extends Pick<RunOutcome, 'signatures' | 'milestones'> {
   /** Those of the system's hard-to-reach internal states that its nodes were in. */
   readonly rareStates: readonly string[];

@@ -54,7 +54,7 @@ interface OrderedCall {
   readonly value: number | null;
 }
 
-/** What tells a log from a set. */
+/** The differences between a log and a set. */
 interface GrowOnlyObject<Action> {
   /** The values that an action returned, or null if it is no read. */
   valuesRead(action: Action): readonly string[] | null;
