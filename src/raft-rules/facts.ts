@@ -151,6 +151,11 @@ export class ProtocolHistory<E extends { readonly term: number }> {
     }
   }
 
+  /** Returns the committed entry at an index, and the term of the first node to commit it. */
+  commitAt(index: number): { readonly entry: E; readonly term: number } | undefined {
+    return this.#committed.get(index);
+  }
+
   /**
    * Records that a node has delivered `position` messages up to a log index, or has a snapshot that
    * covers them.

@@ -477,6 +477,20 @@ export function checkSingleConfigChange(node: string, term: number, uncommitted:
 }
 
 /**
+ * Checks that a leader changes the voters in a single step only after an entry of its term is
+ * committed. Otherwise an earlier leader's uncommitted change may still win an election, and the
+ * majorities of the two changes need not overlap (Ongaro, "Bug in single-server membership
+ * changes", raft-dev, 2015). `committedTerm` is the term of the last committed entry.
+ */
+export function checkChangeAfterCommit(node: string, term: number, committedTerm: number): Verdict {
+  if (committedTerm >= term) {
+    return null;
+  }
+  const sentence = `${node}, the leader of term ${term}, changes the voters before an entry of its term is committed`;
+  return { rule: 'one-change', nodes: [node], sentence, term };
+}
+
+/**
  * Checks that a node uses the latest configuration in its log (dissertation, section 4.1). `inUse`
  * and `inLog` are indexes of entries, or null for a configuration that is already committed.
  */

@@ -9,6 +9,7 @@
 // that such a kind has been seen.
 
 import {
+  checkChangeAfterCommit,
   checkCommitInLog,
   checkCommitQuorum,
   checkCommitTerm,
@@ -56,6 +57,24 @@ export class CommitRules {
     const [before, appended, after] = [this.#node.members, newMembers, members].map(formatMemberSet);
     if (isUncommitted && after === appended && after !== before) {
       cluster.findings.note('members before their commit');
+      this.#checkEarlyChange(members);
+    }
+  }
+
+  /**
+   * Checks members that take effect before their commit. Those that wait for it, and joint
+   * configurations, need a majority of the old voters, so a new leader may append them at once.
+   */
+  #checkEarlyChange(members: readonly TracedMember[]): void {
+    const { name, term, log, cluster } = this.#node;
+    const before = this.#node.members.filter(({ role }) => role !== 'learner');
+    const after = members.filter(({ role }) => role !== 'learner');
+    const isSingleStep = [...before, ...after].every(({ role }) => role === 'voter');
+    if (isSingleStep && formatMemberSet(before) !== formatMemberSet(after)) {
+      // A leader that resumes its term after a restart may have forgotten its commit index.
+      const knownIndex = cluster.highestCommits.findLast((commit) => commit.term <= term)?.index ?? 0;
+      const committedTerm = log.termAt(Math.max(this.#provenIndex, knownIndex, log.start)) ?? term;
+      cluster.findings.report(checkChangeAfterCommit(name, term, committedTerm));
     }
   }
 

@@ -47,6 +47,8 @@ export class LogRules {
    * messages of earlier leaders.
    */
   #respondedTerm = 0;
+  /** Whether the latest message from a leader was a part of a snapshot. */
+  #isOfferedSnapshot = false;
   /** A snapshot that the node has installed since its last append. */
   #installed: SnapshotTrace | null = null;
   /** The last entry in a snapshot that the node has taken itself since its start. */
@@ -112,13 +114,13 @@ export class LogRules {
   continueAt(index: number): boolean {
     const node = this.#node;
     const installed = this.#installed;
-    this.#installed = null;
     // If the node appends directly after an installed snapshot, it has discarded any later entries
     // that it had.
     if (installed?.index === index - 1 && index <= node.log.last) {
       this.onTruncate(installed.index);
       node.log = new TracedLog(installed.index, installed.term);
     }
+    this.#installed = null;
     node.cluster.findings.noteLogEnd(node.name, { hasJumped: index > node.log.last + 1 });
     return index === node.log.last + 1;
   }
@@ -159,10 +161,26 @@ export class LogRules {
       findings.report(checkLeaderAppendOnly(name, term, log, after));
     }
     findings.report(checkCommittedRetained(name, node.commitIndex, log, after));
+    if (this.#isNeededForCommit(index + 1)) {
+      findings.report(checkCommittedRetained(name, index + 1, log, after), 'receive append-entries');
+    }
 
     log.truncate(index);
     this.durableIndex = Math.min(this.durableIndex, index);
     this.#releaseAfter(index);
+  }
+
+  /**
+   * Whether the node has acknowledged an entry that another node has committed, in that term or
+   * before. No later leader can replace it, although the node may not know that yet. Systems differ
+   * in what they keep of a log when they install a snapshot, so that is left to the other rules.
+   */
+  #isNeededForCommit(index: number): boolean {
+    const { log, cluster } = this.#node;
+    const { match = 0, term = 0 } = this.#acknowledged ?? {};
+    const committed = cluster.history.commitAt(index);
+    const isCommitted = committed?.entry.term === log.termAt(index) && committed.term <= term;
+    return index <= match && isCommitted && !this.#isOfferedSnapshot && this.#installed === null;
   }
 
   /**
@@ -208,7 +226,8 @@ export class LogRules {
   }
 
   /** Notes that a leader has sent entries or a snapshot. */
-  onOffer({ term, index }: MessageTrace): void {
+  onOffer({ kind, term, index }: MessageTrace): void {
+    this.#isOfferedSnapshot = kind === 'install-snapshot';
     this.#offered.set(term, Math.max(index ?? 0, this.#offered.get(term) ?? 0));
   }
 

@@ -60,6 +60,11 @@ const vote = (fields = {}) => [
 const rejections = (count: number) =>
   Array.from({ length: count }, () => [receive('n3', 'append-rejected', 4), heartbeat]).flat();
 const change = (index: number) => ({ event: 'append', index, entries: [{ term: 3, members: voters('n1', 'n3') }] });
+/** n1 appends these members as entry 7, and uses them at once. */
+const switchTo = (members: readonly object[]) => [
+  { event: 'append', index: 7, entries: [{ term: 3, members }] },
+  { event: 'members', members },
+];
 const forwarded = receive('n2', 'forward-read', 3, { requestId: 7 });
 const readIndex = send('n2', 'read-index', 3, { requestId: 7, index: 5 });
 const start = { event: 'start', hasLeases: false };
@@ -213,6 +218,18 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
     { before: [recovered(3, 5), commit(4)], wrong: [truncate(3)], allowed: [[truncate(4)]] },
   ],
   [
+    'truncates an entry that it does not know to be committed',
+    {
+      before: [recovered(3, 5), offer(5), ack(5), role('candidate', 4)],
+      wrong: [...on('n2', recovered(3, 5), commit(5)), truncate(4)],
+      allowed: [
+        [...on('n2', recovered(3, 5), commit(4)), truncate(4)],
+        // A leader between the two terms may lack the entry.
+        [...on('n2', recovered(5, 5), committedIn(5, 5)), truncate(4)],
+      ],
+    },
+  ],
+  [
     'commits another entry',
     {
       before: [...on('n2', recovered(3, 5), append(6, 2), commit(6)), recovered(3, 5)],
@@ -296,6 +313,26 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
       before: [...leader, append(6, 3), ackFrom('n3', 6), commit(6), change(7)],
       wrong: [change(8)],
       allowed: [[ackFrom('n3', 7), change(8)]],
+    },
+  ],
+  [
+    'changes the voters as a new leader',
+    {
+      before: [
+        ...leader,
+        { event: 'members', members: voters('n1', 'n2', 'n3') } as Line,
+        commit(0),
+        append(6, 3),
+        ackFrom('n3', 5),
+      ],
+      wrong: switchTo(voters('n1', 'n3')),
+      allowed: [
+        [ackFrom('n3', 6), ...switchTo(voters('n1', 'n3'))],
+        switchTo([...voters('n1', 'n3'), { id: 'n2', role: 'outgoing' }]),
+        switchTo(voters('n1', 'n2', 'n3')),
+        // It waits for the commit before it uses the members.
+        [change(7), ackFrom('n3', 7), ...switchTo(voters('n1', 'n3')).slice(1)],
+      ],
     },
   ],
   [
@@ -427,7 +464,17 @@ it('reports a violation before the traces end, once it is a whole interval old',
 describe('the members of nodes with the same committed log', () => {
   const members = (...ids: string[]) => ({ event: 'members', members: voters(...ids) });
   const committed = [ackFrom('n3', 6), commit(6)];
-  const onAppend = on('n2', ...leader, change(6), members('n1', 'n3'), ackFrom('n1', 6), ...committed, heartbeat);
+  const joint = { event: 'members', members: [...voters('n1', 'n3'), { id: 'n2', role: 'outgoing' }] };
+  const onAppend = on(
+    'n2',
+    ...leader,
+    joint,
+    change(6),
+    members('n1', 'n3'),
+    ackFrom('n1', 6),
+    ...committed,
+    heartbeat,
+  );
   const behind = [recovered(3, 2), members('n1', 'n2', 'n3'), offer(6)];
   const installed = [...behind, snapshot(6, 3, true)];
 
