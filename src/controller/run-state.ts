@@ -70,6 +70,8 @@ export class Run {
   isDecided = false;
   /** Whether the faults have ended, because the cluster did not recover from one. */
   isStuck = false;
+  /** Whether a leader has been seen to wait for a write before it commits its log. */
+  needsWriteToCommit = false;
   /** Called after each operation has been recorded. */
   onRecord: (() => void) | undefined;
   /** Set when the history begins, if simulated programs write their own traces. */

@@ -41,7 +41,7 @@ export type FaultStepKind = (typeof faultSteps)[number];
  * - `match-log`: they write until the leader's log is about as long as that of the focus.
  * - `fill-log`: they write until the leader has taken a snapshot by itself.
  * - `silence`: they send nothing, until a later step needs writes.
- * - `read`: likewise, but they go on reading.
+ * - `read`: likewise, but they go on reading, and ask the leader at once.
  * - `return`: the focus returns. With any other target, the nodes that have been away longest do.
  * - `settle`: everything heals, and the cluster must settle without writes. An episode always ends
  *   like this, so the step only serves to wait first, or to go on afterwards.
@@ -108,6 +108,11 @@ const stepWait = v.variant('for', [
    * `topic`, only such steps count.
    */
   v.object({ for: v.literal('event'), topic: v.exactOptional(v.picklist(eventTopics)), nth, delayMs: durationMs }),
+  /**
+   * A node becomes leader, and then some time passes. That node is the focus from then on. If the
+   * cluster shows its protocol's steps, the wait ends before the node has committed anything.
+   */
+  v.object({ for: v.literal('election'), delayMs: durationMs }),
   /**
    * The focus reaches its nth file operation or line of output. With `isUnusual`, those that every
    * client's write causes do not count.
@@ -214,7 +219,7 @@ export const begunEpisode = v.object({ number: v.number(), episode: episodeSchem
 export const playedEpisode = v.object({
   /** Counts from 1. */
   number: v.number(),
-  /** The name of the node that was the focus. */
+  /** The name of the node that was the focus at the end. */
   focus: v.optional(v.string()),
   /** The steps that were taken. A step is skipped if it is impossible, as a second kill is. */
   taken: v.array(

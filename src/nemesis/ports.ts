@@ -15,6 +15,8 @@ export interface PlayerDeps {
   readonly loadShares: { readonly busy: number; readonly idle: number };
   /** Undefined if the system has no time limit for failover. */
   readonly service?: ServiceMonitor | undefined;
+  /** Whether the system promises that a read sees every acknowledged write. */
+  readonly hasLinearizableReads: boolean;
   /** If false, a crash is skipped if it would leave no node running. */
   readonly mayKillAll: boolean;
   /** Whether hard cases may use `kill` besides their own kind of fault. */
@@ -46,6 +48,8 @@ export interface LoadControl {
   restrict(limit: LoadLimit | null): void;
   /** Sets the share of the run's rate at which operations start, from above 0 to 1. */
   throttle(share: number): void;
+  /** Starts the next operation now, on `node`, if one of that node's clients is idle. */
+  startNow(node: string): void;
   /** The number of operations that the load has sent to `node`. */
   requestCount(node: string): number;
 }
@@ -61,6 +65,8 @@ export interface WriteMonitor {
   haveAllWritten(): boolean;
   /** Whether writes once succeeded, but now keep failing, or have hung since the last healing. */
   areStalled(): boolean;
+  /** Whether clients have sent reads since `sinceNs`, and none of them has been served. */
+  areReadsUnserved(sinceNs: number): boolean;
   acknowledgedWrites(): number;
   /** Returns the latest acknowledged writes, in the order of their responses. */
   acknowledged(): readonly AcknowledgedWrite[];

@@ -68,6 +68,7 @@ export function raftSystem(program = builtFolder): SystemDefinition {
     port: clientPort,
     ready: { node: (node) => node.get('/status') },
     status: probedStatus,
+    noOpEntry: true,
     actions: probedActions(post, () => peerAddressOf),
     // The built-in node upgrades to the same image, so an upgrade is just a rolling restart.
     upgradeTo: image,

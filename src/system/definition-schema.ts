@@ -213,4 +213,5 @@ export const systemSchema = objectOf<SystemDefinition>({
   scenarios: v.optional(orFunction(scenariosSchema)),
   failoverMs: v.optional(duration),
   convergenceMs: v.optional(duration),
+  noOpEntry: v.optional(v.boolean('true or false')),
 });

@@ -247,6 +247,12 @@ export interface SystemDefinition<Options extends string = string> {
    * dependencies. The default is never less than the recovery timeout.
    */
   readonly convergenceMs?: number;
+  /**
+   * Set this if each new leader appends an entry at once, as in section 8 of the Raft paper. A
+   * leader whose `commitIndex` stays below its `lastIndex` until a client writes is then a failure,
+   * and otherwise a warning. It needs `status` with both fields.
+   */
+  readonly noOpEntry?: boolean;
 
   /** The functions that open a client for a node, keyed by workload. */
   readonly clients: SystemClients<Options>;

@@ -52,7 +52,7 @@ const maxGrowth = 12;
 const idleMachine = new MachineLoad([], { nodesMs: 1, controllerMs: 1, remedy: '' });
 
 it.each<[string, (history: Operation[]) => unknown]>([
-  ['progress', (history) => checkProgress(history, 3000, idleMachine, 30_000)],
+  ['progress', (history) => checkProgress(history, 3000, idleMachine, { startMs: 30_000 })],
   ['the rate', (history) => missedRateWarnings(history, 100, idleMachine)],
   ['two leaders', twoLeaderWarnings],
   ['incidents', findIncidents],

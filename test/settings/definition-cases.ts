@@ -315,6 +315,10 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     await expectVerdict(probe(fields, args), true);
     expect(kinds(await probe(`${fields}, failoverMs: 2000`, args))).toContain('no-progress');
   },
+  // test/nemesis/player/new-leader.test.ts shows that it makes a failure of a warning.
+  noOpEntry: async ({ probe }) => {
+    await expectUsageError(probe('noOpEntry: true'), 'Report `commitIndex` and `lastIndex`');
+  },
   convergenceMs: async ({ probe }) => {
     // The nodes do not replicate, so they never converge.
     const fields = `nodes: 2, convergenceMs: 2000, guarantees: () => ({ set: 'eventual' }), clients: { set: (node) => ({

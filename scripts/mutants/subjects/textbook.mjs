@@ -293,6 +293,37 @@ export const mistakes = [
     to: 'if (false)',
   },
   {
+    name: 'change-before-commit-in-term',
+    summary: 'a new leader changes the members before it has committed in its term',
+    like: 'atomix/copycat#23',
+    file: 'raft.js',
+    from: ' || !this.#hasCommittedInTerm) {',
+    to: ') {',
+  },
+  {
+    name: 'no-commit-until-next-write',
+    summary: 'a new leader does not commit the entries that it inherits until a client writes',
+    like: 'jgroups-extras/jgroups-raft#30',
+    file: 'raft.js',
+    from: 'this.propose({}, () => {});',
+    to: 'this.#replicateToAll();',
+  },
+  {
+    name: 'step-down-rolls-back',
+    summary: 'a leader that steps down drops the entries after its commit index',
+    like: 'microsoft/CCF#5674',
+    file: 'raft.js',
+    from: '  #become(role) {',
+    to: `  #become(role) {
+    if (this.#isLeader && this.#storage.lastIndex > this.#commitIndex) {
+      this.#role = role;
+      this.#trace('role', { role, term: this.#term });
+      this.#trace('truncate', { index: this.#commitIndex });
+      this.#storage.saveEntries(this.#commitIndex + 1, []);
+      this.#adoptLatestConfig();
+    }`,
+  },
+  {
     name: 'vote-cleared-on-learning-leader',
     summary: 'a follower clears its vote when it learns who leads the term',
     like: 'camunda/camunda#5356',

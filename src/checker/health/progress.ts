@@ -36,6 +36,7 @@ const maxCitedFailures = 10;
  */
 interface Attempt {
   readonly invocation: Operation;
+  readonly isWrite: boolean;
   readonly beginNs: number;
   /** The completion time, or Infinity if the operation never completed. */
   readonly endNs: number;
@@ -64,35 +65,39 @@ type AttemptsIn = (period: Period) => Attempt[];
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never
  * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. So it
- * is if the leader had slow links. A restarted node may take `startMs` to respond
- * before it counts as healthy.
+ * is if the leader had slow links. A restarted node may take `startMs` to respond before it counts
+ * as healthy. With `hasLinearizableReads`, reads are owed even while clients send no writes.
  */
 export function checkProgress(
   history: readonly Operation[],
   maxOutageMs = defaultMaxOutageMs,
   machine?: MachineLoad,
-  startMs = 0,
+  { startMs = 0, hasLinearizableReads = false } = {},
 ): CheckerResult {
   const maxOutageNs = maxOutageMs * 1e6;
   const withUnsent = attemptsUnderLoad(history, maxOutageNs);
   const attempts = withUnsent.filter(({ outcome }) => outcome !== 'unsent');
-  const windows = withoutPeriods(healthyWindows(history, maxOutageNs, startMs * 1e6), loadPauses(history)).filter(
-    ({ beginNs, endNs }) => endNs - beginNs >= maxOutageNs,
-  );
+  const healthy = healthyWindows(history, maxOutageNs, startMs * 1e6);
+  const pauses = loadPauses(history);
+  const windows = withoutPeriods(healthy, pauses).filter(({ beginNs, endNs }) => endNs - beginNs >= maxOutageNs);
   const byTime = indexPeriods(withUnsent);
   const allIn: AttemptsIn = ({ beginNs, endNs }) => byTime.overlapping(beginNs, endNs);
   const sentIn: AttemptsIn = (period) => allIn(period).filter(({ outcome }) => outcome !== 'unsent');
   const stats = progressStats(attempts, windows, sentIn);
 
+  const searched: readonly SearchedWindow[] = [
+    ...windows,
+    ...(hasLinearizableReads ? pauses.flatMap((pause) => readOnlyWindows(pause, healthy, sentIn(pause))) : []),
+  ];
   const findOutages = (countedIn: AttemptsIn, load?: MachineLoad, counts = (_: Outage) => true): Outage[] =>
-    windows.flatMap((window) => outagesIn(window, countedIn(window), maxOutageNs, load).find(counts) ?? []);
+    searched.flatMap((window) => outagesIn(window, countedIn(window), maxOutageNs, load).find(counts) ?? []);
 
   const findings = new AnomalyCollector();
   for (const outage of findOutages(sentIn, machine, (each) => !hasSlowLeader(each, history, maxOutageNs))) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
-    const reason = `no progress in ${findings.total} of ${plural(windows.length, 'window')} with a healthy majority`;
+    const reason = `no progress in ${findings.total} of ${plural(searched.length, 'window')} with a healthy majority`;
     return { valid: false, reason, ...findings.result(), stats };
   }
 
@@ -110,6 +115,24 @@ export function checkProgress(
   }
 
   return { ...verdictWithoutOutage(history, attempts, sentIn, stats), ...findings.result(), stats };
+}
+
+interface SearchedWindow extends HealthyWindow {
+  /** Set if the harness held back all writes. */
+  readonly isReadOnly?: true;
+}
+
+/** Returns the healthy parts of the time for which clients went on reading during a pause. */
+function readOnlyWindows(pause: Period, healthy: readonly HealthyWindow[], attempts: readonly Attempt[]) {
+  const begun = attempts.filter(({ beginNs }) => beginNs >= pause.beginNs && beginNs < pause.endNs);
+  // A pause under a limit on writes begins with its last write.
+  const reads = begun.slice(begun.findLastIndex(({ isWrite }) => isWrite) + 1);
+  const beginNs = reads[0]?.beginNs ?? pause.endNs;
+  const endNs = Math.min(pause.endNs, Math.max(...reads.map((read) => read.endNs)));
+  return healthy.flatMap((window): SearchedWindow[] => {
+    const part = { beginNs: Math.max(beginNs, window.beginNs), endNs: Math.min(endNs, window.endNs) };
+    return part.beginNs < part.endNs ? [{ ...window, ...part, isReadOnly: true }] : [];
+  });
 }
 
 function progressStats(attempts: readonly Attempt[], windows: readonly HealthyWindow[], sentIn: AttemptsIn) {
@@ -245,7 +268,8 @@ function toAttempt({ invocation, completion }: Pair, traits: TraitTable): Attemp
   const beginNs = invocation.time ?? 0;
   const endNs = completion?.time ?? Number.POSITIVE_INFINITY;
   const hungAt = completion?.type === 'info' ? completion.node : undefined;
-  return { invocation, beginNs, endNs, outcome, error: completion?.error, hungAt };
+  const isWrite = traits.isClusterWrite(invocation);
+  return { invocation, isWrite, beginNs, endNs, outcome, error: completion?.error, hungAt };
 }
 
 function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt): boolean {
@@ -253,7 +277,7 @@ function isServedIn(window: HealthyWindow, { outcome, beginNs, endNs }: Attempt)
 }
 
 interface Outage extends Period {
-  readonly window: HealthyWindow;
+  readonly window: SearchedWindow;
   /** The name of the operation that kept failing. */
   readonly f: string;
   /** The attempts that healthy nodes did not serve during the outage. */
@@ -265,7 +289,7 @@ interface Outage extends Period {
  * `maxOutageNs`, the longest first. Omits those in which too few operations were attempted.
  */
 function outagesIn(
-  window: HealthyWindow,
+  window: SearchedWindow,
   attempts: readonly Attempt[],
   maxOutageNs: number,
   machine?: MachineLoad,
@@ -342,10 +366,13 @@ function hasSlowLeader(outage: Outage, history: readonly Operation[], maxOutageN
   return withoutPeriods([outage], leaderships).every(({ beginNs, endNs }) => endNs - beginNs <= maxOutageNs);
 }
 
+const withoutWrites =
+  ' Clients sent no writes in that time. A new leader must serve linearizable reads without them, as by committing a no-op entry.';
+
 function toAnomaly(outage: Outage, history: readonly Operation[]) {
   const { f, beginNs, endNs, denied } = outage;
   return {
-    sentence: `${describeOutage(outage)}.${describeLastReports(history, endNs)}`,
+    sentence: `${describeOutage(outage)}.${outage.window.isReadOnly ? withoutWrites : ''}${describeLastReports(history, endNs)}`,
     operations: denied.slice(0, maxCitedFailures).map(({ invocation }) => invocation.index),
     nodes: nodesOf(denied),
     details: { f, beginNs, endNs, denied: denied.length },

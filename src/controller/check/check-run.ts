@@ -50,7 +50,7 @@ import { commonRules, rulesOf } from '../kinds.ts';
 import { delayToleranceOf } from '../monitors/load-monitor.ts';
 import { describeUnavailable } from '../scenarios/unavailable-faults.ts';
 import { type Definitions, workloadOf } from '../spec/definitions.ts';
-import type { RunSpec } from '../spec/run-spec.ts';
+import { hasLinearizableReads, type RunSpec } from '../spec/run-spec.ts';
 import { describeServers } from '../spec/servers.ts';
 import {
   checkEvents,
@@ -200,7 +200,8 @@ export function checkRunProgress(spec: RunSpec, history: readonly Operation[], m
   // Simulated nodes start at once. A real process needs seconds on a busy machine, so it may take
   // up to the recovery timeout to start.
   const startMs = capabilitiesOf(spec).startsInstantly ? 0 : spec.recoveryTimeoutMs;
-  return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, startMs), history);
+  const promises = { startMs, hasLinearizableReads: hasLinearizableReads(spec) };
+  return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, promises), history);
 }
 
 function observedCaveats(history: readonly Operation[], { anomalies, faults }: Results): Caveat[] {

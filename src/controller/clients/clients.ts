@@ -260,6 +260,13 @@ export class Clients {
     }
   }
 
+  startNow(node: string): void {
+    const worker = this.#workers.find((each) => !each.isBusy && this.#pickNode(each) === node);
+    if (this.#isRunning && this.#timer !== null && worker !== undefined) {
+      this.#startNextOperation(worker);
+    }
+  }
+
   get areOnlyReading(): boolean {
     return this.#limit?.onlyReads === true;
   }

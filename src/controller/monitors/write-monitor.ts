@@ -1,12 +1,12 @@
 import { minFailures } from '../../checker/health/liveness.ts';
 import { isServed } from '../../history/operation-traits.ts';
 import type { AcknowledgedWrite, Write, WriteMonitor } from '../../nemesis/ports.ts';
-import type { CallMonitor, CallObserver, ClientCall } from './call-monitor.ts';
+import type { CallMonitor, CallObserver, ClientCall, PendingClientCall } from './call-monitor.ts';
 
 /** Only this many recent writes are kept, which is enough because nemeses poll often. */
 const maxKept = 200;
 
-/** Tracks the clients' writes, for the nemeses that time their faults by them. */
+/** Tracks the clients' writes and reads, for the nemeses that time their faults by them. */
 export class RecentWrites implements WriteMonitor, CallObserver {
   readonly timeoutMs: number;
   readonly #calls: CallMonitor;
@@ -19,6 +19,8 @@ export class RecentWrites implements WriteMonitor, CallObserver {
   /** When a write last succeeded, or was declined for a reason such as a failed comparison. */
   #servedNs = 0;
   #failuresInRow = 0;
+  /** When the latest read began, and the latest one that was served. */
+  readonly #readBeginsNs = { sent: -1, served: -1 };
 
   constructor(calls: CallMonitor, nodes: readonly string[], timeoutMs: number) {
     this.#calls = calls;
@@ -26,8 +28,18 @@ export class RecentWrites implements WriteMonitor, CallObserver {
     this.timeoutMs = timeoutMs;
   }
 
+  onInvocation({ isWrite, beginNs }: PendingClientCall): void {
+    if (!isWrite) {
+      this.#readBeginsNs.sent = beginNs;
+    }
+  }
+
   onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: ClientCall): void {
     if (!isWrite) {
+      // Nobody owes a read that the client does not offer.
+      if (isServed(outcome) || completion.error?.code === 'not-supported') {
+        this.#readBeginsNs.served = Math.max(this.#readBeginsNs.served, beginNs);
+      }
       return;
     }
     const { type, node: responder = '' } = completion;
@@ -50,6 +62,10 @@ export class RecentWrites implements WriteMonitor, CallObserver {
   areStalled(): boolean {
     const areHanging = this.#servedNs < this.#calls.healedNs && this.#calls.pendingWrites().length > 0;
     return this.#count > 0 && (this.#failuresInRow >= minFailures || areHanging);
+  }
+
+  areReadsUnserved(sinceNs: number): boolean {
+    return this.#readBeginsNs.sent >= sinceNs && this.#readBeginsNs.served < sinceNs;
   }
 
   haveAllWritten(): boolean {

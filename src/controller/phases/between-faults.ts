@@ -5,16 +5,16 @@ import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Run } from '../run-state.ts';
-import { commitIndexesAdvance, membersAgree } from '../settle/replicas.ts';
+import { commitIndexesAdvance, leaderCommitsItsLog, membersAgree } from '../settle/replicas.ts';
 import { type Condition, type Poll, settle } from '../settle/settle.ts';
 
 const pollMs = 100;
 const maxWaitUnderLoadMs = 500;
 
 /**
- * Waits until lagging followers advance, the nodes agree on the members, and writes succeed.
- * Resolves to true if that times out, and nothing such as another fault explains it. `isCaughtUp`
- * says that the caller has already seen all nodes catch up with one leader.
+ * Waits until the leader commits its log, lagging followers advance, the nodes agree on the
+ * members, and writes succeed. Resolves to true if that times out, and nothing such as another
+ * fault explains it. `isCaughtUp` says that the caller has seen all nodes commit one leader's log.
  */
 export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean> {
   const { cluster, clients } = run;
@@ -43,7 +43,8 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   const isStuckOn = async (condition: Condition, onGaps = findExcuse) =>
     (await settle(run, [condition], { isInterim: true, onGaps })).outcome === 'stuck';
 
-  let isStuck = !isCaughtUp && (await isStuckOn(commitIndexesAdvance(run), pauseLoad));
+  let isStuck = !isCaughtUp && (await isStuckOn(leaderCommitsItsLog(run), pauseLoad));
+  isStuck ||= !isCaughtUp && (await isStuckOn(commitIndexesAdvance(run), pauseLoad));
   isStuck ||= await isStuckOn(membersAgree(run, servingNodes(cluster), isDisturbed), pauseLoad);
   clients.restrict(null);
   isStuck ||= await isStuckOn(writesSucceed(run, isCaughtUp));

@@ -14,7 +14,7 @@ import { rulesOf } from '../kinds.ts';
 import { followVerdict } from '../monitors/verdict-monitor.ts';
 import type { Run } from '../run-state.ts';
 import { hasSpareReplica } from '../scenarios/scenario.ts';
-import { isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
+import { hasLinearizableReads, isShrunk, maxLoadMs, type RunSpec } from '../spec/run-spec.ts';
 import { staysStuck } from './between-faults.ts';
 
 /**
@@ -110,6 +110,7 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
     load: run.clients,
     loadShares: loadSharesOf(options),
     service: system.failoverMs === null ? undefined : successes.forFailover(cluster.clock, system.failoverMs),
+    hasLinearizableReads: hasLinearizableReads(options),
     mayKillAll: source === 'random' || options.finalRestart === 'all',
     mayKill: lendsFaults(options.nemeses, 'kill'),
     staysStuck: (isCaughtUp) => staysStuck(run, isCaughtUp),

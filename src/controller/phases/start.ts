@@ -26,7 +26,13 @@ import { settle } from '../settle/settle.ts';
 import { crashSignaturesOf } from '../signature.ts';
 import { StartupCrashError } from '../startup-crash.ts';
 import { collectEvidence } from './evidence.ts';
-import { electionTimesOut, leaderIsElected, measureClockOffsets, requireProbes } from './startup-checks.ts';
+import {
+  electionTimesOut,
+  leaderIsElected,
+  measureClockOffsets,
+  requireLogIndexes,
+  requireProbes,
+} from './startup-checks.ts';
 
 /** Throws `cannot-inject` if the cluster does not support one of the faults. */
 export function requireInjectable({
@@ -72,6 +78,7 @@ export async function startCluster(run: Run): Promise<boolean> {
   const isLeaderless =
     cluster.system.status !== undefined &&
     (await electionTimesOut(cluster, machine, options.recoveryTimeoutMs, interrupt));
+  await requireLogIndexes(cluster);
   if (interrupt.requested) {
     return false;
   }

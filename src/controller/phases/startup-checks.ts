@@ -1,6 +1,6 @@
 // The requests that a run sends to its nodes before its history begins.
 
-import { asChaosError } from '../../base/errors.ts';
+import { asChaosError, UsageError } from '../../base/errors.ts';
 import { asSentence } from '../../base/format.ts';
 import type { Interrupt } from '../../base/interrupt.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
@@ -37,6 +37,17 @@ export async function requireProbes(run: Run): Promise<void> {
     if (setup !== null || !isExcused()) {
       requireProbeable(cluster.system, node, nodes, setup);
     }
+  }
+}
+
+/** Throws a UsageError if the system states `noOpEntry`, and its `status` cannot show that. */
+export async function requireLogIndexes({ system, view }: Cluster): Promise<void> {
+  const statuses = system.noOpEntry === true ? await view.statuses() : [];
+  const lacksIndex = statuses.some((status) => status.commitIndex === undefined || status.lastIndex === undefined);
+  if (system.noOpEntry === true && (!view.hasStatus || lacksIndex)) {
+    throw new UsageError('bad-system', `the system ${system.name} states noOpEntry, which cannot be checked`, {
+      remedy: 'Report `commitIndex` and `lastIndex` in its `status`, or remove `noOpEntry`.',
+    });
   }
 }
 

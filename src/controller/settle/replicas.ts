@@ -5,6 +5,7 @@ import { formatList } from '../../base/format.ts';
 import { describeBehind } from '../../checker/health/liveness.ts';
 import { formatIndexes } from '../../checker/health/replicas.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
+import type { ReportedStatus } from '../../cluster/view.ts';
 import type { Run } from '../run-state.ts';
 import type { Condition, Poll } from './settle.ts';
 import { replicationTimeoutMsOf } from './timeouts.ts';
@@ -55,6 +56,44 @@ export function commitIndexesAdvance(run: Run): Condition {
   };
   return { name: 'commit-indexes', check: 'recovery', timeoutMs, poll };
 }
+
+/**
+ * Without any write, the leader commits the entries that it has inherited. Until then, nodes may
+ * not deliver what was acknowledged. Only a system with `noOpEntry` owes that, and others get one
+ * warning.
+ */
+export function leaderCommitsItsLog(run: Run): Condition {
+  const timeoutMs = replicationTimeoutMsOf(run.options);
+  const isOwed = run.cluster.system.noOpEntry === true;
+  let first: ReportedStatus | null = null;
+
+  const poll: Condition['poll'] = async (deadline) => {
+    const leader = run.needsWriteToCommit ? null : await run.cluster.view.leaderStatus();
+    first ??= leader;
+    // Other conditions are about a cluster without a lasting leader.
+    if (leader === null || leader.node !== first?.node || leader.term !== first.term) {
+      return { gaps: [] };
+    }
+    const goal = first.lastIndex ?? 0;
+    const { node, commitIndex = goal } = leader;
+    if (commitIndex >= goal) {
+      return { gaps: [] };
+    }
+
+    if (!isOwed && deadline.isExpired()) {
+      run.needsWriteToCommit = true;
+      return { gaps: [], warnings: [lazyCommitWarning], untested: true };
+    }
+    const summary = `the leader ${node} did not commit its log without a write`;
+    const sentence = `${node} led for ${timeoutMs / 1000} s without any fault or write, and its commit index stayed at ${commitIndex} of ${goal}, although the system states \`noOpEntry\`.`;
+    const gaps = [{ kind: 'not-converged', sentence, nodes: [node] }];
+    return { gaps, summary, progress: commitIndex, awaited: `${node} to commit its log` };
+  };
+  return { name: 'leader-commits', check: 'recovery', timeoutMs, poll };
+}
+
+const lazyCommitWarning =
+  'a leader did not commit its whole log until a client wrote, so acknowledged writes may be invisible after an election; if each new leader should append a no-op entry, set `noOpEntry: true` to make this a failure';
 
 /** Omits the nodes that do not respond, or report no commit index. */
 async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {

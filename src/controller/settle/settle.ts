@@ -84,7 +84,7 @@ export async function settle(
 
     const isNews =
       outcome !== 'settled' || (observation.summary ?? observation.doubt ?? observation.warnings) !== undefined;
-    if (isInterim ? outcome === 'stuck' : isNews) {
+    if (isInterim ? outcome === 'stuck' || observation.warnings !== undefined : isNews) {
       const wait = { condition: name, subject, check, outcome, timeoutMs, durationNs: clock.nowNs() - startNs };
       recordEvent(run.record, 'settle', { ...wait, ...observation }, { condition: name });
     }

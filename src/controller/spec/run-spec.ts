@@ -44,6 +44,11 @@ export function expectedLoadMs({ timeLimitMs, episodes, source }: RunSpec): numb
   return episodes === undefined ? timeLimitMs : Math.min(timeLimitMs, episodes * episodeMs);
 }
 
+/** Whether a read must see every write that was acknowledged before it. */
+export function hasLinearizableReads({ system }: RunSpec): boolean {
+  return system.guarantee === 'linearizable' || system.guarantee === 'strong-serializable';
+}
+
 /** A shrunk run only serves to show one failure, so it owes no coverage. */
 export function isShrunk({ ending }: RunSpec): boolean {
   return ending !== undefined;

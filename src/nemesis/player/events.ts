@@ -1,10 +1,11 @@
-// Notices the unusual steps of one node, from the best source that the cluster has: the triggers of
+// Notices the unusual steps of nodes, from the best source that the cluster has: the triggers of
 // a monitored simulation, the trace of a simulated node, or else changes of the node's status.
 // Replicating entries is not unusual, because a node does that all the time.
 
 import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
+import { triggerDetectors } from '../../cluster/triggers.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { EventTopic, TriggerKind } from '../../history/episode.ts';
 import { quote } from '../nemesis.ts';
@@ -24,42 +25,53 @@ export function seesProtocol(cluster: Cluster): boolean {
   return isMonitored(cluster) || (cluster.inspector !== null && hasTraces);
 }
 
-interface AwaitedEvent {
+export interface SeenEvent {
   readonly node: string;
-  readonly topic?: EventTopic;
+  readonly deed: string;
+}
+
+interface AwaitedEvent {
+  readonly nodes: readonly string[];
+  /** `elected` is the one event of the topic `election` in which a node wins. */
+  readonly topic?: EventTopic | 'elected';
   readonly nth: number;
   readonly timeoutMs: number;
   readonly electionMs: number;
 }
 
-/** Resolves to the node's nth event from now, or to null after `timeoutMs`. */
+/** Resolves to the nth event of these nodes from now, or to null after `timeoutMs`. */
 export async function awaitEvent(
   cluster: Cluster,
   countdown: Countdown,
-  { node, topic, nth, timeoutMs, electionMs }: AwaitedEvent,
-): Promise<string | null> {
+  { nodes, topic, nth, timeoutMs, electionMs }: AwaitedEvent,
+): Promise<SeenEvent | null> {
   const { inspector, view } = cluster;
-  const timeout = countdown.fork();
-  const events: string[] = [];
-  const listener: Listener = (event) => {
-    if (event !== undefined && (topic === undefined || topic === event[1]) && events.push(event[0]) === nth) {
-      timeout.stop();
-    }
-  };
-
-  let unsubscribe: (() => void) | undefined;
-  if (isMonitored(cluster)) {
-    unsubscribe = inspector?.onTrigger((trigger) => trigger.node === node && listener(triggerEvents[trigger.kind]));
-  } else if (seesProtocol(cluster)) {
-    unsubscribe = followTrace(cluster, node, listener);
-  } else if (view.hasStatus) {
-    void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
-  } else {
+  if (!seesProtocol(cluster) && !view.hasStatus) {
     return null;
   }
+  const timeout = countdown.fork();
+  const events: SeenEvent[] = [];
+  const counts = (event: NodeEvent) =>
+    topic === 'elected' ? event === triggerEvents.elected : topic === undefined || topic === event[1];
+
+  const removals = nodes.map((node) => {
+    const listener: Listener = (event) => {
+      if (event !== undefined && counts(event) && events.push({ node, deed: event[0] }) === nth) {
+        timeout.stop();
+      }
+    };
+    if (isMonitored(cluster)) {
+      return inspector?.onTrigger((trigger) => trigger.node === node && listener(triggerEvents[trigger.kind]));
+    }
+    return seesProtocol(cluster)
+      ? followTrace(cluster, node, listener)
+      : void pollStatus(cluster, node, timeout, electionMs / pollsPerElection, listener);
+  });
   await timeout.sleep(timeoutMs);
   timeout.stop();
-  unsubscribe?.();
+  for (const remove of removals) {
+    remove?.();
+  }
   return events[nth - 1] ?? null;
 }
 
@@ -109,7 +121,7 @@ function describeTraceLine({ event, kind, role, installed }: Readonly<Record<str
     case 'recovered':
       return triggerEvents.start;
     case 'role':
-      return [quote(`becomes ${role}`), 'election'];
+      return role === 'leader' ? triggerEvents.elected : [quote(`becomes ${role}`), 'election'];
     case 'snapshot':
       return installed ? triggerEvents.install : triggerEvents.snapshot;
     case 'truncate':
@@ -158,5 +170,8 @@ const statusEvents: readonly (readonly [keyof ReportedStatus, NodeEvent])[] = [
 ];
 
 function describeChange(before: ReportedStatus, current: ReportedStatus): NodeEvent | undefined {
+  if (triggerDetectors.elected(before, current)) {
+    return triggerEvents.elected;
+  }
   return statusEvents.find(([field]) => JSON.stringify(before[field]) !== JSON.stringify(current[field]))?.[1];
 }

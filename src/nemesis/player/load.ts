@@ -16,11 +16,14 @@ const maxWritesPerSnapshot = 150;
 /** Half of the time after which the healing of a change of members is given up. */
 const maxSilentHealingMs = 15_000;
 
+/** The operations that clients may send. */
+type Allowed = 'all' | 'reads' | 'none';
+
 export class EpisodeLoad {
   readonly #deps: PlayerDeps;
   readonly #watch: Watch;
   readonly #roles: Roles;
-  #isSilent = false;
+  #allowed: Allowed = 'all';
 
   constructor(deps: PlayerDeps, watch: Watch, roles: Roles) {
     this.#deps = deps;
@@ -28,17 +31,38 @@ export class EpisodeLoad {
     this.#roles = roles;
   }
 
+  /** A restriction to reads counts as silence, so it lasts through a `settle`. */
   setSilent(isSilent: boolean): void {
-    if (isSilent !== this.#isSilent) {
-      this.#isSilent = isSilent;
-      this.#deps.load.restrict(isSilent ? { nodes: [] } : null);
+    if (isSilent === (this.#allowed === 'all')) {
+      this.#allow(isSilent ? 'none' : 'all');
     }
   }
 
-  /** This counts as silence, so it lasts through a `settle`. */
   allowOnlyReads(): void {
-    this.#isSilent = true;
-    this.#deps.load.restrict({ nodes: this.#watch.nodes, onlyReads: true });
+    this.#allow('reads');
+    this.#deps.load.startNow(this.#roles.leader ?? this.#roles.focus);
+  }
+
+  #allow(allowed: Allowed): void {
+    const limits = { all: null, reads: { nodes: this.#watch.nodes, onlyReads: true }, none: { nodes: [] } } as const;
+    this.#allowed = allowed;
+    this.#deps.load.restrict(limits[allowed]);
+  }
+
+  /**
+   * Asks for what was acknowledged, without a write, which would make a new leader commit what it
+   * has inherited. Waits for the response for as long as the checkers allow.
+   */
+  async demandRead(): Promise<void> {
+    const { writes, hasLinearizableReads } = this.#deps;
+    const watch = this.#watch;
+    if (hasLinearizableReads && this.#roles.owesProgress) {
+      const before = this.#allowed;
+      const sinceNs = watch.nowNs();
+      this.allowOnlyReads();
+      await watch.until(() => !writes.areReadsUnserved(sinceNs), watch.reactionTimeoutMs, 'fast');
+      this.#allow(before);
+    }
   }
 
   async whileWriting<Result>(wait: () => Promise<Result>, share = this.#deps.loadShares.busy): Promise<Result> {
@@ -51,7 +75,7 @@ export class EpisodeLoad {
 
   /** Lets silent clients write during `work`, if that asks for it. */
   async keepingSilence(work: () => Promise<unknown>): Promise<void> {
-    const wasSilent = this.#isSilent;
+    const wasSilent = this.#allowed !== 'all';
     await work();
     this.setSilent(wasSilent);
   }

@@ -22,8 +22,12 @@ export async function healAndSettle(stage: Stage): Promise<void> {
   if (episode.focus?.role === 'dependency' || episode.focus?.role === 'instance') {
     return awaitReconnection(stage);
   }
-  const isCaughtUp = !countdown.isOver && (await awaitCatchUp(stage));
-  await endIfStuck(stage, isCaughtUp);
+  const catchUp = countdown.isOver ? 'behind' : await awaitCatchUp(stage);
+  // In some systems a read appends an entry, which could cure a node that is behind.
+  if (episode.settlesSilently && catchUp !== 'behind') {
+    await load.demandRead();
+  }
+  await endIfStuck(stage, catchUp === 'complete');
   load.setSilent(false);
 }
 
@@ -94,9 +98,16 @@ async function awaitReconnection(stage: Stage): Promise<void> {
   }
 }
 
-/** Resolves to whether all nodes were seen to follow one leader, and to commit its log. */
-async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<boolean> {
+/**
+ * - `complete`: all nodes were seen to follow one leader, and to commit its log.
+ * - `behind`: some node has not got as far as the leader, or there is no leader.
+ * - `unproven`: the leader has not committed its own log, or the system has no `status`.
+ */
+type CatchUp = 'complete' | 'behind' | 'unproven';
+
+async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<CatchUp> {
   let first: ReportedStatus | undefined;
+  let goal = 0;
   const haveCaughtUp = async (): Promise<boolean> => {
     const { statuses, leader } = await roles.refresh();
     if (leader === undefined || statuses.some((status) => status.isLeader && status !== leader)) {
@@ -104,7 +115,7 @@ async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<boolean> 
     }
     first = first?.term === leader.term ? first : leader;
     // Without writes, a new leader may never commit the entries that it has inherited.
-    const goal = Math.min(logEndOf(first) ?? 0, episode.settlesSilently ? (leader.commitIndex ?? 0) : Infinity);
+    goal = Math.min(logEndOf(first) ?? 0, episode.settlesSilently ? (leader.commitIndex ?? 0) : Infinity);
     return statuses.filter(({ commitIndex = goal }) => commitIndex >= goal).length === roles.nodes.length;
   };
   const isCaughtUp = watch.hasStatus && (await watch.until(haveCaughtUp, watch.reactionTimeoutMs, 'slowing'));
@@ -116,7 +127,10 @@ async function awaitCatchUp({ episode, watch, roles }: Stage): Promise<boolean> 
     }
     await watch.sleep(2);
   }
-  return isCaughtUp;
+  if (!isCaughtUp) {
+    return watch.hasStatus ? 'behind' : 'unproven';
+  }
+  return goal >= (logEndOf(first ?? null) ?? 0) ? 'complete' : 'unproven';
 }
 
 /** The final phases may cure the cluster, so a valid verdict must say why episodes are missing. */

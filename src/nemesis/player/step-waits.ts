@@ -4,7 +4,7 @@ import type { RoleStep, StepWait } from '../../history/episode.ts';
 import { countPatterns } from '../actions/action-points.ts';
 import { type BreakpointWait, waitForBreakpoint } from '../breakpoint-wait.ts';
 import { quote } from '../nemesis.ts';
-import { awaitEvent } from './events.ts';
+import { awaitEvent, type SeenEvent } from './events.ts';
 import type { ActiveFault } from './faults.ts';
 import { endIfStuck } from './settle.ts';
 import type { Stage } from './stage.ts';
@@ -46,6 +46,8 @@ export class StepWaits {
     switch (wait.for) {
       case 'event':
         return this.#forEvent(wait);
+      case 'election':
+        return this.#forElection(wait.delayMs);
       case 'data':
         return this.#forData(wait.bytes);
       case 'io':
@@ -118,7 +120,11 @@ export class StepWaits {
       return countWrites() > 0 || (leader !== undefined && (leader.commitIndex ?? goal ?? 0) >= (goal ?? 0));
     };
     const timeoutMs = watch.timeoutMs(this.#hasMissedProgress ? 'request' : 'progress');
-    this.#hasMissedProgress = !((await watch.until(commits, timeoutMs, 'slowing')) || (await load.demandWrite()));
+    const hasCommitted = await watch.until(commits, timeoutMs, 'slowing');
+    if (!hasCommitted && roles.isLeaderPresent) {
+      await load.demandRead();
+    }
+    this.#hasMissedProgress = !hasCommitted && !(await load.demandWrite());
     if (!this.#hasMissedProgress && stage.leaderLostNs !== null) {
       watch.failoversMs.push(Math.round((watch.nowNs() - stage.leaderLostNs) / 1e6));
       stage.leaderLostNs = null;
@@ -159,13 +165,34 @@ export class StepWaits {
 
   async #forEvent(wait: Extract<StepWait, { for: 'event' }>): Promise<string | null> {
     const { deps, countdown, watch, faults, roles } = this.#stage;
-    const { focus: node } = roles;
-    const timeoutMs = watch.timeoutMs(this.#eventTimeout);
+    const limits = { timeoutMs: watch.timeoutMs(this.#eventTimeout), electionMs: watch.electionMs };
     void faults.track(roles.findLeader());
-    const event = await awaitEvent(deps.cluster, countdown, { ...wait, node, timeoutMs, electionMs: watch.electionMs });
+    const event = await awaitEvent(deps.cluster, countdown, { ...wait, ...limits, nodes: [roles.focus] });
     this.#eventTimeout = event === null ? 'request' : 'nextEvent';
-    await countdown.sleep(wait.delayMs);
-    return event && `${wait.delayMs === 0 ? 'as' : `${wait.delayMs} ms after`} ${node} ${event}`;
+    return this.#delayAfter(event, wait.delayMs);
+  }
+
+  async #forElection(delayMs: number): Promise<string | null> {
+    const { deps, countdown, watch, roles } = this.#stage;
+    const limits = { timeoutMs: watch.timeoutMs('election'), electionMs: watch.electionMs };
+    const event = await awaitEvent(deps.cluster, countdown, {
+      topic: 'elected',
+      nth: 1,
+      ...limits,
+      nodes: roles.nodes,
+    });
+    if (event !== null) {
+      roles.focus = event.node;
+      roles.leader = event.node;
+    }
+    // The time until a leader commits is no measure of a failover, if steps interfere with it.
+    this.#stage.leaderLostNs = null;
+    return this.#delayAfter(event, delayMs);
+  }
+
+  async #delayAfter(event: SeenEvent | null, delayMs: number): Promise<string | null> {
+    await this.#stage.countdown.sleep(delayMs);
+    return event && `${delayMs === 0 ? 'as' : `${delayMs} ms after`} ${event.node} ${event.deed}`;
   }
 
   async #forData(bytes: number): Promise<string | null> {

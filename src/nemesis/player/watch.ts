@@ -24,6 +24,7 @@ const timeouts = {
   nextEvent: 1,
   event: 2,
   progress: 3,
+  election: 5,
   fillLog: 8,
 };
 export type Timeout = keyof typeof timeouts;

@@ -5,6 +5,9 @@
 //   return   [a slowdown or a loss]    the focus returns   one to three strikes at its next events
 //   settle   everything heals          [the cluster depends on the focus] [it restarts]
 //
+// In a *succession*, several leaders leave in a row, each as soon as it is elected. The last one is
+// the focus of the other parts.
+//
 // The order matters, and so does the waiting for events: the same steps reach far fewer bugs if
 // they are shuffled, or timed by the clock alone.
 //
@@ -26,6 +29,7 @@ const absences: Kinds = [...times(18, 'isolate'), ...crashes, ...times(3, 'pause
 const slowdowns: Kinds = ['slow-links', 'slow-links', 'slow-disk'];
 const memberChanges: Kinds = ['toggle-member', 'toggle-member', 'toggle-voter'];
 const changes: Kinds = [...memberChanges, 'action', 'action', 'transfer', 'restore-members', 'write'];
+const requestsToNewLeader: Kinds = [...memberChanges, 'transfer', 'action', 'read', 'read', 'write'];
 const strikes: Kinds = [...crashes, ...times(3, 'isolate', 'pause'), 'reset-connections', 'write'];
 /** Real systems keep many entries behind a snapshot, so a few writes seldom make one necessary. */
 const realWrites: Kinds = [...times(3, 'flood'), 'write'];
@@ -39,6 +43,11 @@ const response: StepWait = { for: 'response' };
 export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
   const { electionMs, isRealTime } = vocabulary;
+  const canDepose = absences.some((kind) => draw.has(kind));
+  if (canDepose && random.fork('succession').fraction() < (isRealTime ? 0.1 : 0.3)) {
+    const steps = successionSteps(draw, random);
+    return { focus: { role: 'leader', choice: draw.fraction() }, electionMs, settlesSilently: true, steps };
+  }
   const isSparse = random.fork('sparse').fraction() < (isRealTime ? 0.85 : 0.1);
   const steps = isSparse ? sparseSteps(draw) : crowdedSteps(draw, random);
   // A deposed leader has unfinished work, and no entries await it in an old connection.
@@ -55,6 +64,42 @@ function crowdedSteps(draw: StepDrawer, random: Random): RoleStep[] {
   const changing = change(draw, staysLong ? draw.longTime() : progress);
   const returning = findsLeader ? returnToLeader(draw) : returnToElection(draw);
   return [...leaving, ...changing, ...returning, ...dependOnFocus(draw)];
+}
+
+function successionSteps(draw: StepDrawer, random: Random): RoleStep[] {
+  const depose = () => draw.step(absences, ['focus']);
+  const firstElection = draw.pick([
+    ...times(3, depose),
+    () => draw.step(['transfer'], ['other']),
+    () => restartAtOnce(draw, ['all']),
+  ]);
+  const succession = [
+    // The time before a leader's first commit is short, unless its messages or syncs are slow.
+    ...draw.maybe(0.4, () => draw.step(slowdowns, ['all', 'other'])),
+    // Only the old leader knows that its last write is committed.
+    ...draw.step(['write'], ['all']),
+    ...draw.maybe(0.7, () => draw.step(['silence'], ['all'])),
+    ...draw.firstOf(firstElection(), depose()),
+    ...draw.some(1, 4, () => strikeNewLeader(draw)),
+    ...draw.step(['read'], ['all'], draw.election()),
+  ];
+  const rest = random.fraction() < 0.3 ? [...change(draw, progress), ...returnToLeader(draw)] : [];
+  return [...succession, ...draw.firstOf(rest, draw.step(['settle'], ['all'], progress)), ...dependOnFocus(draw)];
+}
+
+/**
+ * A new leader gets a request or a fault before it can commit. Its predecessor returns, so that the
+ * others can hold the next election.
+ */
+function strikeNewLeader(draw: StepDrawer): RoleStep[] {
+  const request = draw.maybe(0.5, () => draw.step(requestsToNewLeader, mostlyOthers, draw.election()));
+  return [
+    ...request,
+    ...draw.step(absences, ['focus'], request.length === 0 ? draw.election() : draw.pick([response, draw.moment()])),
+    ...draw.maybe(0.3, () => draw.step(['write'], ['all'])),
+    ...draw.maybe(0.4, () => requests(draw, mostlyOthers)),
+    ...draw.step(['return'], ['absent']),
+  ];
 }
 
 function leave(draw: StepDrawer, targets: Targets): RoleStep[] {

@@ -93,6 +93,10 @@ export class StepDrawer {
       : this.pick([this.moment(), ...times(2, { for: 'event', nth: this.#skewed(2), delayMs: this.#shortMs(0.3) })]);
   }
 
+  election(): StepWait {
+    return { for: 'election', delayMs: this.pick([0, 0, this.#shortMs(0.05)]) };
+  }
+
   data(): StepWait {
     return { for: 'data', bytes: 1000 * this.#skewed(12) };
   }

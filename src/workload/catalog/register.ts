@@ -50,6 +50,7 @@ export const register: Workload<RegisterClient> = {
   },
   // `declines` lists the error codes that are normal results, not signs of an outage.
   traits: { read: { access: 'read' }, cas: { declines: ['cas-mismatch'] } },
+  guarantees: ['linearizable'],
   optionalGuarantees: ['global-versions'],
   checkers: {
     linearizability: prefixClosed((history, { budget, optionalGuarantees }) =>

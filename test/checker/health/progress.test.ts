@@ -3,6 +3,8 @@ import { checkRunSanity } from '../../../src/checker/analyze.ts';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
 import type { NodeRole } from '../../../src/history/event-values.ts';
 import { recordEvent } from '../../../src/history/events.ts';
+import type { NewOperation } from '../../../src/history/operation.ts';
+import { TraitTable } from '../../../src/history/operation-traits.ts';
 import { NemesisScript } from '../nemesis-script.ts';
 
 const one = { reach: { hit: ['n1'], nodeCount: 5 } };
@@ -52,6 +54,20 @@ describe('no-progress', () => {
     expect(checkProgress(deniedFrom(script, 20, until).success().history).valid).toBe(valid);
   });
 
+  test.each([
+    [{ hasLinearizableReads: true }, 18, false],
+    [{ hasLinearizableReads: true }, 13, true],
+    [{ hasLinearizableReads: false }, 18, true],
+  ])('with %j, if reads without writes fail from 10 s to %i s, valid is %s', (promises, until, valid) => {
+    const script = new NemesisScript().success();
+    const record = (operation: NewOperation) => script.record(operation);
+    recordEvent(record, 'operation-traits', new TraitTable({ read: { access: 'read' } }).toEventValue());
+    deniedFrom(script, 10, until, 'read').at(20);
+    recordEvent(record, 'load-pause', { durationNs: 19e9 });
+    script.success().client('read', 'ok');
+    expect(checkProgress(script.history, 3000, undefined, promises).valid).toBe(valid);
+  });
+
   test('one kind of operation does not excuse another', () => {
     const script = new NemesisScript().start('kill-1', one);
     for (let second = 0; second < 8; second++) {
@@ -73,7 +89,7 @@ describe('no-progress', () => {
     const all = { leavesQuorum: false, reach: { hit: ['db1', 'db2'], nodeCount: 2 } };
     const healed = (fault: string) => new NemesisScript().success().start(fault, all).at(1).stop(fault);
     const verdict = (script: NemesisScript, startMs: number) =>
-      checkProgress(deniedFrom(script, 3, 12).success().history, 3000, undefined, startMs).valid;
+      checkProgress(deniedFrom(script, 3, 12).success().history, 3000, undefined, { startMs }).valid;
     expect([verdict(healed('kill-1'), 20_000), verdict(healed('kill-1'), 2000)]).toEqual([true, false]);
     expect(verdict(healed('pause-1'), 20_000)).toBe(false);
     // The killed nodes may be dependencies, which serve no client themselves.
@@ -96,7 +112,7 @@ describe('no-progress', () => {
       deniedFrom(script.at(4).stop(fault), 4, respondsAt);
       report('follower');
       deniedFrom(script, respondsAt, 14).stop('partition-1').success();
-      return checkProgress(script.history, 3000, undefined, startMs).valid;
+      return checkProgress(script.history, 3000, undefined, { startMs }).valid;
     };
 
     test('is down until it responds', () => expect(verdict(13)).toBe(true));

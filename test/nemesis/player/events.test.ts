@@ -7,11 +7,11 @@ import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
 interface Wait {
   readonly nth?: number;
-  readonly topic?: EventTopic;
+  readonly topic?: EventTopic | 'elected';
 }
 
 /** Waits for an event of n1, in a cluster that has only these parts. `act` runs meanwhile. */
-function eventIn(parts: object, wait: Wait, act = () => {}): Promise<string | null> {
+async function eventIn(parts: object, wait: Wait, act = () => {}): Promise<string | null> {
   const clock = virtualClock();
   const cluster = {
     nodes: ['n1', 'n2'],
@@ -21,10 +21,10 @@ function eventIn(parts: object, wait: Wait, act = () => {}): Promise<string | nu
     view: {},
     ...parts,
   } as unknown as Cluster;
-  const awaited = { node: 'n1', nth: 1, timeoutMs: 1000, electionMs: 160, ...wait };
+  const awaited = { nodes: ['n1'], nth: 1, timeoutMs: 1000, electionMs: 160, ...wait };
   const event = awaitEvent(cluster, new Countdown(clock, Infinity), awaited);
   act();
-  return clock.drive(event);
+  return (await clock.drive(event))?.deed ?? null;
 }
 
 describe('in a trace', () => {
@@ -66,6 +66,15 @@ describe('in a trace', () => {
     expect(await eventOf(lines, { nth: 2, topic: 'election' })).toBeNull();
   });
 
+  it('only a victory ends the wait for one', async () => {
+    const lines = [
+      { event: 'role', role: 'candidate' },
+      { event: 'receive', kind: 'vote' },
+    ];
+    expect(await eventOf(lines, { topic: 'elected' })).toBeNull();
+    expect(await eventOf([...lines, leads], { topic: 'elected' })).toBe('becomes leader');
+  });
+
   it('the members that a node states after its start are no change', async () => {
     expect(await eventOf([{ event: 'recovered' }, { event: 'members' }, leads], { nth: 2 })).toBe('becomes leader');
   });
@@ -79,6 +88,8 @@ describe('in a trace', () => {
 
 it.each([
   [[{ term: 1 }, { term: 1 }, { term: 2 }], 'reports a new term'],
+  [[{ isLeader: false }, { isLeader: true }], 'becomes leader'],
+  [[{ isLeader: true }, { isLeader: false }], 'reports a new role'],
   [[{ commitIndex: 1 }, { commitIndex: 2 }], null],
   [[null, null, { term: 1 }], 'responds again'],
   [[{ term: 1 }, null, { term: 1 }], null],

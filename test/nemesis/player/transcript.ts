@@ -69,6 +69,7 @@ export async function transcriptOf(setting: Setting, ...episodes: readonly Episo
     record,
     loadShares: { busy: 1, idle: 1 },
     service: servedAtMs === undefined ? undefined : { timeoutMs: 3000, isServed: () => elapsedMs() >= servedAtMs },
+    hasLinearizableReads: false,
     mayKillAll: false,
     mayKill: false,
     staysStuck: async (isCaughtUp) => {
@@ -129,11 +130,13 @@ function startClients(cluster: SimCluster, countdown: Countdown): Pick<PlayerDep
         limit = newLimit;
       },
       throttle: () => {},
+      startNow: () => {},
       requestCount: (node) => counts.get(node) ?? 0,
     },
     writes: {
       timeoutMs: 5000,
       areStalled: () => false,
+      areReadsUnserved: () => false,
       haveAllWritten: () => nodes.every((node) => acknowledged.some((each) => each.node === node)),
       acknowledgedWrites: () => acknowledged.length,
       acknowledged: () => acknowledged,

@@ -39,11 +39,21 @@ describe(`a drawn episode (seed ${seed})`, () => {
 
   it('lets the focus leave, then return, and then the cluster settle', () =>
     forAllEpisodes(({ steps }) => {
+      fc.pre(!steps.some(({ wait }) => wait?.for === 'election'));
       const parts = steps
         .filter(isRoleStep)
         .filter(({ kind, target, forMs }) => kind === 'settle' || (target === 'focus' && forMs === undefined))
         .map(({ kind }) => (isAbsence(kind) ? 'leave' : kind))
         .filter((part) => ['leave', 'return', 'settle'].includes(part));
       expect([...new Set(parts)]).toEqual(['leave', 'return', 'settle']);
+    }));
+
+  it('lets a node return for each new leader that leaves, so that the next one can be elected', () =>
+    forAllEpisodes(({ steps }) => {
+      const elections = steps.flatMap(({ wait }, index) => (wait?.for === 'election' ? [index] : []));
+      for (const [nth, end] of elections.slice(1).entries()) {
+        const round = steps.slice(elections[nth], end).map(({ kind }) => kind);
+        expect([round.filter(isAbsence).length, round.at(-1)]).toEqual([1, 'return']);
+      }
     }));
 });

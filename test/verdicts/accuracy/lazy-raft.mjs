@@ -20,5 +20,7 @@ export function plantLazyRaft(folder) {
     from: change,
     to: `if (later.length === 0 && this.#transfer === null) { done({ result: null }); done = () => {}; } ${change}`,
   });
-  return join(folder, 'system.ts');
+  const system = join(folder, 'system.ts');
+  edit(system, { from: 'noOpEntry: true', to: 'noOpEntry: false' });
+  return system;
 }

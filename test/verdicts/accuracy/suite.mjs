@@ -146,6 +146,8 @@ const systems = [
   { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'overlap' },
   { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'overlap' },
   { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'random' },
+  { ...brokenTextbook, option: 'mistake=change-before-commit-in-term', foundBy: 'random' },
+  { ...brokenTextbook, option: 'mistake=no-commit-until-next-write', foundBy: 'random' },
   { ...brokenTextbook, option: 'mistake=no-fsync', foundBy: 'overlap' },
   styled('raft-status', 'ok-stale-role', 'broadcast'),
   styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'overlap' }),
