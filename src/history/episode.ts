@@ -22,6 +22,7 @@ export const faultSteps = [
   'slow-links',
   'limit-bandwidth',
   'slow-disk',
+  'fail-disk',
   'reset-connections',
   'refuse',
   'deploy',

@@ -24,7 +24,7 @@ export interface StepContext {
 
 /**
  * - `cut` and `stop` make nodes *absent* until they return: unreachable, or not running.
- * - `slow` stretches the nodes' work, so that later steps can strike in the middle of it.
+ * - `slow` stretches or hinders the nodes' work, so that later steps can strike in the middle of it.
  * - `members` lasts until all nodes are voters again.
  * - `request` is over with its response.
  * - `other` is any fault that no role has selected, such as one of a user's nemesis.
@@ -72,6 +72,7 @@ export const faultStepTable: Readonly<Record<FaultStepKind, StepDefinition>> = {
   'slow-links': onNodes('network', 'slow', { fault: 'delay' }, delayOf),
   'limit-bandwidth': onNodes('network', 'slow', { fault: 'bandwidth' }, bandwidthOf),
   'slow-disk': onNodes('disk', 'slow', { fault: 'slow' }, delayOf),
+  'fail-disk': onNodes('disk', 'slow', { fault: 'eio' }),
   'reset-connections': onNodes('network', 'slow', { fault: 'drop-responses' }, () => ({ percent: 100 })),
   // A proxy in front of a stopped server resets each handshake.
   refuse: onNodes('network', 'cut', { fault: 'reset-handshakes' }, () => ({ percent: 100 })),

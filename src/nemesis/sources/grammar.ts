@@ -107,6 +107,7 @@ function leave(draw: StepDrawer, targets: Targets): RoleStep[] {
   return [
     ...draw.some(0, 1, () => draw.step(changes, targets)),
     ...draw.maybe(0.25, () => draw.step(slowdowns, anyNode)),
+    ...draw.maybe(0.5, () => writeToFailingDisk(draw)),
     ...draw.firstOf(
       draw.maybe(0.06, () => draw.crashInside()),
       draw.step([...absences, ...partialCuts, ...times(4, 'replace')], ['focus'], wait),
@@ -115,6 +116,15 @@ function leave(draw: StepDrawer, targets: Targets): RoleStep[] {
     ...draw.maybe(0.6, () => draw.step(['write'], ['all'])),
     ...requests(draw, targets),
   ];
+}
+
+function writeToFailingDisk(draw: StepDrawer): RoleStep[] {
+  const failure = draw.briefly(draw.step(['fail-disk'], ['leader', 'leader', 'other']));
+  return failure.flatMap((step) => [
+    step,
+    ...draw.step(['write'], ['all']),
+    ...draw.step(['write'], ['all'], progress),
+  ]);
 }
 
 function change(draw: StepDrawer, lastWait: StepWait): RoleStep[] {

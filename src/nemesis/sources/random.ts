@@ -18,8 +18,10 @@ export function* randomEpisodes(context: SourceContext): Iterable<Episode> {
 export function randomEpisode(context: SourceContext, nth: number): Episode {
   const { cluster, nemeses, random } = context;
   const { hasVirtualTime, injectsInstantly } = capabilitiesOf(cluster);
+  const kinds = nemeses.flatMap(({ spec }) => stepsOf(spec, cluster.system));
   const vocabulary = {
-    kinds: nemeses.flatMap(({ spec }) => stepsOf(spec, cluster.system)),
+    // Checks excuse much on a node whose disk has failed, so only the last episode may do that.
+    kinds: kinds.filter((kind) => kind !== 'fail-disk' || nth === context.episodeCount),
     electionMs: electionMsOf(context, injectsInstantly ? 1 : realTimeoutShare),
     seesProtocol: seesProtocol(cluster),
     hasBreakpoints: cluster.breakpoints !== null,

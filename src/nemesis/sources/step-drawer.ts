@@ -66,12 +66,15 @@ export class StepDrawer {
     return this.#vocabulary.hasBreakpoints ? this.step(['kill', 'cut-power', 'cut-power'], ['focus'], wait) : [];
   }
 
-  /** Makes crashes and resets end soon, and half of the cuts and pauses. */
+  /** Makes crashes, resets and I/O errors end soon, and half of the cuts and pauses. */
   briefly(steps: readonly RoleStep[]): RoleStep[] {
     return steps.map((step) => {
       const { kind } = step;
       if (crashes.includes(kind) || kind === 'reset-connections') {
         return { ...step, forMs: this.#shortMs(0.5) };
+      }
+      if (kind === 'fail-disk') {
+        return { ...step, forMs: Math.ceil(0.3 * this.#vocabulary.electionMs) };
       }
       return isAbsence(kind) && this.fraction() < 0.5 ? { ...step, forMs: this.#shortMs(3) } : step;
     });
