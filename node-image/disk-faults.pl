@@ -3,6 +3,8 @@
 # no ioctl. The launcher (machine-code/launch-x86-64.s) installs a seccomp filter that sends the node's disk calls here. If this program exited, those
 # calls would fail, so the pod exits with it.
 #
+# The only argument is a regular expression for the paths that all faults spare. See src/base/harness-files.ts.
+#
 # Each line of standard input is a request, and gets a one-line response:
 #   rules RULE ...           replaces all rules. See Agent::DiskRules.
 #   stop NUMBER              blocks the call with this number, counted from 1, and all later ones. 0 unblocks them.
@@ -41,8 +43,9 @@ use Agent::Watch;
 
 use constant LAUNCHER_POLL_S => 0.025;
 
-# Paths that are not on the node's disk: pipes and sockets, virtual files, and the trace, which is the harness's own record of the node.
-my $not_on_disk = qr{ ^(?: (?!/) | /(?:proc|sys|dev|memfd:) | /data/trace[.]jsonl$ ) }x;
+# Paths that are not on the node's disk: pipes and sockets, virtual files, and the harness's own files.
+my $harness_files = shift // die "usage: disk-faults.pl HARNESS_FILES\n";
+my $not_on_disk   = qr{ ^(?: (?!/) | /(?:proc|sys|dev|memfd:) ) | $harness_files }x;
 
 my @counter_names = qw(operations enospc eio slowed slowed_s normal_syncs normal_syncs_s lost torn failed_since_start);
 my %counters      = map { $_ => 0 } @counter_names;

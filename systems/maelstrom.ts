@@ -56,7 +56,8 @@ export default defineSystem<'program' | 'folder' | 'packages' | 'consistency-mod
       port,
       command: commandOf(options),
       dataFolder: '/data',
-      stateFile: '/var/lib/bridge.json',
+      // Disk faults spare the files with this prefix.
+      stateFile: '/var/lib/raft-chaos-bridge.json',
     }),
   ],
   port,

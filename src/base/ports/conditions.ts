@@ -226,6 +226,11 @@ export type PowerCutFiles = 'data' | 'all';
 /** A simulated power cut loses a random subset of the unsynced changes, or all of them. */
 export type UnsyncedLoss = 'random' | 'all';
 
+/** A change to a file, or to a name in a directory. Paths are absolute. */
+export type DiskChange =
+  | { readonly operation: 'write' | 'truncate' | 'create' | 'remove'; readonly path: string }
+  | { readonly operation: 'rename'; readonly path: string; readonly newPath: string };
+
 /**
  * How many bytes of a lost write are kept in `LostWrite.data`. The Perl module Agent::DiskCall in
  * `node-image/` has the same limit.

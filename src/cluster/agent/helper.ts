@@ -13,6 +13,7 @@ import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError } from '../../base/errors.ts';
+import { harnessFiles } from '../../base/harness-files.ts';
 import type { DelayDistribution } from '../../base/ports/conditions.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
 
@@ -96,7 +97,7 @@ export function launcherHelper(): LauncherHelper {
       return helper !== null;
     },
     request: async (line) => {
-      helper ??= startHelper('disk-faults.pl', [], {
+      helper ??= startHelper('disk-faults.pl', [harnessFiles.source], {
         code: 'no-launcher',
         message: "cannot intercept the node's system calls",
         remedy:

@@ -1,4 +1,5 @@
 import { closeSync, openSync, readSync } from 'node:fs';
+import { traceFile } from '../../base/harness-files.ts';
 import type { NodeProcesses } from './processes.ts';
 import type { AgentHandlers } from './protocol.ts';
 
@@ -23,7 +24,7 @@ function readTrace(roots: readonly string[], start: number, maxBytes: number): s
   const bytes = Buffer.allocUnsafe(maxBytes);
   for (const root of roots) {
     try {
-      const file = openSync(`${root}/data/trace.jsonl`, 'r');
+      const file = openSync(`${root}${traceFile}`, 'r');
       try {
         return bytes.toString('base64', 0, readSync(file, bytes, 0, maxBytes, start));
       } finally {

@@ -1,6 +1,7 @@
 // Samples a node's memory and the size of its data, for the report's charts.
 
 import { lstat, readdir } from 'node:fs/promises';
+import { isHarnessFile } from '../../base/harness-files.ts';
 import type { NodeUsage } from '../../history/event-values.ts';
 import { readOrEmpty } from './processes.ts';
 
@@ -39,11 +40,12 @@ export async function measureUsage(processes: readonly string[]): Promise<NodeUs
     return { memoryBytes: null, dataBytes: null };
   }
   const memoryBytes = sizesKiB.reduce((sum, size) => sum + Number(size) * 1024, 0);
-  return { memoryBytes, dataBytes: await allocatedBytes(`${processes[0]}/root/data`) };
+  return { memoryBytes, dataBytes: await allocatedBytes(`${processes[0]}/root`) };
 }
 
-/** Counts blocks as `du` does, but not the trace's. Resolves to null if there is no directory. */
-async function allocatedBytes(root: string): Promise<number | null> {
+/** Counts the blocks of the system's files in `/data`, as `du` does. Null without that directory. */
+async function allocatedBytes(nodeRoot: string): Promise<number | null> {
+  const root = `${nodeRoot}/data`;
   const statOf = (path: string) => lstat(path).catch(() => null);
   const bytesByInode = new Map<string, number>();
   const paths = [root];
@@ -53,7 +55,7 @@ async function allocatedBytes(root: string): Promise<number | null> {
       for (const name of await readdir(path).catch(() => [])) {
         paths.push(`${path}/${name}`);
       }
-    } else if (stat?.isFile() && path !== `${root}/trace.jsonl`) {
+    } else if (stat?.isFile() && !isHarnessFile(path.slice(nodeRoot.length))) {
       bytesByInode.set(`${stat.dev} ${stat.ino}`, stat.blocks * 512);
     }
   }

@@ -1,10 +1,11 @@
 import { appendFile, mkdir, writeFile } from 'node:fs/promises';
-import { join, normalize } from 'node:path';
+import { basename, join, normalize } from 'node:path';
+import { traceFile } from '../../base/harness-files.ts';
 import { withWriteError } from '../../base/real/sparse-file.ts';
 
 /** The node's data directory inside its container. */
 export const dataDirectory = '/data';
-const traceName = 'trace.jsonl';
+const traceName = basename(traceFile);
 
 const streams = ['stdout', 'stderr'] as const;
 type Frames = Readonly<Record<(typeof streams)[number], readonly Buffer[]>>;
@@ -42,7 +43,7 @@ export async function writeLogs(
 export type Extract = (path: string, destinationOf: (entry: string) => string | null) => Promise<void>;
 
 export function copyTrace(directory: string, extract: Extract): Promise<void> {
-  return extract(`${dataDirectory}/${traceName}`, (entry) => (entry === traceName ? join(directory, traceName) : null));
+  return extract(traceFile, (entry) => (entry === traceName ? join(directory, traceName) : null));
 }
 
 /** Copies the data files whose paths match `keep` to `data/`. */

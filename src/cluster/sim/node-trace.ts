@@ -1,8 +1,6 @@
+import { traceFile } from '../../base/harness-files.ts';
 import type { MemoryHost } from '../../simulator/world/world.ts';
 import { bufferedChars, Spool } from './spool.ts';
-
-/** The location of a trace that the program writes. */
-export const traceFile = '/data/trace.jsonl';
 
 /** The trace of a simulated node, over all of its processes. */
 export class NodeTrace {

@@ -10,6 +10,7 @@
 
 import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
+import { isHarnessFile } from '../../base/harness-files.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
 import type { LostWrite, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
@@ -31,7 +32,7 @@ import { originOfError } from '../stack-origin.ts';
 import { restartDelayMs, Supervisor } from '../supervisor.ts';
 import { NodeEvents } from './breakpoints.ts';
 import { NodeOutput } from './node-output.ts';
-import { NodeTrace, traceFile } from './node-trace.ts';
+import { NodeTrace } from './node-trace.ts';
 import type { Spool } from './spool.ts';
 
 /** The name of the simulated host on which the workload's clients run. */
@@ -165,8 +166,9 @@ export class SimNode {
     this.output = new NodeOutput(observers.traceTime);
     this.trace = new NodeTrace(host.disk, { isStored: observers.traceTime !== null });
     host.disk.onCall((when, { kind, path, newPath, bytes }) => {
-      this.events.emitCall(when, kind, newPath ?? path);
-      if (when === 'after' && bytes !== undefined) {
+      if (!isHarnessFile(path)) {
+        this.events.emitCall(when, kind, newPath ?? path);
+      } else if (when === 'after' && bytes !== undefined) {
         this.trace.onWrite(path, bytes);
       }
     });
@@ -353,8 +355,7 @@ export class SimNode {
 
   /**
    * Returns the trace so far. If the program writes its own trace file, the file's new lines are
-   * copied to it before each exit, so that a power cut loses no trace lines. A power cut in
-   * Docker spares the trace too.
+   * copied to it now, and before each exit.
    */
   updateTrace(): Spool {
     if (this.state !== 'dead' && this.#program.system.observer?.traceFile !== undefined) {
@@ -460,7 +461,7 @@ export class SimNode {
       return;
     }
     this.updateTrace();
-    this.host.powerLoss(extent, this.#program.system.observer?.traceFile && traceFile);
+    this.host.powerLoss(extent);
     this.#markDead('power off');
   }
 

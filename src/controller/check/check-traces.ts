@@ -1,3 +1,4 @@
+import { traceFile } from '../../base/harness-files.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { recordEvent } from '../../history/events.ts';
@@ -82,7 +83,7 @@ export async function checkTraces(
   const expectedNodes = userObserver?.traceFile === undefined ? [...distancesNs.keys()] : test.options.nodes;
   const problems = expectedNodes.flatMap((node) => {
     const problem = monitor.problems?.get(node) ?? describeUnusable(distancesNs.get(node), node in test.traceOffsetsNs);
-    return problem === null ? [] : [`/data/trace.jsonl of ${node} ${problem}`];
+    return problem === null ? [] : [`${traceFile} of ${node} ${problem}`];
   });
   const coverage = missing && { missingEvents: Object.fromEntries(missing), problems };
   recordEvent(run.record, 'node-traces', {

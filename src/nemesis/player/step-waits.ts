@@ -10,8 +10,6 @@ import { endIfStuck } from './settle.ts';
 import type { Stage } from './stage.ts';
 import { fewWrites, type Timeout, type Watch } from './watch.ts';
 
-/** A node writes its trace all the time, and the harness spares that file in a power cut. */
-const traceWrites = '* /data/trace.jsonl';
 const allButSyncsAndRenames = ['log *', 'write *', 'truncate *', 'remove *'];
 
 /** A node waits at a breakpoint until its step is taken, so such a wait takes the step itself. */
@@ -212,7 +210,7 @@ export class StepWaits {
 
   async #forIo({ when, nth, isUnusual }: Extract<StepWait, { for: 'io' }>, { take }: Moment): Promise<string | null> {
     const { watch, load } = this.#stage;
-    const except = [traceWrites, ...(isUnusual ? this.#routine : [])];
+    const except = isUnusual ? this.#routine : [];
     const endNs = watch.nowNs() + watch.timeoutMs(this.hasReturned ? this.#eventTimeout : 'progress') * 1e6;
     const reach = () => this.#forBreakpoint({ when, nth, event: '*', except, onReached: take }, () => endNs);
     // A node that has not been away has no work of its own, unless writes make it compact.
@@ -233,7 +231,7 @@ export class StepWaits {
     };
     // A simulated node is held only until the first `await`.
     const onReached = () => (Number.isFinite(endNs) ? take() : trigger().then(take));
-    const except = [traceWrites, ...allButSyncsAndRenames, ...this.#routine, ...this.#reachedSyncs];
+    const except = [...allButSyncsAndRenames, ...this.#routine, ...this.#reachedSyncs];
 
     const event = await this.#forBreakpoint({ when: 'before', event: '*', except, trigger, onReached }, () => endNs);
     await trigger();

@@ -7,6 +7,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { openSync, writeSync } from 'node:fs';
+import { traceFile } from '../../base/harness-files.ts';
 import { type ApiRequest, type ApiResponse, rejectionResponse } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { httpRequestServer } from '../../base/real/request-server.ts';
@@ -33,7 +34,7 @@ const paths = new Set<string>();
 /** Where the trace goes. A simulation provides its own sink, as a property of `process`. */
 const trace: TraceSink = Reflect.get(process, simulatedTraceKey) ?? {
   nowNs: realClock().nowNs,
-  append: createAppender('/data/trace.jsonl'),
+  append: createAppender(traceFile),
 };
 /**
  * The observed `Raft`. It changes when the program restarts its node by creating another `Raft` on

@@ -4,7 +4,17 @@ import type { DiskOperationKind } from '../../base/ports/conditions.ts';
 import { type Disk, type DiskFile, directoryInUse, writeThenSync } from '../../base/ports/disk.ts';
 import { splitDiskPath } from '../../base/ports/disk-path.ts';
 import type { DiskExecutor } from './disk-scheduler.ts';
-import { fileAt, fileOperation, makeDirectory, openFile, readFile, remove, rename, splitPath } from './file-calls.ts';
+import {
+  type CheckSpace,
+  fileAt,
+  fileOperation,
+  makeDirectory,
+  openFile,
+  readFile,
+  remove,
+  rename,
+  splitPath,
+} from './file-calls.ts';
 import { find, findDirectory, type StoredDirectory, type StoredFile } from './file-tree.ts';
 import type { LossRecorder } from './loss-recorder.ts';
 import type { VirtualProcess } from './process.ts';
@@ -18,8 +28,7 @@ interface DiskPortDeps {
   readonly locks: Locks;
   /** Schedules a call on the simulated disk, which may delay it or make it fail. */
   readonly perform: DiskExecutor;
-  /** Throws if the disk is full. */
-  readonly checkSpace: () => void;
+  readonly checkSpace: CheckSpace;
   /** Tracks writes, so that a report can name those that a power cut loses. */
   readonly recorder: LossRecorder | undefined;
 }
@@ -124,7 +133,7 @@ function createDiskFile(file: StoredFile, path: string, { perform, checkSpace, r
           return;
         }
         if (position + written.length > file.size) {
-          checkSpace();
+          checkSpace(path);
         }
         const change = { kind: 'write', position, bytes: written } as const;
         file.applyChange(change);

@@ -1,4 +1,5 @@
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
+import { isHarnessFile } from '../../base/harness-files.ts';
 import type { DiskOperationKind } from '../../base/ports/conditions.ts';
 import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
@@ -85,7 +86,7 @@ export class DiskScheduler {
         if (!this.#pendingCalls.delete(call)) {
           return;
         }
-        this.#recordLatency(operation.kind, isSlowed, this.#clock.nowNs() - startNs);
+        this.#recordLatency(operation, isSlowed, this.#clock.nowNs() - startNs);
         const outcome = applyEffect();
         this.onCall?.('after', operation);
         process.deliver(() => done(outcome));
@@ -110,7 +111,7 @@ export class DiskScheduler {
     requireAlive(process);
 
     const { durationNs, isSlowed, applyEffect } = this.#startOperation(operation);
-    this.#recordLatency(operation.kind, isSlowed, durationNs);
+    this.#recordLatency(operation, isSlowed, durationNs);
     process.block(durationNs);
     const outcome = applyEffect();
     this.onCall?.('after', operation);
@@ -174,6 +175,10 @@ export class DiskScheduler {
   /** Decides an operation's duration and error, but leaves its effect for later. */
   #startOperation<T>(operation: FileOperation<T>) {
     const decision = this.#decide(operation);
+    if (isHarnessFile(operation.path)) {
+      return { durationNs: decision.delayNs, isSlowed: false, applyEffect: () => runOperation(operation, null) };
+    }
+
     const { extraNs, error } = this.faults.sampleEffect(operation.kind);
     this.counters.operations += 1;
     this.recorder?.beginCall(operation);
@@ -203,11 +208,11 @@ export class DiskScheduler {
     return { durationNs: decision.delayNs + extraNs, isSlowed: extraNs > 0, applyEffect };
   }
 
-  #recordLatency(kind: DiskOperationKind, isSlowed: boolean, ns: number): void {
+  #recordLatency({ kind, path }: DiskOperation, isSlowed: boolean, ns: number): void {
     if (isSlowed) {
       this.counters.slowed += 1;
       this.counters.slowedNs += ns;
-    } else if (isSync(kind)) {
+    } else if (isSync(kind) && !isHarnessFile(path)) {
       this.counters.normalSyncs += 1;
       this.counters.normalSyncsNs += ns;
     }
@@ -219,7 +224,7 @@ export class DiskScheduler {
    */
   #isPastKillPoint(operation: DiskOperation): boolean {
     const { kind, path } = operation;
-    if (this.#killPoint === null || readOnlyKinds.includes(kind)) {
+    if (this.#killPoint === null || readOnlyKinds.includes(kind) || isHarnessFile(path)) {
       return false;
     }
     if (this.#killPoint.callsLeft > 0 && !this.#killPoint.isCounted(operation)) {

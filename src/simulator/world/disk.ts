@@ -4,6 +4,7 @@
 // - disk-port.ts and file-system.ts turn a process's calls into operations on that tree.
 // - disk-scheduler.ts decides when each operation takes effect, and whether it fails.
 
+import { isHarnessFile } from '../../base/harness-files.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type {
   DelayDistribution,
@@ -28,7 +29,7 @@ import type { VirtualProcess } from './process.ts';
 
 /**
  * A virtual host's disk. It outlives the processes that use it. Power loss is simulated in
- * file-tree.ts.
+ * file-tree.ts. Faults and power losses spare the harness's files (base/harness-files.ts).
  */
 export interface MemoryDisk {
   /** Returns the `Disk` through which a process accesses this disk. */
@@ -45,11 +46,9 @@ export interface MemoryDisk {
   crash(): void;
   /**
    * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
-   * is randomly kept or lost. If `extent` is `all`, every unsynced change is lost. Writes to
-   * `uncountedPath`, the node's trace file, do not count as lost or torn in `counters`, because
-   * they are not the system's data.
+   * is randomly kept or lost. If `extent` is `all`, every unsynced change is lost.
    */
-  powerLoss(random: Random, extent?: UnsyncedLoss, uncountedPath?: string): void;
+  powerLoss(random: Random, extent?: UnsyncedLoss): void;
   /**
    * Arranges for a process to be killed partway through a sequence of disk calls. Counting from
    * now, the `call`-th mutating call (one-based) and all later ones have no effect. `kill` receives
@@ -134,7 +133,11 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
   const locks: Locks = new Map();
   const decide = options.decide ?? randomLatency(random, { ...defaults, ...options });
   const scheduler = new DiskScheduler(clock, random, decide);
-  const checkSpace = (): void => scheduler.faults.checkSpace();
+  const checkSpace = (path: string): void => {
+    if (!isHarnessFile(path)) {
+      scheduler.faults.checkSpace();
+    }
+  };
   const damage = { flippedBits: 0, lostWrites: 0, tornWrites: 0 };
   const isTearableSync = ({ kind, path }: DiskOperation): boolean =>
     kind === 'fdatasync' && fileAt(root, path)?.hasTearableWrite === true;
@@ -163,11 +166,10 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       scheduler.abortPendingCalls();
       scheduler.recorder?.abortCalls();
     },
-    powerLoss: (powerLossRandom, extent = 'random', uncountedPath) => {
+    powerLoss: (powerLossRandom, extent = 'random') => {
       scheduler.abortPendingCalls();
-      const uncounted = uncountedPath === undefined ? null : fileAt(root, uncountedPath);
       scheduler.recorder?.beginCut();
-      const { lost, torn, changes } = losePower(root, powerLossRandom, extent, uncounted);
+      const { lost, torn, changes } = losePower(root, powerLossRandom, extent);
       scheduler.recorder?.endCut(changes);
       damage.lostWrites += lost;
       damage.tornWrites += torn;

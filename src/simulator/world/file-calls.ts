@@ -1,8 +1,9 @@
 // Operations on a simulated disk's file tree, shared by the ports `Disk` and `FileSystem`. The
 // operations take effect immediately, and throw errors with the codes that Linux gives. A path is a
-// list of segments, and `checkSpace` throws if the disk is full.
+// list of segments.
 
 import { ChaosError } from '../../base/errors.ts';
+import { isHarnessFile } from '../../base/harness-files.ts';
 import type { DiskOperationKind } from '../../base/ports/conditions.ts';
 import { splitDiskPath } from '../../base/ports/disk-path.ts';
 import { find, findDirectory, type Inode, StoredDirectory, StoredFile } from './file-tree.ts';
@@ -32,6 +33,9 @@ export interface FileOperation<T> extends DiskOperation {
   readonly onError?: () => void;
 }
 
+/** Throws ENOSPC if the file at `path` cannot be created or grow, because the disk is full. */
+export type CheckSpace = (path: string) => void;
+
 export function isSync(kind: DiskOperationKind): boolean {
   return kind === 'fdatasync' || kind === 'sync-directory';
 }
@@ -46,7 +50,7 @@ export function fileOperation<T>(
 }
 
 /** Returns the file at a path, and creates it if it is missing. */
-export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): StoredFile {
+export function openFile(root: StoredDirectory, segments: readonly string[], checkSpace: CheckSpace): StoredFile {
   const { directory, name } = parentOf(root, segments);
   const existing = directory.get(name);
   if (existing instanceof StoredFile) {
@@ -55,8 +59,14 @@ export function openFile(root: StoredDirectory, segments: readonly string[], che
   if (existing !== undefined) {
     throw new ChaosError('EISDIR', 'is a directory');
   }
+  return createFile(root, segments, checkSpace);
+}
+
+/** Throws EEXIST if the path is taken. */
+export function createFile(root: StoredDirectory, segments: readonly string[], checkSpace: CheckSpace): StoredFile {
   const file = new StoredFile();
-  addEntry(directory, [name], file, checkSpace);
+  file.isSpared = isHarnessFile(joinPath(segments));
+  addEntry(root, segments, file, checkSpace);
   return file;
 }
 
@@ -69,17 +79,16 @@ export function readFile(root: StoredDirectory, segments: readonly string[]): Ui
 }
 
 /** Creates a directory and its missing parents, like `mkdir -p`. */
-export function makeDirectory(root: StoredDirectory, segments: readonly string[], checkSpace: () => void): void {
+export function makeDirectory(root: StoredDirectory, segments: readonly string[], checkSpace: CheckSpace): void {
   let current = root;
-  for (const name of segments) {
+  for (const [index, name] of segments.entries()) {
     const existing = current.get(name);
     if (existing instanceof StoredFile) {
       throw new ChaosError('EEXIST', 'file already exists');
     }
     const next = existing ?? new StoredDirectory();
     if (existing === undefined) {
-      checkSpace();
-      current.applyChange((entries) => entries.set(name, next));
+      addEntry(root, segments.slice(0, index + 1), next, checkSpace);
     }
     current = next;
   }
@@ -113,10 +122,11 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
     throw new ChaosError('EISDIR', 'cannot overwrite a directory with a file');
   }
 
+  const renaming = { operation: 'rename', path: joinPath(from), newPath: joinPath(to) } as const;
   if (source.directory === target.directory) {
     // A rename within one directory is a single atomic change, so a power loss leaves either the
     // old name or the new one.
-    source.directory.applyChange((entries) => {
+    source.directory.applyChange(renaming, (entries) => {
       entries.delete(source.name);
       entries.set(target.name, moved);
     });
@@ -130,12 +140,13 @@ export function rename(root: StoredDirectory, from: readonly string[], to: reado
   const unlinkChangeCount = source.directory.changeCount + 1;
   const beforeSync =
     moved instanceof StoredDirectory ? () => source.directory.markSynced(unlinkChangeCount) : undefined;
-  target.directory.applyChange((entries) => entries.set(target.name, moved), beforeSync);
+  target.directory.applyChange(renaming, (entries) => entries.set(target.name, moved), beforeSync);
   const linkChangeCount = target.directory.changeCount;
 
   // Before the removal of the old name becomes durable, make the new name durable. Otherwise a
   // power loss could leave the file with no name at all.
   source.directory.applyChange(
+    { operation: 'remove', path: renaming.path },
     (entries) => entries.delete(source.name),
     () => target.directory.markSynced(linkChangeCount),
   );
@@ -156,18 +167,19 @@ export function addEntry(
   root: StoredDirectory,
   segments: readonly string[],
   inode: Inode,
-  checkSpace: () => void,
+  checkSpace: CheckSpace,
 ): void {
   const { directory, name } = parentOf(root, segments);
   if (directory.get(name) !== undefined) {
     throw new ChaosError('EEXIST', 'file already exists');
   }
-  checkSpace();
-  directory.applyChange((entries) => entries.set(name, inode));
+  const path = joinPath(segments);
+  checkSpace(path);
+  directory.applyChange({ operation: 'create', path }, (entries) => entries.set(name, inode));
 }
 
 /** Creates a hard link. */
-export function link(root: StoredDirectory, file: Inode, to: readonly string[], checkSpace: () => void): void {
+export function link(root: StoredDirectory, file: Inode, to: readonly string[], checkSpace: CheckSpace): void {
   const { directory, name } = parentOf(root, to);
   if (file instanceof StoredDirectory && directory.get(name) === undefined) {
     throw new ChaosError('EPERM', 'cannot hard-link a directory');
@@ -178,7 +190,7 @@ export function link(root: StoredDirectory, file: Inode, to: readonly string[], 
 export function removeDirectory(root: StoredDirectory, segments: readonly string[]): void {
   const { directory, name } = parentOf(root, segments);
   assertEmpty(findDirectory(directory, [name]));
-  directory.applyChange((entries) => entries.delete(name));
+  directory.applyChange({ operation: 'remove', path: joinPath(segments) }, (entries) => entries.delete(name));
 }
 
 export function remove(root: StoredDirectory, segments: readonly string[]): void {
@@ -186,7 +198,7 @@ export function remove(root: StoredDirectory, segments: readonly string[]): void
   if (findInode(directory, [name]) instanceof StoredDirectory) {
     throw new ChaosError('EISDIR', 'is a directory');
   }
-  directory.applyChange((entries) => entries.delete(name));
+  directory.applyChange({ operation: 'remove', path: joinPath(segments) }, (entries) => entries.delete(name));
 }
 
 /** The file or directory at a path. Throws ENOENT or ENOTDIR. */
@@ -219,6 +231,10 @@ export function splitPath(path: string): readonly string[] {
     throw segments.error;
   }
   return segments.value;
+}
+
+function joinPath(segments: readonly string[]): string {
+  return `/${segments.join('/')}`;
 }
 
 export function fileAt(root: StoredDirectory, path: string): StoredFile | null {

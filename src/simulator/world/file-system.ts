@@ -14,6 +14,8 @@ import type { Clock } from '../../base/ports/clock.ts';
 import type { DiskImage, FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
 import {
   addEntry,
+  type CheckSpace,
+  createFile,
   type FileOperation,
   fileOperation,
   findInode,
@@ -140,8 +142,7 @@ export interface FileSystemDeps {
   readonly clock: Clock;
   readonly runSync: <T>(operation: FileOperation<T>) => T;
   readonly runAsync: <T>(operation: FileOperation<T>, done: Callback<T>) => void;
-  /** Throws if the disk is full. */
-  readonly checkSpace: () => void;
+  readonly checkSpace: CheckSpace;
   /** Records which writes are lost in power cuts, for the report. */
   readonly recorder: LossRecorder | undefined;
 }
@@ -172,11 +173,11 @@ class ProcessFiles implements Operations {
   readonly #store: FileStore;
   readonly #root: StoredDirectory;
   readonly #clock: Clock;
-  readonly #checkSpace: () => void;
+  readonly #checkSpace: CheckSpace;
   readonly #recorder: LossRecorder | undefined;
   readonly #descriptors = new Map<number, Descriptor>();
 
-  constructor(store: FileStore, clock: Clock, checkSpace: () => void, recorder: LossRecorder | undefined) {
+  constructor(store: FileStore, clock: Clock, checkSpace: CheckSpace, recorder: LossRecorder | undefined) {
     this.#store = store;
     this.#root = store.root;
     this.#clock = clock;
@@ -254,7 +255,7 @@ class ProcessFiles implements Operations {
       const start = flags.append ? inode.size : (position ?? file.position);
       if (copy.length > 0) {
         if (start + copy.length > inode.size) {
-          this.#checkSpace();
+          this.#checkSpace(file.path);
         }
         const change = { kind: 'write', position: start, bytes: copy } as const;
         inode.applyChange(change);
@@ -277,12 +278,12 @@ class ProcessFiles implements Operations {
 
   truncate(fd: number, length: number): FileOperation<void> {
     return fileOperation('truncate', this.#pathOf(fd), () => {
-      const { inode, flags } = this.#getDescriptor(fd);
+      const { inode, flags, path } = this.#getDescriptor(fd);
       if (!flags.write || inode instanceof StoredDirectory) {
         throw new ChaosError('EINVAL', 'the file is not open for writing');
       }
       if (length > inode.size) {
-        this.#checkSpace();
+        this.#checkSpace(path);
       }
       inode.applyChange({ kind: 'truncate', length });
       this.#markModified(inode);
@@ -406,15 +407,15 @@ class ProcessFiles implements Operations {
    * Calls `change`, which adds or removes a directory entry, and then updates the timestamps of the
    * directory containing `path`.
    */
-  #updateParent(path: string, change: () => void): void {
+  #updateParent<T>(path: string, change: () => T): T {
     const { directory } = parentOf(this.#root, splitPath(path));
-    change();
+    const result = change();
     this.#markModified(directory);
+    return result;
   }
 
   #createFile(path: string, mode: number): StoredFile {
-    const file = new StoredFile();
-    this.#updateParent(path, () => addEntry(this.#root, splitPath(path), file, this.#checkSpace));
+    const file = this.#updateParent(path, () => createFile(this.#root, splitPath(path), this.#checkSpace));
     this.#markCreated(file, mode);
     return file;
   }

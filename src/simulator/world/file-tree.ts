@@ -9,7 +9,8 @@
 
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
-import type { UnsyncedLoss } from '../../base/ports/conditions.ts';
+import { isHarnessFile } from '../../base/harness-files.ts';
+import type { DiskChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { DiskImage } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
 
@@ -48,6 +49,8 @@ export class StoredFile {
   isClean: boolean;
   /** Whether a power loss keeps a prefix of the unsynced sectors instead of a random subset. */
   preservesOrder = false;
+  /** Whether it is one of the harness's files, whose changes need no sync to survive. */
+  isSpared = false;
   /** The real file of which this is an unchanged copy. */
   origin: string | undefined;
 
@@ -98,6 +101,9 @@ export class StoredFile {
     this.#isUnmodified = false;
     this.origin = undefined;
     this.#cached.apply(change);
+    if (this.isSpared) {
+      return;
+    }
     if (this.#unsynced.push(change) > maxUnsyncedChanges) {
       this.markSynced(this.changeCount - maxUnsyncedChanges / 2);
     }
@@ -157,7 +163,7 @@ export class StoredFile {
   losePower(random: Random, extent: UnsyncedLoss, loss: PowerLossStats): void {
     // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would
     // shift the random sequence for the other files.
-    if (this.#isUnmodified) {
+    if (this.#isUnmodified || this.isSpared) {
       return;
     }
 
@@ -307,6 +313,7 @@ export type Inode = StoredFile | StoredDirectory;
 type Entries = Map<string, Inode>;
 
 interface DirectoryChange {
+  readonly description: DiskChange;
   readonly apply: (names: Entries) => void;
   /**
    * Called just before this change becomes durable, to persist any change that it depends on. For
@@ -417,16 +424,24 @@ export class StoredDirectory {
 
   /**
    * Calls `apply` to modify the directory's entries. A power loss keeps or loses the change
-   * atomically.
+   * atomically, and always keeps one that concerns a file of the harness.
    *
    * `beforeSync` orders changes across directories: it is called just before this change becomes
    * durable, and can make another directory's change durable first.
    */
-  applyChange(apply: DirectoryChange['apply'], beforeSync: DirectoryChange['beforeSync'] = () => {}): void {
+  applyChange(
+    description: DiskChange,
+    apply: DirectoryChange['apply'],
+    beforeSync: DirectoryChange['beforeSync'] = () => {},
+  ): void {
     this.#loadImage();
-    this.#isUnmodified = false;
     apply(this.#entries);
-    this.#unsynced.push({ apply, beforeSync });
+    if (isHarnessFile(description.path)) {
+      apply(this.#durable);
+      return;
+    }
+    this.#isUnmodified = false;
+    this.#unsynced.push({ description, apply, beforeSync });
     this.isClean = false;
   }
 
@@ -476,15 +491,9 @@ export class StoredDirectory {
 
 /**
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
- * changes. If `extent` is `all`, no unsynced change survives. The returned counts leave out the
- * file `uncounted`, which is the node's trace and so not part of the system's data.
+ * changes. If `extent` is `all`, no unsynced change survives.
  */
-export function losePower(
-  root: StoredDirectory,
-  random: Random,
-  extent: UnsyncedLoss,
-  uncounted?: Inode | null,
-): PowerLossStats {
+export function losePower(root: StoredDirectory, random: Random, extent: UnsyncedLoss): PowerLossStats {
   const loss: PowerLossStats = { lost: 0, torn: 0, changes: [] };
 
   // Collect the whole tree: the loop also visits what it adds.
@@ -510,7 +519,7 @@ export function losePower(
 
   for (const inode of all) {
     if (inode instanceof StoredFile) {
-      inode.losePower(random, extent, inode === uncounted ? { lost: 0, torn: 0, changes: [] } : loss);
+      inode.losePower(random, extent, loss);
     }
   }
   return loss;

@@ -122,6 +122,9 @@ export class LossRecorder {
   }
 
   addWrite(inode: StoredFile, path: string, change: FileChange & { kind: 'write' }): void {
+    if (inode.isSpared) {
+      return;
+    }
     const timeNs = this.#nowNs();
     let file = this.#filesByInode.get(inode);
     if (file === undefined) {

@@ -56,10 +56,10 @@ export interface MemoryHost {
   crash(): void;
   /**
    * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost (see
-   * `MemoryDisk.powerLoss` for the arguments). Peers are not notified, and messages to the host are
+   * `MemoryDisk.powerLoss` for `extent`). Peers are not notified, and messages to the host are
    * lost until the next `start`.
    */
-  powerLoss(extent?: UnsyncedLoss, uncountedPath?: string): void;
+  powerLoss(extent?: UnsyncedLoss): void;
   /** Stops the process until `resume` is called, like SIGSTOP. */
   pause(): void;
   /** Resumes a paused process, like SIGCONT. */
@@ -164,11 +164,11 @@ function memoryHost(
       network.crash(name);
       disk.crash();
     },
-    powerLoss: (extent, uncountedPath) => {
+    powerLoss: (extent) => {
       process?.kill();
       process = null;
       network.powerLoss(name);
-      disk.powerLoss(powerLossRandom, extent, uncountedPath);
+      disk.powerLoss(powerLossRandom, extent);
     },
     pause: () => runningProcess().pause(),
     resume: () => runningProcess().resume(),

@@ -11,7 +11,7 @@ it('forgets old versions of a file that is often replaced, but not the old write
     const name = nowNs === 0 ? 'quiet' : 'busy';
     const file = new StoredFile();
     recorder.addWrite(file, '/new', { kind: 'write', position: 0, bytes });
-    root.applyChange((entries) => entries.set(name, file));
+    root.applyChange({ operation: 'create', path: `/${name}` }, (entries) => entries.set(name, file));
     recorder.endCall({ kind: 'rename', path: '/new', newPath: `/${name}`, byteCount: 0 }, true);
   }
   recorder.beginCut();
@@ -30,7 +30,7 @@ it.each([
 ])('%s', (_, isNameSynced, remembered) => {
   const [root, file] = [new StoredDirectory(), new StoredFile()];
   const recorder = new LossRecorder(root, () => file.changeCount);
-  root.applyChange((entries) => entries.set('log', file));
+  root.applyChange({ operation: 'create', path: '/log' }, (entries) => entries.set('log', file));
   root.markSynced(isNameSynced ? root.changeCount : 0);
   for (let position = 0; position < 5000; position++) {
     const change = { kind: 'write', position, bytes: Uint8Array.of(1) } as const;
@@ -39,7 +39,9 @@ it.each([
     file.markSynced(file.changeCount);
   }
   // A lost rename reveals all that the recorder knows of the file.
-  root.applyChange((entries) => entries.set('renamed', file).delete('log'));
+  root.applyChange({ operation: 'rename', path: '/log', newPath: '/renamed' }, (entries) =>
+    entries.set('renamed', file).delete('log'),
+  );
   recorder.endCall({ kind: 'rename', path: '/log', newPath: '/renamed', byteCount: 0 }, true);
   recorder.beginCut();
   root.losePower(new Set(), { lost: 0, torn: 0, changes: [] });

@@ -6,13 +6,15 @@ import { sectorBytes } from '../../../src/simulator/world/file-tree.ts';
 import { bytesOf, codeOf, filled, machine, outcomes, SEEDS, textOf } from './disk-machine.ts';
 
 describe('a power loss', () => {
-  it('can leave a trace out of its count of lost writes', async () => {
-    const { open, write, syncDirectory, device } = machine(1);
-    await write(await open('log'), 0, bytesOf('a'));
-    await write(await open('trace'), 0, bytesOf('b'));
+  it('spares the trace, although neither it nor its name was synced', async () => {
+    const { open, write, makeDirectory, syncDirectory, device } = machine(1);
+    await makeDirectory('data');
     await syncDirectory();
-    device.powerLoss(seededRandom(1), 'all', 'trace');
-    expect(device.counters().lostWrites).toBe(1);
+    await write(await open('data/log'), 0, bytesOf('a'));
+    await write(await open('data/trace.jsonl'), 0, bytesOf('b'));
+    device.powerLoss(seededRandom(1), 'all');
+    expect(device.names('data')).toEqual(['trace.jsonl']);
+    expect(textOf(device.content('data/trace.jsonl'))).toBe('b');
   });
 
   it('keeps, tears or drops unsynced writes at sector boundaries', async () => {
