@@ -15,6 +15,7 @@
 #   rest                     removes all faults, and lets calls pass unrecorded until the next `rules`.
 #   lose data|all            rolls back unsynced writes, but may leave a torn one. The node must have exited. `data` spares the image's own files,
 #                            and prints their paths, separated by tabs. See Agent::DataFiles.
+#   discarded                prints what was rolled back since the last such request, as `OPERATION COUNT PATH`, separated by tabs.
 #   lost                     prints the writes that were rolled back so far, separated by tabs. See Agent::LostWrites.
 #   flip FRACTION BIT        flips a bit in the file that the node has synced, or else written, most often. Prints the offset and the path.
 #   flip-back OFFSET BIT PATH
@@ -47,12 +48,14 @@ use constant LAUNCHER_POLL_S => 0.025;
 my $harness_files = shift // die "usage: disk-faults.pl HARNESS_FILES\n";
 my $not_on_disk   = qr{ ^(?: (?!/) | /(?:proc|sys|dev|memfd:) ) | $harness_files }x;
 
-my @counter_names = qw(operations enospc eio slowed slowed_s normal_syncs normal_syncs_s lost torn failed_since_start);
+my @counter_names = qw(operations enospc eio slowed slowed_s normal_syncs normal_syncs_s failed_since_start);
 my %counters      = map { $_ => 0 } @counter_names;
 
 my $clock    = Agent::Clock->new;
 my $undo_log = Agent::UndoLog->new;
 my $losses   = Agent::LostWrites->new;
+# The next response to `discarded`.
+my @discarded;
 # The file that the node has synced last, and the time of that sync.
 my ($last_synced_file, $last_sync_time) = ('');
 # All writes since that sync share this hash, in which the next sync stores its time.
@@ -259,7 +262,7 @@ sub become_idle {
   block_from(0);
   forget_files();
   %counters = map { $_ => 0 } @counter_names;
-  @rules    = ();
+  @rules    = @discarded = ();
   $losses   = Agent::LostWrites->new;
   $is_idle  = 1;
   return 'done';
@@ -270,11 +273,17 @@ sub lose_unsynced_writes {
   my @spared = grep { $undo_log->is_dirty($_) } $scope eq 'all' ? () : spared_files(\%written_files);
   $undo_log->mark_synced($_) for @spared;
   $losses->add_cut(time, $undo_log->logs);
-  my ($lost, $torn) = $undo_log->roll_back;
+  push @discarded, sort map { describe_rollback($_) } $undo_log->roll_back;
   $losses->finish_cut;
-  $counters{lost} += $lost;
-  $counters{torn} += $torn;
   return join "\t", sort map { $written_files{$_}{path} =~ tr/\t\n/ /r } @spared;
+}
+
+# Nobody can miss the writes to a deleted file, whose link count is 0.
+sub describe_rollback {
+  my ($handle, $counts) = @{ $_[0] }{qw(handle counts)};
+  return if !(stat $handle)[3];
+  my $path = readlink('/proc/self/fd/' . fileno $handle) =~ tr/\t\r\n/ /r;
+  return map { "$_ $counts->{$_} $path" } keys %{$counts};
 }
 
 sub flip_bit {
@@ -304,6 +313,7 @@ my %handlers = (
   'halt'      => \&block_all,
   'rest'      => \&become_idle,
   'lose'      => \&lose_unsynced_writes,
+  'discarded' => sub { join "\t", splice @discarded },
   'lost'      => sub { join "\t", $losses->list },
   'flip'      => \&flip_bit,
   'flip-back' => \&restore_bit,

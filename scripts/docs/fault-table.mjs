@@ -225,7 +225,7 @@ function timedCluster(cluster) {
 /** Extracts the key evidence: the harness's measurement, and the node's error message. */
 function summarizeEvidence(evidence) {
   const measured =
-    /[\d.]+ ms for each|refused \d+ of \d+|lost \d+ unsynced writes|byte \d+ of \S+|jumped by -?[1-9][\d.]* s|(?!1\.0|0\.9)\b\d\.\d+ times/;
+    /[\d.]+ ms for each|refused \d+ of \d+|lost (nothing|(parts of )?\d+ writes?)|byte \d+ of \S+|jumped by -?[1-9][\d.]* s|(?!1\.0|0\.9)\b\d\.\d+ times/;
   const errorPattern =
     /ENOSPC|no space left|\bEIO\b|input\/output error|cannot start|corrupted|(checksum|crc) (mismatch|error)|incorrect .*checksum|bad file format/i;
   const message = errorPattern.exec(evidence)?.[0];

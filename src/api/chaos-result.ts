@@ -2,8 +2,10 @@
 // test need not know which it got.
 
 import { AbortedError, ChaosError, UsageError } from '../base/errors.ts';
+import { capitalize } from '../base/format.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
 import { faultTitle } from '../checker/health/faults.ts';
+import { leadUpFacts } from '../checker/lead-up.ts';
 import type { Anomaly, Validity } from '../checker/verdict.ts';
 import type { SeedsResult } from '../runner/many/seeds.ts';
 import { describeSeeds } from '../runner/many/seeds.ts';
@@ -128,7 +130,11 @@ function describeRun(run: CheckedRun | null): readonly string[] {
   const names = active.filter(({ effective }) => effective).map(faultTitle);
   const faults = names.length === 0 ? [] : [`Active faults: ${[...new Set(names)].join('; ')}`];
   const cause = run.cause === undefined ? [] : [`Cause: ${run.cause}`];
-  return [...cause, ...faults, `Report: ${run.report}`, withPasteableCommands(`Reproduce: ${run.command}`)];
+  const leadUp = run.findings
+    .slice(0, 1)
+    .flatMap(leadUpFacts)
+    .map(([label, text]) => `${capitalize(label)}: ${text}`);
+  return [...cause, ...faults, ...leadUp, `Report: ${run.report}`, withPasteableCommands(`Reproduce: ${run.command}`)];
 }
 
 /** Restores the class of a run's error, which was lost when the result became plain data. */

@@ -18,6 +18,7 @@ import {
 } from './anomaly-kinds.ts';
 import { episodeAt } from './health/episodes.ts';
 import { faultsAt, faultsNear } from './health/outages.ts';
+import { lastLosses } from './health/power-cuts.ts';
 import type { Overview } from './overview.ts';
 import { describeRule, isProtocolRule } from './protocol.ts';
 import type { Anomaly, AnomalyCollector, FaultRecord, Finding } from './verdict.ts';
@@ -98,6 +99,11 @@ function toFinding(kinds: readonly string[], severity: Severity, evidence: Evide
   // Whether the anomaly appeared only after the power cut at the end of the run.
   const followsCut = listed.find((anomaly) => anomaly.kind === kind)?.after === 'final-power-cut';
 
+  const events = [...overview.nemesis.values()];
+  const timesNs = provenTimes(collectProofs(kinds, evidence), overview);
+  const episode = episodeAt(events, timesNs);
+  const powerCuts = lastLosses(faults, events, episode?.shownNs ?? timesNs[0]);
+
   return {
     kind,
     severity,
@@ -109,7 +115,8 @@ function toFinding(kinds: readonly string[], severity: Severity, evidence: Evide
     faults: followsCut ? [] : activeFaults,
     nearby: followsCut ? { when: 'final-power-cut', faults: activeFaults } : nearby,
     precedesFaults: proofs.some((proof) => precedesFaults(proof, evidence)) ? true : undefined,
-    episode: episodeAt([...overview.nemesis.values()], provenTimes(collectProofs(kinds, evidence), overview)),
+    episode,
+    powerCuts: powerCuts.length === 0 ? undefined : powerCuts,
   };
 }
 

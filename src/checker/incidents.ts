@@ -16,6 +16,7 @@ import { isPlainAction } from './health/actions.ts';
 import { describeStep, type EpisodeRecord, extractEpisodes } from './health/episodes.ts';
 import { describeEffect, extractFaults, faultTitle } from './health/faults.ts';
 import { extractHardCases } from './health/hard-cases.ts';
+import { describeLoss } from './health/power-cuts.ts';
 import { between } from './health/timeline.ts';
 import type { FaultRecord, HardCaseRecord, Results } from './verdict.ts';
 
@@ -270,7 +271,7 @@ function describeOutcome(
   const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
   const parts = [
     describeAction(first) ?? (!first.effective && describeEffect(first)),
-    ...describeLostWrites(first),
+    ...describeDiscarded(first),
     first.effective && !first.action && isUnchanged && 'the leader did not change',
     ...reactions,
     stallNs >= minReportedStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
@@ -284,13 +285,10 @@ function describeRequests(counts: ClientsView['counts']): string {
   return total === 0 ? 'no request ended meanwhile' : `requests meanwhile: ${describeOutcomes(counts)}`;
 }
 
-function describeLostWrites({ lostWrites = {} }: FaultRecord): string[] {
-  const losses = Object.entries(lostWrites).filter(([, writes]) => writes > 0);
-  const total = losses.reduce((sum, [, writes]) => sum + writes, 0);
-  const nodes = formatList(losses.map(([node]) => node).sort());
-  return total === 0
-    ? []
-    : [`the run's power cuts have dropped or torn ${plural(total, 'unsynced disk write')} on ${nodes}`];
+function describeDiscarded({ discarded = {} }: FaultRecord): string[] {
+  return Object.entries(discarded).flatMap(([node, changes]) =>
+    changes.length === 0 ? [] : describeLoss(node, changes),
+  );
 }
 
 /** Says where an action was interrupted. */

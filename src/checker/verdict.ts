@@ -9,6 +9,7 @@
 
 import { addToList } from '../base/multimap.ts';
 import { sumOf } from '../base/numbers.ts';
+import type { DiscardedChange } from '../base/ports/conditions.ts';
 import type { Caveat } from '../history/event-values.ts';
 import type { FaultEffect } from '../history/fault-events.ts';
 import { countAnomalies, type Severity } from './anomaly-kinds.ts';
@@ -115,8 +116,8 @@ export interface FaultRecord {
    * saw.
    */
   readonly unnoticed?: true | undefined;
-  /** The unsynced writes that each node has lost or torn, in this power cut and earlier ones. */
-  readonly lostWrites?: Readonly<Record<string, number>> | undefined;
+  /** For a power cut, the unsynced changes that it has undone on each of its nodes. */
+  readonly discarded?: Readonly<Record<string, readonly DiscardedChange[]>> | undefined;
   /** The system's reactions to the fault that violate no guarantee, but may indicate a bug. */
   readonly warnings?: readonly Caveat[] | undefined;
   /**
@@ -244,11 +245,25 @@ export interface Finding {
         readonly number: number;
         /** When the anomaly's proof was complete. Absent if unknown, as for a line in a log. */
         readonly shownNs?: number | undefined;
-        /** Whether the episode had ended by then, and the steps that it had taken. */
+        /** Whether the episode had ended by then. */
         readonly hasEnded: boolean;
+        /**
+         * The steps until then. They begin with this episode, or, if it had injected no fault yet,
+         * with the last one that had. `firstNumber` is the number of that one.
+         */
+        readonly firstNumber: number;
         readonly steps: readonly { readonly timeNs: number; readonly sentence: string }[];
       }
     | undefined;
+  /** Each node's last power cut that discarded something before the anomaly showed. */
+  readonly powerCuts?: readonly PowerCutLoss[] | undefined;
+}
+
+/** What a power cut has discarded on one node. `timeNs` counts from the start of the run. */
+export interface PowerCutLoss {
+  readonly node: string;
+  readonly timeNs: number;
+  readonly changes: readonly DiscardedChange[];
 }
 
 /**

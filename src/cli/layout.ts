@@ -5,7 +5,8 @@
 // wrap into too many lines, the longest lose their ends.
 //
 // A narrow terminal shows what one of the default width does, in more lines. A command or a path is
-// never broken or cut, and counts as one line.
+// never broken or cut, and counts as one line. A finding's steps and its power cuts are never cut
+// either, because any of them may be the cause, and each list counts as one line.
 
 import type { Validity } from '../checker/verdict.ts';
 import { defaultWidth, type Row, type Terminal, terminalWidth, wrapBeside } from './terminal.ts';
@@ -15,7 +16,6 @@ const details = [
   'page',
   'servers',
   'other failures',
-  'steps',
   'gaps',
   'caveats',
   'warnings',
@@ -48,8 +48,8 @@ export function printFitted(terminal: Terminal, valid: Validity, layout: Layout)
 
 const width = (): number => Math.max(defaultWidth, terminalWidth());
 
-const heightOf = ({ label, text, isVerbatim }: Row): number =>
-  isVerbatim ? 1 : wrapBeside(label, text, width()).length;
+const heightOf = ({ label, text, isVerbatim, isUncut }: Row): number =>
+  isVerbatim || isUncut ? 1 : wrapBeside(label, text, width()).length;
 
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 

@@ -9,6 +9,7 @@ import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeEffect } from '../checker/health/faults.ts';
 import { describeNoFault, describeOutage } from '../checker/health/outages.ts';
 import { nameIncidents } from '../checker/incidents.ts';
+import { tellPowerCuts } from '../checker/lead-up.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import type { Anomaly, FaultRecord, Finding, Results } from '../checker/verdict.ts';
 import { type CheckLine, groupChecks, listChecks } from '../report/digest.ts';
@@ -119,22 +120,23 @@ type Diagnosed = Results & Pick<CheckedRun, 'cause' | 'causeRule'>;
 function findingRows(results: Diagnosed, take: Take): Row[] {
   const { cause, findings } = results;
   const shown = take('findings', findings, 1);
-  const notes = shown.flatMap((finding, index): Note[] =>
-    index === 0
-      ? [...describeEvidence(results, finding, results), ...describeIncidents(results, finding, take)]
+  const rows = shown.flatMap((finding, index) => {
+    const circumstances = [...describeFaults(results, finding, take).map(noteRow), ...leadUpRows(results, finding)];
+    return index === 0
+      ? [...describeEvidence(results, finding, results).map(noteRow), ...circumstances]
       : [
-          ['also', titleWithClass(finding)],
-          ...describeEvidence(results, finding),
-          ...take('background', describeIncidents(results, finding, take)),
-        ],
-  );
+          noteRow(['also', titleWithClass(finding)]),
+          ...describeEvidence(results, finding).map(noteRow),
+          ...take('background', circumstances),
+        ];
+  });
   const rest = findings.slice(shown.length).map(titleWithClass);
   // Findings of liveness come last, so there is no other if one of them is first.
   const isOnlyLiveness = findings[0]?.severity === 'liveness';
   return [
     ...noteRows('class', isOnlyLiveness ? ['liveness, not safety: the system failed to make progress'] : []),
     ...noteRows('cause', cause === undefined ? [] : [cause]),
-    ...notes.map(noteRow),
+    ...rows,
     ...noteRows('also', rest.length === 0 ? [] : [abbreviate(rest, maxListed, String).join('; ')]),
   ];
 }
@@ -217,9 +219,8 @@ function describeEvidence(
   return notes;
 }
 
-/** The faults and the episode that coincided with a finding. */
-function describeIncidents(results: Results, finding: Finding, take: Take): Note[] {
-  const notes: Note[] = [];
+/** The faults that coincided with a finding, unless its episode tells them. */
+function describeFaults(results: Results, finding: Finding, take: Take): Note[] {
   const names = nameIncidents(results, finding.faults);
   const active = take('faults', names.slice(0, maxListed), 1);
   if (names.length > active.length) {
@@ -231,18 +232,23 @@ function describeIncidents(results: Results, finding: Finding, take: Take): Note
   // A failure that shows late, as in a final read, may concern the requests of an earlier episode.
   const { episode } = finding;
   const needsFaults = episode === undefined || finding.precedesFaults || (episode.hasEnded && active.length > 0);
-  if (needsFaults && results.faults.length > 0 && finding.operations.length > 0) {
-    notes.push(['faults', active.join('\n') || describeNoFault(results, finding)]);
-  }
-  if (episode !== undefined) {
-    // Only one finding lists its steps, to keep the verdict short. The report has those of all.
-    const isFirst = finding === results.findings.find((each) => each.episode !== undefined);
-    const [heading, ...steps] = tellEpisode(isFirst ? episode : { ...episode, steps: [] });
-    const latest = take('steps', steps.toReversed(), 1).reverse();
-    const part = latest.length < steps.length ? ` the last ${latest.length} of ${steps.length} steps` : '';
-    notes.push(['episode', [heading + part, ...latest].join('\n')]);
-  }
-  return notes;
+  return needsFaults && results.faults.length > 0 && finding.operations.length > 0
+    ? [['faults', active.join('\n') || describeNoFault(results, finding)]]
+    : [];
+}
+
+/** Only one finding lists its steps, and one its power cuts. The report has those of all. */
+function leadUpRows({ findings }: Results, finding: Finding): Row[] {
+  const isFirstWith = (part: 'episode' | 'powerCuts') => finding === findings.find((each) => each[part] !== undefined);
+  const listRows = (label: string, lines: readonly string[]): Row[] =>
+    lines.length === 0 ? [] : [{ ...noteRow([label, lines.join('\n')]), isUncut: true }];
+
+  const { episode } = finding;
+  const told = episode === undefined ? [] : tellEpisode(isFirstWith('episode') ? episode : { ...episode, steps: [] });
+  return [
+    ...listRows('episode', told),
+    ...listRows('power cut', isFirstWith('powerCuts') ? tellPowerCuts(finding) : []),
+  ];
 }
 
 function describeExample({ kind, sentence, lines = [] }: Anomaly): string {

@@ -19,6 +19,8 @@ export interface Row {
   readonly label: string;
   readonly text: string;
   readonly isVerbatim?: true;
+  /** A verdict never shortens this row to fit its limit of lines. */
+  readonly isUncut?: true;
 }
 
 /**

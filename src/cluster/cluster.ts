@@ -11,6 +11,7 @@ import type { HttpError, HttpErrorCounts } from '../base/http-errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type {
   ClockChange,
+  DiscardedChange,
   DiskCounters,
   DiskFault,
   LinkCondition,
@@ -204,6 +205,11 @@ export interface PowerFaults {
    * can tear. Only in simulations.
    */
   cutBeforeTearableSync?(node: string, timeoutMs: number, others: readonly string[]): Promise<string | null>;
+  /**
+   * Resolves to what the node's cuts have discarded since the last call. In Docker that is only
+   * writes and truncations, because a cut there undoes no change of a name.
+   */
+  takeDiscarded(node: string): Promise<readonly DiscardedChange[]>;
   /**
    * Lists the writes that the node has lost in all cuts, with times of the cluster's clock. A
    * simulation records them only if tracing is turned on.

@@ -264,7 +264,7 @@ function resultFailures(title: string, anomalies: readonly Anomaly[], run: Inval
 function needsPowerCut(losses: readonly Anomaly[], run: InvalidRun): boolean {
   const { results, history } = run;
   const cuts = [
-    ...results.faults.filter(({ lostWrites = {} }) => Object.values(lostWrites).some((count) => count > 0)),
+    ...results.faults.filter(({ discarded = {} }) => Object.values(discarded).some(({ length }) => length > 0)),
     ...history
       .filter((operation) => isEvent(operation, 'final-power-cut'))
       .map(({ time = 0 }) => ({ startTime: time, endTime: time })),

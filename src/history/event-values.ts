@@ -235,3 +235,14 @@ export const hang = v.object({
   /** A half-open connection that may be the reason, such as `its connection to db:5432`. */
   halfOpen: v.optional(v.string()),
 });
+
+const discardedChange = v.variant('operation', [
+  v.object({
+    operation: v.picklist(['write', 'torn-write', 'truncate', 'create', 'remove']),
+    path: v.string(),
+    count: v.number(),
+  }),
+  v.object({ operation: v.literal('rename'), path: v.string(), newPath: v.string(), count: v.number() }),
+]);
+/** What a power cut has undone on one node. See `DiscardedChange` in base/ports/conditions.ts. */
+export const discardedChanges = v.array(discardedChange);

@@ -78,8 +78,11 @@ const eventSchemas = {
   'final-shutdown': v.object({ withStalledConnection: v.array(v.string()) }),
   /** Spans the kill and restart of these nodes. A second recovery and more reads follow. */
   'final-restart': v.array(v.string()),
-  /** The final restart cut these nodes' power right after new writes, instead of killing them. */
-  'final-power-cut': v.array(v.string()),
+  /**
+   * The final restart cut the nodes' power right after new writes, instead of killing them. Says
+   * for each of them what that discarded.
+   */
+  'final-power-cut': v.record(v.string(), values.discardedChanges),
   /** Warnings about what the run skipped, as for lack of a feature, or by an early end. */
   'not-tried': v.array(values.caveat),
   /** The nodes' logs were searched for lines that show a failure. */

@@ -8,7 +8,7 @@
 
 import * as v from 'valibot';
 import { recordOf } from '../base/value-checks.ts';
-import { caveat, type ValueOf } from './event-values.ts';
+import { caveat, discardedChanges, type ValueOf } from './event-values.ts';
 import type { NewOperation } from './operation.ts';
 
 const nodes = v.array(v.string());
@@ -88,7 +88,7 @@ const faultEvidence = v.object({
   effects,
   stillActive: flag,
   unnoticed: lenient(v.literal(true)),
-  lostWrites: lenient(v.record(v.string(), v.number())),
+  discarded: lenient(v.record(v.string(), discardedChanges)),
   warnings: lenient(v.array(caveat)),
   observed: lenient(
     v.object({

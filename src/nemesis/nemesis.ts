@@ -97,7 +97,7 @@ export interface Fault {
 }
 
 /** Observations that show whether a fault actually had an effect. */
-export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'lostWrites' | 'warnings'> {
+export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'discarded' | 'warnings'> {
   /** The observations as sentences, for the report. */
   readonly evidence: readonly string[];
   readonly effective: boolean;

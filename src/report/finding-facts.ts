@@ -1,7 +1,7 @@
-import { truncateText } from '../base/format.ts';
+import { capitalize, truncateText } from '../base/format.ts';
 import { describeRelated } from '../checker/findings.ts';
-import { tellEpisode } from '../checker/health/episodes.ts';
 import { describeNoFault, nameFaults } from '../checker/health/outages.ts';
+import { leadUpFacts } from '../checker/lead-up.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import type { Finding, Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
@@ -30,8 +30,6 @@ export function findingFacts(
   // The finding may also include the violation of a Raft invariant that led to the anomalies.
   const violation = anomalies.find(({ kind }) => kind !== finding.kind && isProtocolRule(kind));
 
-  const [heading, ...steps] = finding.episode === undefined ? [] : tellEpisode(finding.episode);
-
   // A fact without a text is left out.
   const facts = [
     ['Cause', describeCause(explanation)],
@@ -39,8 +37,7 @@ export function findingFacts(
     ...examples.map(({ id, sentence }) => [id, sentence] as const),
     ['When', describePeriod(finding.operations.flatMap((index) => operations[index]?.time ?? []))],
     ['Faults then', describeFaults(results, finding)],
-    ['Episode', heading],
-    ...steps.map((step, index) => [`Step ${index + 1}`, step] as const),
+    ...leadUpFacts(finding).map(([label, text]) => [capitalize(label), text] as const),
     ['Related', describeRelated(finding)],
   ] as const;
   return facts.flatMap(([label, text]) => (text == null ? [] : [[label, truncateText(text, maxSentenceLength)]]));

@@ -8,7 +8,15 @@ export type { Callback, Outcome } from '../base/errors.ts';
 export { ChaosError } from '../base/errors.ts';
 export type { Clock, Timer } from '../base/ports/clock.ts';
 export { sleep, toPromise } from '../base/ports/clock.ts';
-export type { ClockChange, DelayDistribution, DiskFault, LinkCondition, LostWrite } from '../base/ports/conditions.ts';
+export type {
+  ClockChange,
+  DelayDistribution,
+  DiscardedChange,
+  DiskChange,
+  DiskFault,
+  LinkCondition,
+  LostWrite,
+} from '../base/ports/conditions.ts';
 export type { Disk, DiskFile } from '../base/ports/disk.ts';
 export type {
   Address,

@@ -42,7 +42,12 @@ function crowdedRun(valid: Validity): CheckedRun {
         ({ outcome, name: `c${index}`, text: texts[0]!, kinds: [], role: index ? 'guarantee' : 'caveat' }) as const,
     ),
   );
-  const episode = { number: 1, hasEnded: true, steps: many((timeNs) => ({ timeNs, sentence: 'a step' })) };
+  const episode = {
+    number: 1,
+    firstNumber: 1,
+    hasEnded: true,
+    steps: many((timeNs) => ({ timeNs, sentence: 'a step' })),
+  };
   const lists = { errors: texts, warnings: texts, notTested: texts };
   return {
     ...lost.results,
@@ -65,6 +70,9 @@ function crowdedRun(valid: Validity): CheckedRun {
   };
 }
 
+/** The steps of an episode are never cut, and do not count toward a limit. */
+const countedLines = (text: string): string[] => text.split('\n').filter((line) => !line.endsWith('a step'));
+
 const limits = [
   [true, 12],
   [false, 20],
@@ -73,7 +81,8 @@ const limits = [
 
 it.each(limits)('fits a run whose verdict is %s into %i lines, without hiding its limits', (valid, maxLines) => {
   const text = printed(crowdedRun(valid));
-  expect(text.split('\n')).toHaveLength(maxLines);
+  expect(countedLines(text)).toHaveLength(maxLines);
+  expect(text.match(/a step/g) ?? []).toHaveLength(valid === false ? 8 : 0);
   const gaps = valid === true ? ['not tested:', 'hard cases:'] : [];
   for (const part of [command, `report:     ${path}`, 'errors:', 'warning:', 'not checked:', ...gaps]) {
     expect(text).toContain(part);
@@ -95,5 +104,5 @@ it.each(limits)('fits a swarm whose verdict is %s into %i lines', (valid, maxLin
     worstSeed: valid === true ? null : 0,
     shrunk: valid === false ? { to: null, reason: long, isMinimal: false } : null,
   };
-  expect(printed(result as SeedsResult).split('\n')).toHaveLength(maxLines);
+  expect(countedLines(printed(result as SeedsResult))).toHaveLength(maxLines);
 });

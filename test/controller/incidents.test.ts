@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { analyzeHistory } from '../../src/checker/analyze.ts';
 import { countFaultsAndActions, describePlainActions } from '../../src/checker/health/actions.ts';
 import { findIncidents, nameIncidents } from '../../src/checker/incidents.ts';
+import { tellPowerCuts } from '../../src/checker/lead-up.ts';
 import { checkProtocol } from '../../src/checker/protocol.ts';
 import { IncidentFeed } from '../../src/controller/incident-feed.ts';
 import { ReactionMonitor } from '../../src/controller/monitors/reaction-monitor.ts';
@@ -55,10 +56,10 @@ it('reports overlapping faults, hard cases, and faults of systems without a lead
 
 it('reports the writes that a power cut has lost', () => {
   const value = { fault: 'cut', description: 'n1 n2', hit: ['n1', 'n2'], effective: true };
-  const lostWrites = { n1: 12, n2: 0 };
-  const cut = [...span(1, 1, 'start-power', value), ...span(2, 2, 'stop-power', { ...value, lostWrites })];
+  const discarded = { n1: [{ operation: 'write', path: '/data/wal', count: 12 }], n2: [] };
+  const cut = [...span(1, 1, 'start-power', { ...value, discarded }), ...span(2, 2, 'stop-power', value)];
   const [incident] = findIncidents(cut.map((operation, index) => ({ ...operation, index })));
-  expect(incident?.outcome).toMatch(/12 unsynced disk writes on n1;/);
+  expect(incident?.outcome).toMatch(/^n1 lost 12 writes to \/data\/wal; no request/);
 });
 
 it('reports the same while the history grows, each incident once and in the order of time', () => {
@@ -153,11 +154,32 @@ it('reports an episode as one incident, also while the history grows', () => {
 it.each([
   [5, undefined],
   [12, { number: 1, hasEnded: false, steps: [{ timeNs: 11e9 }] }],
-  [27, { number: 2, hasEnded: true, steps: [{ timeNs: 21e9 }, { timeNs: 23e9 }] }],
+  // The second episode has injected no fault yet.
+  [20.5, { number: 2, firstNumber: 1, hasEnded: false, steps: [{ timeNs: 11e9 }, { timeNs: 13e9 }] }],
+  [27, { number: 2, firstNumber: 2, hasEnded: true, steps: [{ timeNs: 21e9 }, { timeNs: 23e9 }] }],
 ])('tells the episode of a violation at %d s, which was recorded after the run', (atS, episode) => {
   const violation = { rule: 'election-safety', nodes: ['n1'], sentence: 'Two leaders', timeNs: atS * 1e9 };
   const { findings } = analyzeHistory(withEpisodes(...span(40, 40, 'broken-rule', violation)), {
     protocol: checkProtocol,
   });
   expect(findings).toMatchObject([{ episode }]);
+});
+
+it.each([
+  [0.5, []],
+  [3.5, ['1.000 s  n2 lost parts of 1 write to /b', '2.000 s  n1 lost the removal of /c']],
+  [5, ['2.000 s  n1 lost the removal of /c', '4.000 s  n2 lost 2 truncations of /d']],
+])("tells each node's last power cut that discarded something before %d s", (atS, lines) => {
+  const lost = (operation: string, path: string, count = 1) => [{ operation, path, count }];
+  const cut = (cutS: number, discarded: object) => span(cutS, cutS, 'start-power', { fault: `${cutS}`, discarded });
+  const violation = { rule: 'election-safety', nodes: ['n1'], sentence: 'Two leaders', timeNs: atS * 1e9 };
+  const operations = [
+    ...cut(1, { n1: lost('write', '/a'), n2: lost('torn-write', '/b') }),
+    ...cut(2, { n1: lost('remove', '/c') }),
+    ...cut(3, { n1: [] }),
+    ...span(4, 4, 'final-power-cut', { n1: [], n2: lost('truncate', '/d', 2) }),
+    ...span(9, 9, 'broken-rule', violation),
+  ].map((operation, index) => ({ ...operation, index }));
+  const { findings } = analyzeHistory(operations, { protocol: checkProtocol });
+  expect(findings.map(tellPowerCuts)).toEqual([lines]);
 });

@@ -36,7 +36,7 @@ function powerCut(second: number, lostWrites: number): FaultRecord {
     effective: true,
     evidence: [],
     operations: [],
-    lostWrites: { n1: lostWrites },
+    discarded: { n1: lostWrites === 0 ? [] : [{ operation: 'write', path: '/data/wal', count: lostWrites }] },
     ...period,
   };
 }

@@ -30,7 +30,7 @@ it.runIf(await needsDocker())('a failing vitest test of Redis reports the lost w
     const { status, output } = await runVitest(project);
     const lines = [
       String.raw`ChaosError: [\d,]+ of [\d,]+ acknowledged writes (was|were) lost\. Key "k\d+": Element \d+ (was acknowledged|had been read) .*`,
-      String.raw`(Cause: .*\n)?Active faults: (isolate|cut off) .*n1.*`,
+      String.raw`(Cause: .*\n)?Active faults: (isolate|cut off) .*n1.*(\n(Episode|Step \d+|Power cut): .*)*`,
       String.raw`Report: ${project}/runs/.*/report\.html`,
       'Reproduce: .*',
       String.raw` . examples/vitest/redis\.test\.ts:\d+:\d+`,

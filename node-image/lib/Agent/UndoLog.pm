@@ -26,7 +26,7 @@ sub add {
   my $end = $write->{is_truncate} ? $size : min($offset + $length, $size);
   my $old_bytes = $end > $offset ? pread($handle, $offset, $end - $offset) : '';
   my $log = $self->{files}{$file} //= { handle => $handle, entries => [] };
-  push @{ $log->{entries} }, { @notes, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
+  push @{ $log->{entries} }, { @notes, is_truncate => $write->{is_truncate}, offset => $offset, length => $length, old_bytes => $old_bytes, old_size => $size };
   delete $log->{entries}[-1 - KEPT_AT_EACH_END]{data} if @{ $log->{entries} } > 2 * KEPT_AT_EACH_END;
   return;
 }
@@ -71,10 +71,11 @@ sub clear {
   return;
 }
 
-# Rolls back all unsynced writes, except that the first one of each file may be torn. Returns the numbers of lost and of torn writes.
+# Rolls back all unsynced writes, except that the first one of each file may be torn. Returns { handle, counts } for each file.
+# `counts` has the number of its lost changes for each of `write`, `torn-write` and `truncate` that occurred.
 sub roll_back {
   my ($self) = @_;
-  my ($lost, $torn) = (0, 0);
+  my @files;
   for my $log ($self->logs) {
     my ($handle, $entries) = @{$log}{qw(handle entries)};
     my $surviving = $self->_surviving_prefix($handle, $entries->[0]);
@@ -82,14 +83,17 @@ sub roll_back {
       pwrite($handle, $entry->{offset}, $entry->{old_bytes}) if length $entry->{old_bytes};
       truncate $handle, $entry->{old_size};
     }
-    $lost += @{$entries};
-    next if !length $surviving;
-    pwrite($handle, $entries->[0]{offset}, $surviving);
-    $lost--;
-    $torn++;
+    my @operations = map { $_->{is_truncate} ? 'truncate' : 'write' } @{$entries};
+    if (length $surviving) {
+      pwrite($handle, $entries->[0]{offset}, $surviving);
+      $operations[0] = 'torn-write';
+    }
+    my %counts;
+    $counts{$_}++ for @operations;
+    push @files, { handle => $handle, counts => \%counts };
   }
   $self->clear;
-  return ($lost, $torn);
+  return @files;
 }
 
 # Returns the part of a write that reached the disk: up to a random sector boundary within it, or nothing in at least half of all cases.

@@ -188,10 +188,6 @@ export interface DiskCounters {
   readonly normalSyncs: number;
   readonly normalSyncsNs: number;
   readonly flippedBits: number;
-  /** Unsynced changes to files and directory entries that were discarded by a power loss. */
-  readonly lostWrites: number;
-  /** Unsynced writes that were torn by a power loss: only some of their sectors survived. */
-  readonly tornWrites: number;
 }
 
 export interface ClockChange {
@@ -226,10 +222,16 @@ export type PowerCutFiles = 'data' | 'all';
 /** A simulated power cut loses a random subset of the unsynced changes, or all of them. */
 export type UnsyncedLoss = 'random' | 'all';
 
-/** A change to a file, or to a name in a directory. Paths are absolute. */
+/**
+ * A change to a file, or to a name in a directory. Paths are absolute. A `torn-write` is a write of
+ * which a power cut has kept only some sectors.
+ */
 export type DiskChange =
-  | { readonly operation: 'write' | 'truncate' | 'create' | 'remove'; readonly path: string }
+  | { readonly operation: 'write' | 'torn-write' | 'truncate' | 'create' | 'remove'; readonly path: string }
   | { readonly operation: 'rename'; readonly path: string; readonly newPath: string };
+
+/** Equal changes that a power cut has undone, because they were not synced. */
+export type DiscardedChange = DiskChange & { readonly count: number };
 
 /**
  * How many bytes of a lost write are kept in `LostWrite.data`. The Perl module Agent::DiskCall in

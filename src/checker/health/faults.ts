@@ -84,7 +84,7 @@ function toFaultRecord(start: Pair, lastStop: Pair | undefined): FaultRecord {
     leavesQuorum: declared.leavesQuorum === true,
     effects: [declared, injected, healed].flatMap(({ effects = [] }) => effects),
     unnoticed: healed.unnoticed,
-    lostWrites: healed.lostWrites,
+    discarded: injected.discarded,
     warnings: healed.warnings,
     startTime: start.invocation.time ?? 0,
     injectedTime: start.completion?.time,

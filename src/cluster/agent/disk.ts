@@ -1,4 +1,4 @@
-import type { DiskFault, LostWrite } from '../../base/ports/conditions.ts';
+import type { DiscardedChange, DiskFault, LostWrite } from '../../base/ports/conditions.ts';
 import { formatDelay, type HelperProcess } from './helper.ts';
 import type { PacketFilter } from './packet-filter.ts';
 import type { AgentHandlers, DiskReport, ScopedBreakpoint } from './protocol.ts';
@@ -12,7 +12,9 @@ import type { AgentHandlers, DiskReport, ScopedBreakpoint } from './protocol.ts'
 export function diskHandlers(
   { request }: HelperProcess,
   filter: PacketFilter,
-): AgentHandlers<'disk' | 'stopDisk' | 'diskReport' | 'flipBit' | 'flipBack' | 'power' | 'lostWrites'> {
+): AgentHandlers<
+  'disk' | 'stopDisk' | 'diskReport' | 'flipBit' | 'flipBack' | 'power' | 'takeDiscarded' | 'lostWrites'
+> {
   return {
     disk: ({ impairments }) => request(['rules', ...impairments.map(formatRule)].join(' ')),
     stopDisk: ({ atCall }) => request(`stop ${atCall}`),
@@ -32,6 +34,7 @@ export function diskHandlers(
       await filter.dropAll(state !== 'on');
       return state === 'off' ? (await request(`lose ${files}`)).split('\t').filter(Boolean) : [];
     },
+    takeDiscarded: async () => (await request('discarded')).split('\t').filter(Boolean).map(parseDiscarded),
     lostWrites: async ({ originMs }) =>
       (await request('lost'))
         .split('\t')
@@ -66,6 +69,12 @@ function formatRule(diskFault: DiskFault): string {
   }
 }
 
+/** Parses an item of the helper's response to `discarded`, such as `write 2 /data/wal`. */
+function parseDiscarded(item: string): DiscardedChange {
+  const [operation, count, ...words] = item.split(' ');
+  return { operation: operation as 'write' | 'torn-write' | 'truncate', path: words.join(' '), count: Number(count) };
+}
+
 /**
  * Parses the helper's record of a write that a power cut has undone. Its times are Unix times in
  * seconds, and become nanoseconds since `originMs`. The type `LostWrite` explains the fields.
@@ -91,12 +100,12 @@ function parseLostWrite(line: string, originMs: number): LostWrite {
 
 /** Parses the helper's response to `counts`. Missing counts are 0. */
 export function parseDiskReport(line: string): DiskReport {
-  // Ten numbers are followed by a description of the system call that `stopDisk` has blocked, if
+  // Eight numbers are followed by a description of the system call that `stopDisk` has blocked, if
   // any.
   const fields = line.split(' ');
-  const counts = fields.slice(0, 10).map(Number);
+  const counts = fields.slice(0, 8).map(Number);
   const [operations = 0, ENOSPC = 0, EIO = 0, slowed = 0, slowedS = 0] = counts;
-  const [normalSyncs = 0, normalSyncsS = 0, lostWrites = 0, tornWrites = 0, errorsSinceStart = 0] = counts.slice(5);
+  const [normalSyncs = 0, normalSyncsS = 0, errorsSinceStart = 0] = counts.slice(5);
   return {
     counters: {
       operations,
@@ -106,10 +115,8 @@ export function parseDiskReport(line: string): DiskReport {
       normalSyncs,
       normalSyncsNs: normalSyncsS * 1e9,
       flippedBits: 0,
-      lostWrites,
-      tornWrites,
     },
     errorsSinceStart,
-    blockedCall: fields.slice(10).join(' ') || null,
+    blockedCall: fields.slice(8).join(' ') || null,
   };
 }

@@ -3,6 +3,7 @@ import type { HttpError, HttpErrorCounts } from '../../base/http-errors.ts';
 import type {
   ClockChange,
   CombinedCondition,
+  DiscardedChange,
   DiskCounters,
   DiskFault,
   LinkTraffic,
@@ -146,6 +147,8 @@ export interface AgentCalls {
     params: { readonly state: 'silent' | 'off' | 'on'; readonly files?: PowerCutFiles };
     result: readonly string[];
   };
+  /** Lists what power cuts have discarded since the last such request. */
+  takeDiscarded: { params: object; result: readonly DiscardedChange[] };
   /** Lists the writes that power cuts have lost, with times since the Unix time `originMs`. */
   lostWrites: { params: { readonly originMs: number }; result: readonly LostWrite[] };
   /**

@@ -43,7 +43,7 @@ export async function measureUsage(processes: readonly string[]): Promise<NodeUs
   return { memoryBytes, dataBytes: await allocatedBytes(`${processes[0]}/root`) };
 }
 
-/** Counts the blocks of the system's files in `/data`, as `du` does. Null without that directory. */
+/** Counts the blocks of the system's files in `/data`, as `du` does. Null if it is missing. */
 async function allocatedBytes(nodeRoot: string): Promise<number | null> {
   const root = `${nodeRoot}/data`;
   const statOf = (path: string) => lstat(path).catch(() => null);

@@ -52,6 +52,7 @@ export const fallbackResults: { readonly [Op in AgentOperation]?: AgentCalls[Op]
   stopDisk: null,
   flipBit: null,
   power: [],
+  takeDiscarded: [],
   lostWrites: [],
   diskReport: parseDiskReport(''),
   uncorrectedWait: null,

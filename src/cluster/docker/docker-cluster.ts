@@ -113,6 +113,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     const cut: PowerFaults['cut'] = (node, files) => this.getPod(node).process.cutPower(files);
     return {
       cut,
+      takeDiscarded: async (node) => this.getPod(node).link.request('takeDiscarded', {}),
       lostWrites: async (node) =>
         this.getPod(node).link.request('lostWrites', { originMs: this.clock.wallMs() - this.clock.nowNs() / 1e6 }),
       cutBeforeCall: async (node, call, timeoutMs, others = [], files) => {

@@ -268,12 +268,13 @@ async function checkPowerCut(link: AgentLink): Promise<string> {
   await link.request('power', { state: 'on' });
 
   const { counters } = await link.request('diskReport', {});
-  if (counters.operations === expectedDiskCalls && counters.lostWrites === 1) {
+  const lostCount = (await link.request('takeDiscarded', {})).reduce((sum, { count }) => sum + count, 0);
+  if (counters.operations === expectedDiskCalls && lostCount === 1) {
     return 'a power cut discarded the unsynced write and kept the synced one';
   }
   throw new ChaosError(
     'no-disk-faults',
-    `expected ${expectedDiskCalls} disk calls and 1 lost write, but saw ${counters.operations} and ${counters.lostWrites}`,
+    `expected ${expectedDiskCalls} disk calls and 1 lost write, but saw ${counters.operations} and ${lostCount}`,
     { remedy: 'Run without the disk and power nemeses, or use --backend sim.' },
   );
 }

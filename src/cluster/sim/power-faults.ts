@@ -28,6 +28,7 @@ export function createPowerFaults(clock: Clock, nodeOf: (name: string) => SimNod
       return [];
     },
     cutBeforeCall,
+    takeDiscarded: async (name) => nodeOf(name).discarded.splice(0),
     lostWrites: async (name) => nodeOf(name).lostWrites(),
     cutBeforeTearableSync: (name, timeoutMs, others) => cutBeforeCall(name, 'tear', timeoutMs, others),
   };

@@ -12,7 +12,7 @@ import { present } from '../../base/assert.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { isHarnessFile } from '../../base/harness-files.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
-import type { LostWrite, UnsyncedLoss } from '../../base/ports/conditions.ts';
+import type { DiscardedChange, LostWrite, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Random } from '../../base/random.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import type { ServerError } from '../../checker/health/failed-requests.ts';
@@ -122,6 +122,8 @@ export class SimNode {
   readonly onFaultsChanged: () => void;
   /** Lists the writes that power cuts have lost. There are none if tracing is off. */
   readonly lostWrites: () => readonly LostWrite[];
+  /** What power cuts have discarded, until `PowerFaults.takeDiscarded` takes it. */
+  readonly discarded: DiscardedChange[] = [];
   /** Called at the end of the run, to let the current process write its last trace lines. */
   endTrace: (() => void) | null = null;
   #work: PendingWork[] = [];
@@ -461,7 +463,7 @@ export class SimNode {
       return;
     }
     this.updateTrace();
-    this.host.powerLoss(extent);
+    this.discarded.push(...this.host.powerLoss(extent));
     this.#markDead('power off');
   }
 

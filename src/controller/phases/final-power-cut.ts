@@ -5,6 +5,7 @@ import { present } from '../../base/assert.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import type { PowerCutFiles } from '../../base/ports/conditions.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
+import { takeDiscarded } from '../../nemesis/faults/power.ts';
 import type { Run } from '../run-state.ts';
 
 const writeCount = 5;
@@ -32,5 +33,5 @@ export async function cutPowerAfterWrites(run: Run, nodes: readonly string[], fi
 
   beginEvent(record, 'final-power-cut');
   await Promise.all(nodes.map((node) => power.cut(node, files, 'all')));
-  endEvent(record, 'final-power-cut', nodes);
+  endEvent(record, 'final-power-cut', await takeDiscarded(power, nodes));
 }

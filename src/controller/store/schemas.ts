@@ -6,7 +6,7 @@ import { isRecord } from '../../base/value-checks.ts';
 import { severities } from '../../checker/anomaly-kinds.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
-import { hardCase } from '../../history/event-values.ts';
+import { discardedChanges, hardCase } from '../../history/event-values.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
 
 const maxListedFields = 10;
@@ -131,9 +131,11 @@ export const resultsSchema = v.object({
           number,
           shownNs: v.optional(number),
           hasEnded: v.boolean(),
+          firstNumber: number,
           steps: v.array(v.object({ timeNs: number, sentence: v.string() })),
         }),
       ),
+      powerCuts: v.optional(v.array(v.object({ node: v.string(), timeNs: number, changes: discardedChanges }))),
       anomalies: v.array(number),
       operations: v.array(number),
       faults: v.array(number),

@@ -198,16 +198,16 @@ function atBreakpoint(inner: Fault, target: ActionTarget, { fault, node, ...brea
       () => nowMs(cluster.clock) > endMs,
     );
     pointsOf(cluster, target.action).recordReached(target.role, reached !== null);
-    const { evidence, effective, observed } = await onReached();
+    const injected = await onReached();
     const outcome = response?.evidence ?? [`${target.node}: ${target.action} was still running`];
     const place =
       reached === null
         ? 'missed the breakpoint, so the fault came later'
         : `stopped ${breakpoint.when} ${quote(reached)}`;
     return {
-      evidence: [...outcome, `${node}: ${place}`, ...evidence],
-      effective,
-      observed: { ...observed, ...response?.observed, reached: reached !== null },
+      ...injected,
+      evidence: [...outcome, `${node}: ${place}`, ...injected.evidence],
+      observed: { ...injected.observed, ...response?.observed, reached: reached !== null },
     };
   };
 

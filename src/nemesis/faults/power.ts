@@ -1,8 +1,9 @@
 import { present } from '../../base/assert.ts';
 import { abbreviate } from '../../base/format.ts';
-import type { PowerCutFiles } from '../../base/ports/conditions.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import type { Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
+import type { DiscardedChange, PowerCutFiles } from '../../base/ports/conditions.ts';
+import { describeLoss } from '../../checker/health/power-cuts.ts';
+import type { Cluster, PowerFaults } from '../../cluster/cluster.ts';
+import type { Evidence, Fault, FaultTarget, NemesisKind } from '../nemesis.ts';
 import { parseChoice, parseNumberOption } from '../options.ts';
 import { nodeTargetChooser, randomTargetOption, targetedNodes, targetOption } from '../targets.ts';
 import { createOutage } from './outage.ts';
@@ -89,37 +90,34 @@ function createFault(target: FaultTarget, cluster: Cluster): Fault {
     spared.set(node, await faults.cut(node, files));
   });
 
-  // For `call=N`, record whether the node reached that call. The run's checks count the cuts that
-  // missed their call, because those did not test what the user asked for.
-  const injectAtCall = async (name: string) => {
-    const evidence = await outage.inject(name);
-    return { ...evidence, observed: { ...evidence.observed, stoppedAt: await stoppedAt } };
+  const inject = async (name: string): Promise<Evidence> => {
+    const injected = await outage.inject(name);
+    const discarded = await takeDiscarded(faults, nodes);
+    const diskCall = await stoppedAt;
+    const crashPoint = call === null ? [] : [`${first}: ${describeCrashPoint(call, diskCall, timeoutMs)}`];
+    const losses = nodes.map((node) => describeLoss(node, discarded[node]!) + describeSpared(spared.get(node)));
+    return {
+      ...injected,
+      evidence: [...injected.evidence, ...crashPoint, ...losses],
+      discarded,
+      // For `call=N`, record whether the node reached that call. The run's checks count the cuts
+      // that missed their call, because those did not test what the user asked for.
+      observed: { ...injected.observed, ...(typeof call === 'number' && { stoppedAt: diskCall }) },
+    };
   };
-
-  return {
-    ...outage,
-    verb: 'cut the power of',
-    inject: typeof call === 'number' ? injectAtCall : outage.inject,
-    heal: async (name) => {
-      const healed = await outage.heal(name);
-      const losses = await Promise.all(nodes.map((node) => measureLoss(cluster, node, spared.get(node))));
-      const diskCall = await stoppedAt;
-      const crashPoint = call === null ? [] : [`${first}: ${describeCrashPoint(call, diskCall, timeoutMs)}`];
-      return {
-        ...healed,
-        evidence: [...healed.evidence, ...crashPoint, ...losses.map(({ sentence }) => sentence)],
-        lostWrites: Object.fromEntries(losses.map(({ node, writes }) => [node, writes])),
-      };
-    },
-  };
+  return { ...outage, verb: 'cut the power of', inject };
 }
 
-async function measureLoss(cluster: Cluster, node: string, sparedFiles: readonly string[] = []) {
-  const { lostWrites, tornWrites } = (await cluster.disks?.counters(node)) ?? { lostWrites: 0, tornWrites: 0 };
-  const paths = abbreviate(sparedFiles, 3, String).join(', ');
-  const note = paths === '' ? '' : `; spared, unless files=all: ${paths}`;
-  const sentence = `${node}: disk lost ${lostWrites} unsynced writes and tore ${tornWrites} so far${note}`;
-  return { node, writes: lostWrites + tornWrites, sentence };
+/** Resolves to what each of these nodes has lost in the power cut that has just happened. */
+export async function takeDiscarded(
+  faults: PowerFaults,
+  nodes: readonly string[],
+): Promise<Record<string, readonly DiscardedChange[]>> {
+  return Object.fromEntries(await Promise.all(nodes.map(async (node) => [node, await faults.takeDiscarded(node)])));
+}
+
+function describeSpared(files: readonly string[] = []): string {
+  return files.length === 0 ? '' : `; spared, unless files=all: ${abbreviate(files, 3, String).join(', ')}`;
 }
 
 function describeCrashPoint(call: CrashPoint, diskCall: string | null, timeoutMs: number): string {

@@ -294,8 +294,8 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
   for (const { index, time = 0, value } of eventsOf(operations, 'final-power-cut')) {
     const cutNs = operations.find((operation) => isEventStart(operation, 'final-power-cut'))?.time ?? time;
     events.push(
-      { timeNs: cutNs, index, addTo: (builder) => builder.addFinalPowerCut(value, cutNs) },
-      { timeNs: time, index, isRestart: true, addTo: (builder) => builder.addFinalRestart(value, time) },
+      { timeNs: cutNs, index, addTo: (builder) => builder.addFinalPowerCut(Object.keys(value), cutNs) },
+      { timeNs: time, index, isRestart: true, addTo: (builder) => builder.addFinalRestart(Object.keys(value), time) },
     );
   }
 

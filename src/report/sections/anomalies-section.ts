@@ -9,6 +9,7 @@
 import { plural } from '../../base/format.ts';
 import { describeRelated, titleWithClass } from '../../checker/findings.ts';
 import { tellEpisode } from '../../checker/health/episodes.ts';
+import { tellPowerCuts } from '../../checker/lead-up.ts';
 import type { Anomaly, Finding, Results } from '../../checker/verdict.ts';
 import type { DiagramRow, Explanation } from '../../system/explanation.ts';
 import { describeAnomalyKind } from '../anomaly-descriptions.ts';
@@ -112,7 +113,7 @@ function example(finding: Finding, index: number, cause: DiagramRow | null, cont
   const subject = { finding, anomaly, id, cause, mark, atNs };
   const sentence = anomalyLine(subject, context);
   const faults = faultsLine(subject, context);
-  const episode = episodeLine(finding);
+  const leadUp = [episodeLine(finding), powerCutLine(finding)];
   const leaders = leadersLine(subject, context);
   const list = (...lines: Content[]): Content => lines.some(Boolean) && html`<dl class="lines">${lines}</dl>`;
 
@@ -120,11 +121,11 @@ function example(finding: Finding, index: number, cause: DiagramRow | null, cont
   // Without a cause, it shows the sentence instead.
   const parts = context.isBrief
     ? [
-        list(causeLine ?? sentence, faults, episode),
+        list(causeLine ?? sentence, faults, ...leadUp),
         folded(proofSummary, [list(causeLine && sentence, leaders), evidence]),
       ]
     : [
-        list(causeLine, sentence, faults, episode, leaders),
+        list(causeLine, sentence, faults, ...leadUp, leaders),
         context.hasCause ? folded(proofSummary, evidence) : evidence,
       ];
   return html`<div id="${id}"${moment}>${parts}</div>`;
@@ -170,6 +171,11 @@ function faultsLine({ finding, mark, atNs }: Example, { timeline }: AnomalyConte
 function episodeLine({ episode }: Finding): Content {
   const [heading, ...steps] = episode === undefined ? [] : tellEpisode(episode);
   return heading !== undefined && html`<dt>Episode</dt><dd class="episode">${heading}${stepList(steps)}</dd>`;
+}
+
+function powerCutLine(finding: Finding): Content {
+  const lines = tellPowerCuts(finding);
+  return lines.length > 0 && html`<dt>Power cut</dt><dd>${stepList(lines)}</dd>`;
 }
 
 function leadersLine({ atNs }: Example, { twoLeaders }: AnomalyContext): Content {

@@ -6,6 +6,7 @@ import { asSentence } from '../../base/format.ts';
 import { hasPassedChecks } from '../../checker/analyze.ts';
 import { hasRestarts, restartsWarning } from '../../checker/health/crashes.ts';
 import { recoveredAfterMs } from '../../checker/health/liveness.ts';
+import { leadUpFacts } from '../../checker/lead-up.ts';
 import type { ErrorGroup, OutcomeCounts, Results, Validity } from '../../checker/verdict.ts';
 import { interruptedError } from '../../controller/harness-failure.ts';
 import { describeUnavailable } from '../../controller/scenarios/unavailable-faults.ts';
@@ -75,6 +76,8 @@ export interface RunOutcome {
   readonly folder: string | null;
   /** The step that caused the first finding. Absent if the run has no report that shows one. */
   readonly cause?: string;
+  /** The steps and power cuts before the first finding, as labeled lines. Only if it was stored. */
+  readonly leadUp?: readonly (readonly [label: string, text: string])[];
   /**
    * For each signature that this run was shrunk for, the folder of the smaller run, relative like
    * `folder`. It is null if shrinking found none.
@@ -173,13 +176,15 @@ export function outcomeOfFailure(run: FailedRun): RunOutcome {
   };
 }
 
-/** Adds what only a stored run has: its folder, its cause, and a failure of the harness. */
+/** Adds what only a stored run has: its folder, cause and lead-up, and a harness failure. */
 export function withStoredRun(outcome: RunOutcome, run: CheckedRun, folder: string): RunOutcome {
   const error = run.interrupted ? errorToJson(interruptedError('before it had a verdict')) : run.error;
+  const leadUp = run.findings.slice(0, 1).flatMap(leadUpFacts);
   return {
     ...outcome,
     folder: relativePath(folder, run.folder),
     ...(run.cause !== undefined && { cause: run.cause }),
+    ...(leadUp.length > 0 && { leadUp }),
     // An anomaly takes precedence over an error.
     ...(error && outcome.valid !== false && { valid: 'unknown', noVerdict: noVerdictOfError(error, run) }),
   };

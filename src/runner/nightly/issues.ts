@@ -76,7 +76,12 @@ const recordSchema = v.object({
       reason: v.nullable(v.string()),
       oftenOccursWith: v.array(v.string()),
       example: v.nullable(
-        v.object({ ...runReferences, signatures: v.array(signatureSchema), cause: v.exactOptional(v.string()) }),
+        v.object({
+          ...runReferences,
+          signatures: v.array(signatureSchema),
+          cause: v.exactOptional(v.string()),
+          leadUp: v.exactOptional(v.array(v.tuple([v.string(), v.string()]))),
+        }),
       ),
     }),
   ),

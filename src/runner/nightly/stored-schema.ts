@@ -183,6 +183,7 @@ const record = v.object({
   duringFaults: v.exactOptional(v.record(string, v.object({ ok: count, all: count }))),
   notTested: v.exactOptional(strings),
   cause: v.exactOptional(string),
+  leadUp: v.exactOptional(v.array(v.tuple([string, string]))),
   ...runReferences,
 } satisfies Fields<RunRecord>);
 

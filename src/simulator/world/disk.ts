@@ -8,6 +8,7 @@ import { isHarnessFile } from '../../base/harness-files.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type {
   DelayDistribution,
+  DiscardedChange,
   DiskCounters,
   DiskFault,
   DiskOperationKind,
@@ -46,9 +47,10 @@ export interface MemoryDisk {
   crash(): void;
   /**
    * Simulates a power loss. Pending calls are aborted as in `crash`, and then each unsynced change
-   * is randomly kept or lost. If `extent` is `all`, every unsynced change is lost.
+   * is randomly kept or lost. If `extent` is `all`, every unsynced change is lost. Returns what
+   * was lost.
    */
-  powerLoss(random: Random, extent?: UnsyncedLoss): void;
+  powerLoss(random: Random, extent?: UnsyncedLoss): readonly DiscardedChange[];
   /**
    * Arranges for a process to be killed partway through a sequence of disk calls. Counting from
    * now, the `call`-th mutating call (one-based) and all later ones have no effect. `kill` receives
@@ -138,7 +140,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       scheduler.faults.checkSpace();
     }
   };
-  const damage = { flippedBits: 0, lostWrites: 0, tornWrites: 0 };
+  let flippedBits = 0;
   const isTearableSync = ({ kind, path }: DiskOperation): boolean =>
     kind === 'fdatasync' && fileAt(root, path)?.hasTearableWrite === true;
 
@@ -169,10 +171,9 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     powerLoss: (powerLossRandom, extent = 'random') => {
       scheduler.abortPendingCalls();
       scheduler.recorder?.beginCut();
-      const { lost, torn, changes } = losePower(root, powerLossRandom, extent);
-      scheduler.recorder?.endCut(changes);
-      damage.lostWrites += lost;
-      damage.tornWrites += torn;
+      const { discarded, fileChanges } = losePower(root, powerLossRandom, extent);
+      scheduler.recorder?.endCut(fileChanges);
+      return discarded;
     },
     killAtCall: (call, kill) =>
       call === 'tear' ? scheduler.killAtCall(1, kill, isTearableSync) : scheduler.killAtCall(call, kill),
@@ -187,7 +188,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
     flipBit: (path, byteOffset, bit) => {
       const flipped = fileAt(root, path)?.flipBit(byteOffset, bit) ?? false;
       if (flipped) {
-        damage.flippedBits += 1;
+        flippedBits += 1;
       }
       return flipped;
     },
@@ -214,7 +215,7 @@ export function memoryDisk(clock: VirtualClock, random: Random, options: MemoryD
       scheduler.recorder = recorder;
       return () => recorder.lostWrites();
     },
-    counters: () => ({ ...scheduler.counters, ...damage, refused: { ...scheduler.errorCounts } }),
+    counters: () => ({ ...scheduler.counters, flippedBits, refused: { ...scheduler.errorCounts } }),
     isWaitingForSlowCall: () => scheduler.isWaitingForSlowCall(),
     isInjectedError: (error) => scheduler.isInjectedError(error),
   };

@@ -10,7 +10,8 @@
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { isHarnessFile } from '../../base/harness-files.ts';
-import type { DiskChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
+import { groupBy } from '../../base/multimap.ts';
+import type { DiscardedChange, DiskChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { DiskImage } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
 
@@ -39,6 +40,8 @@ export class StoredFile {
   #cached = new GrowableBytes();
   #durable = new GrowableBytes();
   #unsynced: FileChange[] = [];
+  /** The changes whose sync has failed since the last power loss. They are only in the cache. */
+  #abandoned: FileChange[] = [];
   /** How many changes have left `#unsynced` so far. */
   #flushedCount = 0;
   /** The file's initial contents, loaded lazily. Null once loaded, and for new files. */
@@ -132,7 +135,7 @@ export class StoredFile {
    * these changes. They remain readable from the cache, but a power loss discards them.
    */
   markSyncFailed(count: number): void {
-    this.#takeUnsynced(count);
+    this.#abandoned.push(...this.#takeUnsynced(count));
   }
 
   /**
@@ -159,14 +162,15 @@ export class StoredFile {
     return true;
   }
 
-  /** Simulates a power loss for this file. Adds the lost and torn writes to `loss`. */
-  losePower(random: Random, extent: UnsyncedLoss, loss: PowerLossStats): void {
+  /** Simulates a power loss for this file. Returns the changes that it loses or tears. */
+  losePower(random: Random, extent: UnsyncedLoss): LostChange[] {
     // Draw no random numbers for an unmodified file. Otherwise files that the run never uses would
     // shift the random sequence for the other files.
     if (this.#isUnmodified || this.isSpared) {
-      return;
+      return [];
     }
 
+    const lost: LostChange[] = [];
     const unsynced = this.#takeUnsynced(this.changeCount);
     const changes = unsynced.map(splitIntoSectors);
     const nextSurvives = this.#drawSurvivalRule(random, extent, changes.flat().length);
@@ -181,16 +185,22 @@ export class StoredFile {
         survivorCount += 1;
       }
       if (survivorCount < parts.length) {
-        loss.changes.push(unsynced[index]!);
-      }
-      if (survivorCount === 0) {
-        loss.lost += 1;
-      } else if (survivorCount < parts.length) {
-        loss.torn += 1;
+        lost.push({ change: unsynced[index]!, isTorn: survivorCount > 0 });
       }
     }
 
+    const abandoned = this.#abandoned.splice(0).filter((change) => !this.#isDurableAt(change));
     this.#cached = new GrowableBytes(this.#durable.content());
+    return [...abandoned.map((change) => ({ change, isTorn: false })), ...lost];
+  }
+
+  /** Whether the cache and the disk agree where a change was made, as after a repeated write. */
+  #isDurableAt(change: FileChange): boolean {
+    if (change.kind === 'truncate') {
+      return this.#cached.size === this.#durable.size;
+    }
+    const range = [change.position, change.position + change.bytes.length] as const;
+    return Buffer.compare(this.#cached.content(...range), this.#durable.content(...range)) === 0;
   }
 
   /** Returns a function that tells, for one unsynced sector after another, whether it survives. */
@@ -220,12 +230,17 @@ export class StoredFile {
 /** An *image* is a read-only copy of a file or directory, from which a disk can be initialized. */
 type FileImage = Extract<DiskImage, { readonly kind: 'file' }>;
 
-/** Counts the writes lost or torn by a power loss. */
-interface PowerLossStats {
-  lost: number;
-  torn: number;
-  /** The file changes that were lost or torn. Directory changes are only counted. */
-  readonly changes: FileChange[];
+/** A change to a file of which a power loss has kept nothing, or only some sectors (`isTorn`). */
+interface LostChange {
+  readonly change: FileChange;
+  readonly isTorn: boolean;
+}
+
+interface PowerLoss {
+  /** Changes of names come first. A file has the last path that it had before the power loss. */
+  readonly discarded: readonly DiscardedChange[];
+  /** The writes and truncations among them, one by one. */
+  readonly fileChanges: readonly FileChange[];
 }
 
 export type FileChange =
@@ -408,15 +423,15 @@ export class StoredDirectory {
 
   /**
    * Returns all files and directories that are linked here now or could reappear after a power
-   * loss.
+   * loss, each with the last name that it had.
    */
-  children(): Set<Inode> {
+  children(): Map<Inode, string> {
     const names = new Map(this.#durable);
-    const all = new Set(names.values());
+    const all = new Map([...names].map(([name, inode]) => [inode, name]));
     for (const { apply } of this.#unsynced) {
       apply(names);
-      for (const inode of names.values()) {
-        all.add(inode);
+      for (const [name, inode] of names) {
+        all.set(inode, name);
       }
     }
     return all;
@@ -471,21 +486,23 @@ export class StoredDirectory {
   }
 
   /**
-   * Simulates a power loss for this directory. Only the unsynced changes in `survivors` survive;
-   * the rest are counted in `loss`.
+   * Simulates a power loss for this directory. Only the unsynced changes in `survivors` survive.
+   * Returns the others.
    */
-  losePower(survivors: ReadonlySet<DirectoryChange>, loss: PowerLossStats): void {
+  losePower(survivors: ReadonlySet<DirectoryChange>): DiskChange[] {
+    const lost: DiskChange[] = [];
     for (const change of this.#unsynced) {
       if (survivors.has(change)) {
         change.apply(this.#durable);
       } else {
-        loss.lost += 1;
+        lost.push(change.description);
       }
     }
     this.#flushedCount += this.#unsynced.length;
     this.#unsynced = [];
     this.isClean = true;
     this.#entries = new Map(this.#durable);
+    return lost;
   }
 }
 
@@ -493,19 +510,20 @@ export class StoredDirectory {
  * Simulates a power loss. Everything durable survives, along with a random subset of the unsynced
  * changes. If `extent` is `all`, no unsynced change survives.
  */
-export function losePower(root: StoredDirectory, random: Random, extent: UnsyncedLoss): PowerLossStats {
-  const loss: PowerLossStats = { lost: 0, torn: 0, changes: [] };
-
+export function losePower(root: StoredDirectory, random: Random, extent: UnsyncedLoss): PowerLoss {
   // Collect the whole tree: the loop also visits what it adds.
-  const all = new Set<Inode>([root]);
-  for (const inode of all) {
+  const paths = new Map<Inode, string>([[root, '']]);
+  for (const [inode, path] of paths) {
     if (inode instanceof StoredDirectory) {
-      for (const child of inode.children()) {
-        all.add(child);
+      for (const [child, name] of inode.children()) {
+        // A file that has moved is a child of two directories.
+        if (!paths.has(child) || inode.get(name) === child) {
+          paths.set(child, `${path}/${name}`);
+        }
       }
     }
   }
-  const directories = [...all].filter((inode) => inode instanceof StoredDirectory);
+  const directories = [...paths.keys()].filter((inode) => inode instanceof StoredDirectory);
 
   // Choose the survivors in all directories before discarding anything. If a file has moved between
   // directories and the removal of its old name survives, its new name must survive too.
@@ -513,16 +531,17 @@ export function losePower(root: StoredDirectory, random: Random, extent: Unsynce
   for (const directory of directories) {
     directory.pickSurvivors(random, extent, survivors);
   }
-  for (const directory of directories) {
-    directory.losePower(survivors, loss);
-  }
+  const lost = directories.flatMap((directory) => directory.losePower(survivors));
 
-  for (const inode of all) {
-    if (inode instanceof StoredFile) {
-      inode.losePower(random, extent, loss);
+  const fileChanges: FileChange[] = [];
+  for (const [inode, path] of paths) {
+    for (const { change, isTorn } of inode instanceof StoredFile ? inode.losePower(random, extent) : []) {
+      fileChanges.push(change);
+      lost.push({ operation: isTorn ? 'torn-write' : change.kind, path });
     }
   }
-  return loss;
+  const groups = groupBy(lost, (change) => JSON.stringify(change));
+  return { discarded: [...groups.values()].map((group) => ({ ...group[0]!, count: group.length })), fileChanges };
 }
 
 /** Returns the file or directory at a path relative to `root`, or undefined if there is none. */

@@ -8,7 +8,7 @@
 import { assert, present } from '../../base/assert.ts';
 import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { ClockChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
+import type { ClockChange, DiscardedChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
 import type { EventLoop } from '../../base/ports/event-loop.ts';
 import type { FileSystem } from '../../base/ports/file-system.ts';
@@ -56,10 +56,10 @@ export interface MemoryHost {
   crash(): void;
   /**
    * Cuts the power, whether or not a process is running. Some or all unsynced writes are lost (see
-   * `MemoryDisk.powerLoss` for `extent`). Peers are not notified, and messages to the host are
-   * lost until the next `start`.
+   * `MemoryDisk.powerLoss` for `extent` and the result). Peers are not notified, and messages to
+   * the host are lost until the next `start`.
    */
-  powerLoss(extent?: UnsyncedLoss): void;
+  powerLoss(extent?: UnsyncedLoss): readonly DiscardedChange[];
   /** Stops the process until `resume` is called, like SIGSTOP. */
   pause(): void;
   /** Resumes a paused process, like SIGCONT. */
@@ -168,7 +168,7 @@ function memoryHost(
       process?.kill();
       process = null;
       network.powerLoss(name);
-      disk.powerLoss(powerLossRandom, extent);
+      return disk.powerLoss(powerLossRandom, extent);
     },
     pause: () => runningProcess().pause(),
     resume: () => runningProcess().resume(),

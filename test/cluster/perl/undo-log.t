@@ -21,15 +21,20 @@ sub logged_truncate {
   return truncate $handle, $size;
 }
 
+sub rolled_back {
+  my ($log) = @_;
+  return [map { $_->{counts} } $log->roll_back];
+}
+
 subtest 'overlapping writes, appends and truncations are rolled back' => sub {
   my ($log, $file) = (Agent::UndoLog->new(\&never_tear), file_with('0123456789'));
   logged_write($log, $file, 2, 'aaaa');
   logged_write($log, $file, 4, 'bbbbbbbbbb');
   logged_truncate($log, $file, 3);
   logged_write($log, $file, 20, 'after a hole');
-  is_deeply [$log->roll_back], [4, 0];
+  is_deeply rolled_back($log), [{ write => 3, truncate => 1 }];
   is content_of($file), '0123456789';
-  is_deeply [$log->roll_back], [0, 0], 'a second power loss loses nothing';
+  is_deeply rolled_back($log), [], 'a second power loss loses nothing';
 };
 
 subtest 'a sync protects the earlier writes of its file only' => sub {
@@ -47,7 +52,7 @@ subtest 'a synchronous write is never lost' => sub {
   my ($log, $file) = (Agent::UndoLog->new(\&never_tear), file_with(''));
   logged_write($log, $file, 0, 'one');
   logged_write($log, $file, 3, 'two', is_synced => 1);
-  is_deeply [$log->roll_back], [0, 0];
+  is_deeply rolled_back($log), [];
   is content_of($file), 'onetwo';
 };
 
@@ -55,7 +60,7 @@ subtest 'the first write may be torn at a sector boundary' => sub {
   my ($log, $file) = (Agent::UndoLog->new(sub { 0.25 }), file_with('o' x 100));
   logged_write($log, $file, 100,  'a' x 2000);
   logged_write($log, $file, 2100, 'b' x 10);
-  is_deeply [$log->roll_back], [1, 1];
+  is_deeply rolled_back($log), [{ 'torn-write' => 1, write => 1 }];
   is content_of($file), 'o' x 100 . 'a' x 924;
 };
 
@@ -75,7 +80,7 @@ subtest 'after random operations, the file differs from its last synced state on
         ($durable, $first_offset) = (content_of($file), undef);
       }
     }
-    my (undef, $torn) = $log->roll_back;
+    my $torn    = grep { $_->{'torn-write'} } @{ rolled_back($log) };
     my $content = content_of($file);
     $torn_total += $torn;
     if (!$torn) {

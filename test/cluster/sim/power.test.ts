@@ -20,8 +20,7 @@ function testPowerLoss(cases: readonly string[], options: TestOptions = {}): voi
         const request = { method: 'POST', path: '/broadcast', body: { message: 'not synced on n1' } } as const;
         await callNode(cluster, 'n2', request, 2000);
         await sleep(cluster.clock, 100);
-        const before = await disks.counters('n1');
-        expect([before.lostWrites, before.tornWrites]).toEqual([0, 0]);
+        expect(await power.takeDiscarded('n1')).toEqual([]);
         if (state === 'killed') {
           await cluster.kill('n1');
         }
@@ -29,10 +28,9 @@ function testPowerLoss(cases: readonly string[], options: TestOptions = {}): voi
           await cluster.pause('n1', 'signal');
         }
         await power.cut('n1');
-        const { lostWrites, tornWrites } = await disks.counters('n1');
-        lost += lostWrites + tornWrites;
+        lost += (await power.takeDiscarded('n1')).length;
         await power.cut('n1');
-        expect(await disks.counters('n1')).toMatchObject({ lostWrites, tornWrites });
+        expect(await power.takeDiscarded('n1')).toEqual([]);
         await disks.heal('slow');
         await cluster.restart('n1');
         await untilResponds(cluster, 'n1');

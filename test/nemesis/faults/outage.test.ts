@@ -33,7 +33,8 @@ describe.each(['kill', 'power'])('%s', (nemesis) => {
       const outage = fault(nemesis, 'n1', 'n2');
       const injected = await outage.inject();
       expect(injected.effective).toBe(true);
-      expect(injected.evidence).toHaveLength(2);
+      // A power cut also says what each node has lost.
+      expect(injected.evidence).toHaveLength(nemesis === 'power' ? 4 : 2);
       expect(await outage.heal()).toMatchObject({ effective: true });
     }));
 

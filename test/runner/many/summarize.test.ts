@@ -200,7 +200,13 @@ describe('a nightly run', () => {
     { valid: false, warnings: 0, invalid: 1 },
   ] as const)('does not lose a run that the deadline has stopped: %j', ({ valid, warnings, invalid }) => {
     const record = recordOf('a', { valid, command: 'raft-chaos run --seed 9' });
-    const run = { interrupted: true, folder: '/night/runs/late', signatures: [], status: 2 } as unknown as CheckedRun;
+    const run = {
+      interrupted: true,
+      folder: '/night/runs/late',
+      signatures: [],
+      findings: [],
+      status: 2,
+    } as unknown as CheckedRun;
     const night = nightOf([...recordsOf('a', 3), { ...record, ...withStoredRun(record, run, '/night') }]);
     expect(night.warnings.filter((warning) => /runs\/late.*--seed 9/.test(warning))).toHaveLength(warnings);
     expect(night.tests[0]?.counts).toEqual({ valid: 3, invalid, inconclusive: 0 });

@@ -45,7 +45,7 @@ export function machine(seed: number, decide?: (operation: DiskOperation) => Dis
     },
     powerLoss: () => {
       reboot();
-      disk.powerLoss(random.fork('loss'));
+      return disk.powerLoss(random.fork('loss'));
     },
   };
 }

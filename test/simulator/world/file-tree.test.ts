@@ -10,6 +10,6 @@ it.each([
   for (let position = 0; position < writes; position++) {
     file.applyChange({ kind: 'write', position, bytes: Uint8Array.of(1) });
   }
-  file.losePower(seededRandom(1), 'all', { lost: 0, torn: 0, changes: [] });
+  file.losePower(seededRandom(1), 'all');
   expect(file.size).toBe(kept);
 });

@@ -15,7 +15,7 @@ it('forgets old versions of a file that is often replaced, but not the old write
     recorder.endCall({ kind: 'rename', path: '/new', newPath: `/${name}`, byteCount: 0 }, true);
   }
   recorder.beginCut();
-  root.losePower(new Set(), { lost: 0, torn: 0, changes: [] });
+  root.losePower(new Set());
   recorder.endCut([]);
 
   const [quiet, ...busy] = recorder.lostWrites();
@@ -44,7 +44,7 @@ it.each([
   );
   recorder.endCall({ kind: 'rename', path: '/log', newPath: '/renamed', byteCount: 0 }, true);
   recorder.beginCut();
-  root.losePower(new Set(), { lost: 0, torn: 0, changes: [] });
+  root.losePower(new Set());
   recorder.endCut([]);
   expect(recorder.lostWrites()).toHaveLength(remembered);
 });

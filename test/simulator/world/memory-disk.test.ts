@@ -12,7 +12,10 @@ describe('a power loss', () => {
     await syncDirectory();
     await write(await open('data/log'), 0, bytesOf('a'));
     await write(await open('data/trace.jsonl'), 0, bytesOf('b'));
-    device.powerLoss(seededRandom(1), 'all');
+    expect(device.powerLoss(seededRandom(1), 'all')).toEqual([
+      { operation: 'create', path: '/data/log', count: 1 },
+      { operation: 'write', path: '/data/log', count: 1 },
+    ]);
     expect(device.names('data')).toEqual(['trace.jsonl']);
     expect(textOf(device.content('data/trace.jsonl'))).toBe('b');
   });
@@ -108,9 +111,9 @@ describe('a power loss', () => {
     expect(await outcomes(scenario('from'))).toEqual(new Set(['["b"]']));
   });
 
-  it('counts lost and torn writes', async () => {
+  it('says which changes it has lost or torn', async () => {
     const seen = await outcomes(async (seed) => {
-      const { device, open, write, truncate, sync, syncDirectory, powerLoss, read } = machine(seed);
+      const { open, write, truncate, sync, syncDirectory, powerLoss, read } = machine(seed);
       const file = await open('a');
       await syncDirectory();
       await write(file, 0, filled(2 * sectorBytes, 1));
@@ -118,17 +121,56 @@ describe('a power loss', () => {
       await write(file, 0, filled(2 * sectorBytes, 2));
       await truncate(file, 3 * sectorBytes);
       await open('b');
-      powerLoss();
+      const discarded = powerLoss().map(({ operation, path, count }) => `${count} ${operation} ${path}`);
       const left = (await read('a')) ?? new Uint8Array(0);
       const kept = [left[0], left[sectorBytes]].filter((byte) => byte === 2).length;
-      const lost = [kept === 0, left.length < 3 * sectorBytes, (await read('b')) === null].filter(
-        (gone) => gone,
-      ).length;
-      const { lostWrites, tornWrites } = device.counters();
-      expect([lostWrites, tornWrites], `seed ${seed}`).toEqual([lost, kept === 1 ? 1 : 0]);
-      return [lostWrites, tornWrites];
+      const expected = [
+        (await read('b')) === null && '1 create /b',
+        kept === 0 && '1 write /a',
+        kept === 1 && '1 torn-write /a',
+        left.length < 3 * sectorBytes && '1 truncate /a',
+      ];
+      expect(discarded, `seed ${seed}`).toEqual(expected.filter(Boolean));
+      return discarded;
     });
-    expect(seen.size).toBe(7);
+    expect(seen.size).toBe(12);
+  });
+
+  it('names each change that it undoes, and a file by its last path', async () => {
+    const { open, write, rename, remove, makeDirectory, syncDirectory, device } = machine(1);
+    await makeDirectory('old');
+    const file = await open('old/a');
+    await open('b');
+    await syncDirectory('old');
+    await syncDirectory();
+    await write(file, 0, bytesOf('one'));
+    await write(file, 3, bytesOf('two'));
+    await rename('old/a', 'c');
+    await remove('b');
+    expect(device.powerLoss(seededRandom(1), 'all')).toEqual([
+      { operation: 'rename', path: '/old/a', newPath: '/c', count: 1 },
+      { operation: 'remove', path: '/b', count: 1 },
+      { operation: 'remove', path: '/old/a', count: 1 },
+      { operation: 'write', path: '/c', count: 2 },
+    ]);
+  });
+
+  it.each([
+    ['names a write whose sync has failed', false, [{ operation: 'write', path: '/a', count: 1 }]],
+    ['does not name it if it was repeated and synced', true, []],
+  ])('%s', async (_, isRepeated, discarded) => {
+    const { open, write, sync, syncDirectory, device } = machine(1);
+    const file = await open('a');
+    await syncDirectory();
+    await write(file, 0, bytesOf('one'));
+    device.impair('eio', { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] });
+    await expect(sync(file)).rejects.toThrow('EIO');
+    device.heal('eio');
+    if (isRepeated) {
+      await write(file, 0, bytesOf('one'));
+    }
+    await sync(file);
+    expect(device.powerLoss(seededRandom(1), 'all')).toEqual(discarded);
   });
 
   it('keeps any of the new files of a directory that was not synced', async () => {

@@ -140,6 +140,7 @@ const diskOperations: readonly AgentOperation[] = [
   'flipBit',
   'flipBack',
   'power',
+  'takeDiscarded',
   'lostWrites',
   'watch',
   'takeEvents',

@@ -19,8 +19,8 @@ export function titleOf({ system, signature: { workload, title } }: LedgerEntry)
 export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: string, text: string][] {
   const { signature, state, example, firstSeen, lastGood, commits } = failure;
   // `example` is one run that had this failure. It may have had other failures too, and its `cause`
-  // explains only the first in its list.
-  const cause = example?.signatures[0]?.id === signature.id && example.cause;
+  // and `leadUp` explain only the first in its list.
+  const { cause, leadUp = [] } = example?.signatures[0]?.id === signature.id ? example : {};
   const isOpen = state !== 'fixed';
   // The details of a crash are the node's output, whose error the title already quotes. So show
   // them only if the example run has no stored report in which to look them up.
@@ -39,7 +39,10 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     commits: isOpen && commits.join('; '),
     caution: isCommandStored && 'the command comes from a stored file, so read it before you run it',
   };
-  return Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1]));
+  return [
+    ...Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1])),
+    ...leadUp.map(([label, text]): [string, string] => [label, truncateText(text, 1000)]),
+  ];
 }
 
 /** Returns the command for the first of `retests`, or without a ledger that of the example. */

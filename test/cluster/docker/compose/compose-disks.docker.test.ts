@@ -96,7 +96,7 @@ describe.skipIf(!canRun)('disk faults in a compose project', () => {
       await disks.impair('full', 'db', { kind: 'full' });
       await Promise.all(['db', 'web-1'].map((node) => cluster.power?.cut(node)));
       expect(await cluster.observe('db')).toMatchObject({ state: 'dead', detail: 'power off' });
-      expect(await disks.counters('db')).toMatchObject({ lostWrites: 1 });
+      expect(await cluster.power?.takeDiscarded('db')).toMatchObject([{ operation: 'write', count: 1 }]);
       expect(await disks.flipBit('rot', 'db', 0, 1)).toMatchObject({ path: expect.stringMatching(/text$/) });
       await cluster.restart('web-1');
       expect(await restarted(cluster)).toBe('c');

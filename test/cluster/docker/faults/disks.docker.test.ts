@@ -61,7 +61,24 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
     it('lose unsynced writes in a power cut', async () => {
       await request('/unsynced/b');
       await cluster.power?.cut('n1');
+      expect(await cluster.power?.takeDiscarded('n1')).toEqual([{ operation: 'write', path: '/tmp/text', count: 1 }]);
       expect(await restarted()).toBe('x');
+    });
+
+    it.each(['trace', 'bridge'])("spare the harness's %s file in every fault", async (file) => {
+      const operations = ['write', 'fdatasync'] as const;
+      const before = await disks().counters('n1');
+      await disks().impair('full', 'n1', { kind: 'full' });
+      await disks().impair('eio', 'n1', { kind: 'error', code: 'EIO', ratio: 1, operations });
+      await disks().impair('stuck', 'n1', { kind: 'slow', operations, extra: { kind: 'constant', ns: 3600e9 } });
+      expect(await request(`/${file}/a`)).toBe('a');
+      await cluster.healAll();
+      expect(await disks().counters('n1')).toEqual(before);
+
+      await cluster.power?.cut('n1', 'all');
+      expect(await cluster.power?.takeDiscarded('n1')).toEqual([]);
+      await restarted();
+      expect(await request(`/${file}`)).toBe('a');
     });
 
     it("spare the image's own files in a power cut, unless all files are requested", async () => {
@@ -85,7 +102,11 @@ describe.skipIf(!(await needsDocker()))('disks in Docker', () => {
       }
       expect(kept).toMatch(/^xy{1,7999}$/);
       expect(kept.length % 512).toBe(0);
-      expect(await disks().counters('n1')).toMatchObject({ tornWrites: 1 });
+      expect(await cluster.power?.takeDiscarded('n1')).toContainEqual({
+        operation: 'torn-write',
+        path: '/tmp/text',
+        count: 1,
+      });
     });
   });
 
