@@ -242,3 +242,21 @@ describe('a disk fault', () => {
     expect(impaired.slice(10)).toEqual((await runScenario(1, false)).slice(10));
   });
 });
+
+it("spares the harness's files in every fault and at a crash point", async () => {
+  const { open, write, sync, read, makeDirectory, device, virtual } = machine(1);
+  await makeDirectory('data');
+  const before = device.counters();
+  const operations = ['open', 'write', 'fdatasync', 'read'] as const;
+  device.impair('full', { kind: 'full' });
+  device.impair('eio', { kind: 'error', code: 'EIO', ratio: 1, operations });
+  device.impair('slow', { kind: 'slow', operations, extra: { kind: 'constant', ns: 3600e9 } });
+  device.killAtCall(1, (call) => expect.fail(`killed at ${call}`));
+
+  const trace = await open('data/trace.jsonl');
+  await write(trace, 0, bytesOf('line'));
+  await sync(trace);
+  expect(textOf(await read('data/trace.jsonl'))).toBe('line');
+  expect(virtual.nowNs()).toBeLessThan(1e9);
+  expect(device.counters()).toEqual(before);
+});
