@@ -62,7 +62,7 @@ export interface Inspector {
 export interface PendingWork {
   readonly node: string;
   /** Such as `POST /orders`. Undefined for a cron job. */
-  readonly request?: string;
+  readonly request?: string | undefined;
   /** The time of its start, on the cluster's clock. */
   readonly startNs: number;
   isPending(): boolean;

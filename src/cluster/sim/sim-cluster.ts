@@ -170,10 +170,12 @@ export class SimCluster implements Cluster {
 
   /** Describes the cluster to the system's definition: its nodes, addresses and options. */
   get plan(): ClusterInfo {
-    const planNode = (name: string) => {
-      const node = { name, host: this.#hostOf(name), ...(this.#nodes.get(name)?.joins && { joins: true }) };
-      return this.system.program === undefined ? node : { ...node, address: this.#addresses.addressOf(name) };
-    };
+    const planNode = (name: string) => ({
+      name,
+      host: this.#hostOf(name),
+      ...(this.#nodes.get(name)?.joins && { joins: true }),
+      ...(this.system.program !== undefined && { address: this.#addresses.addressOf(name) }),
+    });
     const { nodes, seed, systemOptions = {} } = this.#options;
     const dependencies = this.nodes.slice(nodes.length).map(planNode);
     return { id: 'simulation', seed, nodes: nodes.map(planNode), dependencies, options: systemOptions };

@@ -196,7 +196,8 @@ export class SimNode {
   #watch(work: Pick<PendingWork, 'request' | 'isPending'>): void {
     const { name, startCount } = this;
     const isPending = () => this.startCount === startCount && this.state !== 'dead' && work.isPending();
-    this.#work = [...this.pendingWork, { ...work, node: name, startNs: this.#program.clock.nowNs(), isPending }];
+    this.#work = this.pendingWork;
+    this.#work.push({ node: name, startNs: this.#program.clock.nowNs(), request: work.request, isPending });
   }
 
   get handlesSigterm(): boolean {

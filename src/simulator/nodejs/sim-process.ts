@@ -11,6 +11,7 @@ import { isHarnessFrame, parseStack } from '../../base/subprocess/call-stack.ts'
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
+import { bindContext } from './bind-context.ts';
 import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';
@@ -312,7 +313,7 @@ export class SimProcess {
    * result.
    */
   runWithCallback(compute: () => unknown, done: NodeCallback): void {
-    const callback = AsyncResource.bind(done);
+    const callback = bindContext(done);
     let outcome: Parameters<NodeCallback>;
     try {
       outcome = [null, compute()];

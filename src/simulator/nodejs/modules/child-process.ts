@@ -7,13 +7,13 @@
 // - The executable is missing, and Node reports ENOENT.
 // - A shell starts, prints that it cannot find the program, and exits with status 127.
 
-import { AsyncResource } from 'node:async_hooks';
 import childProcess from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { basename } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { promisify } from 'node:util';
 import { isRecord } from '../../../base/value-checks.ts';
+import { bindContext } from '../bind-context.ts';
 import { createPlaceholder, NotSimulatedError, stubModule } from '../not-simulated.ts';
 import type { ModuleExports } from '../override-module.ts';
 import type { NodeCallback, SimProcess } from '../sim-process.ts';
@@ -183,7 +183,7 @@ function spawn(simProcess: SimProcess, command: Command): EventEmitter {
     unref: () => undefined,
   });
 
-  const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', AsyncResource.bind(action));
+  const later = (action: () => void): void => simProcess.scheduleInPhase('sockets', bindContext(action));
   process.nextTick(() => {
     if (shellError !== null) {
       child.emit('spawn');

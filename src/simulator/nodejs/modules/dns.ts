@@ -1,8 +1,8 @@
-import { AsyncResource } from 'node:async_hooks';
 import dns from 'node:dns';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
 import { unknownHostWarning } from '../../../system/stubs.ts';
+import { bindContext } from '../bind-context.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';
@@ -84,7 +84,7 @@ function createLookup(simProcess: SimProcess) {
     if (typeof rest.at(-1) !== 'function') {
       dns.lookup(name, undefined as never);
     }
-    const done = AsyncResource.bind(rest.at(-1) as Done);
+    const done = bindContext(rest.at(-1) as Done);
     const options: LookupOptions = typeof rest[0] === 'object' && rest[0] !== null ? rest[0] : {};
     const { all = false } = options;
     simProcess.schedule(isIP(name) === 0 ? queryLatencyMs : 0, () => {
@@ -126,7 +126,7 @@ function createLookupService(simProcess: SimProcess) {
     if (isIP(address) === 0 || typeof callback !== 'function') {
       dns.lookupService(address, port, undefined as never);
     }
-    const done = AsyncResource.bind(callback);
+    const done = bindContext(callback);
     simProcess.schedule(queryLatencyMs, () => {
       const hostname = isLoopback(address) ? 'localhost' : simProcess.addresses.hostAt(address);
       if (hostname === undefined) {
@@ -150,7 +150,7 @@ function createLookupService(simProcess: SimProcess) {
 /** Creates the functions that would ask a name server, such as `resolve4`, keyed by name. */
 function createQueries(simProcess: SimProcess) {
   const resolve4 = (name: string, ...rest: readonly unknown[]): void => {
-    const done = AsyncResource.bind(rest.at(-1) as Done);
+    const done = bindContext(rest.at(-1) as Done);
     const withTtl = (rest[0] as { readonly ttl?: boolean }).ttl === true;
     simProcess.schedule(queryLatencyMs, () => {
       const address = findAddress(simProcess, name);
@@ -165,7 +165,7 @@ function createQueries(simProcess: SimProcess) {
   const noDataQuery =
     (syscall: string) =>
     (name: string, ...rest: readonly unknown[]): void => {
-      const done = AsyncResource.bind(rest.at(-1) as Done);
+      const done = bindContext(rest.at(-1) as Done);
       simProcess.schedule(queryLatencyMs, () => done(systemError('ENODATA', syscall, { hostname: name })));
     };
   const resolve = (name: string, ...rest: readonly unknown[]): void => {

@@ -2,13 +2,13 @@
 // a generator that yields system calls. `runStepsSync` and `runStepsAsync` perform those calls on
 // the simulated disk, and the rest of this file wraps the two in Node's calling conventions.
 
-import { AsyncResource } from 'node:async_hooks';
 import fs from 'node:fs';
 import { promisify } from 'node:util';
 import { ChaosError } from '../../../base/errors.ts';
 import { ProcessExitError } from '../../../base/ports/event-loop.ts';
 import type { FileStatus, FileSyscalls, FileSystem } from '../../../base/ports/file-system.ts';
 import { traceFileSystem } from '../../tracing/traced-files.ts';
+import { bindContext } from '../bind-context.ts';
 import { stubRemaining } from '../not-simulated.ts';
 import { defineValue, type ModuleExports, overrideModule } from '../override-module.ts';
 import { provideProgramFiles } from '../program-image.ts';
@@ -139,7 +139,7 @@ function addExists({ operations, overrides, runSync, runAsync, perform }: FsDraf
   };
 
   overrides['exists'] = (path: unknown, done: (exists: boolean) => void): void => {
-    const callback = AsyncResource.bind(done);
+    const callback = bindContext(done);
     runAsync(operations.access(path), (error) => callback(error === null));
   };
   const exists = (path: unknown): Promise<boolean> =>
@@ -346,7 +346,7 @@ function toCallbackApi(
     if (typeof done !== 'function') {
       return fs.access('/', 0, undefined as never);
     }
-    const callback = AsyncResource.bind(done as NodeCallback);
+    const callback = bindContext(done as NodeCallback);
     const operationArgs = args.slice(0, -1);
     runAsync(operation(...operationArgs), (error, value) => {
       if (error === null) {

@@ -274,7 +274,7 @@ function createResponseClass({ machine, errorResponses }: SimProcess): object {
         return Reflect.apply(writeHead, this, args) as this;
       }
 
-      const date = new Date(machine.clock.wallMs()).toUTCString();
+      const date = httpDate(machine.clock.wallMs());
       if (!hasHeaders) {
         this.setHeader('Date', date);
         return Reflect.apply(writeHead, this, args) as this;
@@ -290,4 +290,15 @@ function createResponseClass({ machine, errorResponses }: SimProcess): object {
       Reflect.construct(target, args, newTarget === callable ? target : newTarget),
   });
   return callable;
+}
+
+let lastDate = { seconds: Number.NaN, text: '' };
+
+/** Formats a `Date` header. That is slow, so it is done once per second, as in Node. */
+function httpDate(wallMs: number): string {
+  const seconds = Math.floor(wallMs / 1000);
+  if (seconds !== lastDate.seconds) {
+    lastDate = { seconds, text: new Date(wallMs).toUTCString() };
+  }
+  return lastDate.text;
 }

@@ -23,6 +23,7 @@ import {
   type TrafficDecoder,
   tracedLayer,
 } from '../../tracing/traffic.ts';
+import { bindContext } from '../bind-context.ts';
 import { legacyBaseClass } from '../callable-class.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { type SyscallDetails, systemError } from '../system-error.ts';
@@ -356,7 +357,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       if (handle.bufferedBytes === 0) {
         done();
       } else {
-        this.#drainCallback = AsyncResource.bind(done);
+        this.#drainCallback = bindContext(done);
       }
     });
   }
@@ -375,7 +376,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
       (handle) => {
         this.#hasEnded = true;
         handle.end();
-        this.#host.simProcess.scheduleSoon(AsyncResource.bind(() => done()));
+        this.#host.simProcess.scheduleSoon(bindContext(() => done()));
       },
     );
   }

@@ -1,11 +1,11 @@
 // Loads native add-ons (`.node` files) for a simulated program. Native code bypasses the simulated
 // clock, disk and network, so only add-ons that do pure computation can be used.
 
-import { AsyncResource } from 'node:async_hooks';
 import type fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { clearTimeout, setTimeout } from 'node:timers';
+import { bindContext } from '../bind-context.ts';
 import { packageOf } from '../call-sites.ts';
 import { runAsHarness } from '../current.ts';
 import { createPlaceholder, NotSimulatedError, refuse } from '../not-simulated.ts';
@@ -204,7 +204,7 @@ class AddOnWrapper {
     }
 
     stage = 'waiting';
-    const done = AsyncResource.bind(callback);
+    const done = bindContext(callback);
     // Use `nextTick`, so that an error in the callback becomes an uncaught exception instead of a
     // rejection.
     void this.#waitFor(outcome).then((values) => process.nextTick(done, ...values));
