@@ -48,6 +48,13 @@ export const workerFlags = [
   // Simulations allocate many short-lived objects. A larger young generation reduces garbage
   // collection overhead.
   '--max-semi-space-size=22',
+  // A heap that starts small needs many full collections while it grows.
+  '--initial-old-space-size=128',
+  // V8 discards optimized code whenever it changes its guess of which objects will live long, and
+  // no object outlives its run.
+  '--no-allocation-site-pretenuring',
+  // The pool keeps all cores busy, so more threads for a collection only add overhead.
+  '--no-parallel-scavenge',
   ...compilerFlags,
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof|single-threaded-gc)/.test(flag)),
 ];

@@ -29,10 +29,13 @@ export type SubprocessResponse =
 export const watchdogFd = 4;
 
 /**
- * Makes V8 optimize only hotter code. Node.js 20 otherwise spends a third of a short swarm, and a
- * fifth of a run in Docker, in the optimizing compiler. Later versions refuse this flag.
+ * Makes V8 optimize only hotter code, and inline less of it. Node.js 20 otherwise spends a third of
+ * a short swarm, and a fifth of a run in Docker, in the optimizing compiler. Later versions refuse
+ * the first flag.
  */
-export const compilerFlags = process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : [];
+export const compilerFlags = process.versions.node.startsWith('20.')
+  ? ['--interrupt-budget=150000', '--max-inlined-bytecode-size-cumulative=150']
+  : [];
 
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 
