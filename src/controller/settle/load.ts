@@ -91,13 +91,15 @@ export function loadIsServed(run: Run): Condition {
 }
 
 function goalOf({ calls, options, requiredNodes }: Run, isRetry: boolean): StreakGoal {
-  const { recoveryTimeoutMs, rate, timeLimitMs } = options;
+  const { recoveryTimeoutMs, rate, timeLimitMs, hasShortClosing } = options;
   // A streak of twice the longest remission is not just another one.
   const remissionsMs = (2 * calls.longestRemissionNs) / 1e6;
-  // The system owes no more than the main load, but a single node's share is always needed.
-  const timerMs = isRetry ? Math.min(minRetryMs, timeLimitMs) : Math.min(minFirstMs, (1000 * calls.loadCount) / rate);
+  // The system owes no more than the main load, but a single node's share is always needed. That
+  // share is all that a short closing has, until an operation fails.
+  const owedCount = hasShortClosing && !isRetry ? 0 : calls.loadCount;
+  const timerMs = isRetry ? Math.min(minRetryMs, timeLimitMs) : Math.min(minFirstMs, (1000 * owedCount) / rate);
   return {
-    sampleSize: Math.max(operationsPerNode, Math.min(operationsPerNode * requiredNodes.length, calls.loadCount)),
+    sampleSize: Math.max(operationsPerNode, Math.min(operationsPerNode * requiredNodes.length, owedCount)),
     nodes: requiredNodes,
     kinds: calls.loadKinds,
     isRetry,

@@ -53,12 +53,15 @@ export function drawSpec(request: RunRequest, scenario: Scenario, seed: number, 
     (nodeCount) => unmetNeedOf(scenario, { ...context, nodeCount }) === undefined,
   );
 
-  return firstFeasible(nodeCounts, (nodeCount) => {
+  const spec = firstFeasible(nodeCounts, (nodeCount) => {
     const sized = { ...request, nodeCount, systemOptions };
     const plan = resolver.plan(sized);
     const drawn = drawForCluster(sized, resolver.contextOf(sized), plan, random);
     return resolver.complete({ ...drawn, nodeCount: plan.nodeCount ?? nodeCount }, plan);
   });
+  // The closing phases of a swarm's runs add up, and whole ones would take a third of its CPU time.
+  // A service keeps them, because it is more likely to fail only some requests, or only at times.
+  return spec.system.kind === 'replicated' ? { ...spec, hasShortClosing: true } : spec;
 }
 
 /**

@@ -194,6 +194,8 @@ const resolvedSchema = v.object({
   ),
   /** Set if the load may go on beyond `timeLimitMs`, until each fault has had its turn. */
   allowsOvertime: v.exactOptional(v.literal(true)),
+  /** Set if the closing phase has only the least load, unless an operation fails in it. */
+  hasShortClosing: v.exactOptional(v.literal(true)),
   /**
    * If set, the restart of all nodes at the end of the run begins with a power cut instead of a
    * kill. The value says which files lose their unsynced writes: the nodes' data, or all files. It

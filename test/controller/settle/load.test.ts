@@ -74,6 +74,21 @@ describe('a store that stays partly broken has not recovered', () => {
   });
 });
 
+describe("a swarm's run of a replicated store", () => {
+  const request = { scenario: 'mixed', nemeses: ['kill'], workload: 'unique-ids', timeLimitMs: 10_000, rate: 100 };
+  const runReplicas = (style: string) => runStore(style, { ...request, nodeCount: 3 }, { kind: 'replicated' });
+
+  it("has only one node's share of the closing load", async () => {
+    const { closing } = await runReplicas('ok-plain');
+    expect(closing?.summary).toMatch(/^then [67]\d operations in a row were served/);
+  });
+
+  it('still shows that the store fails one request in ten', async () => {
+    const { sentence } = await runReplicas('bad-one-in-ten');
+    expect(sentence).toMatch(/^generate still failed/);
+  });
+});
+
 describe('a correct store', () => {
   it('passes at once, and gets its new writes only after the first final reads', async () => {
     const { valid, closing, operations } = await runStore('ok-plain');
