@@ -115,7 +115,7 @@ export async function membersReporting(
   { acceptUnknown = false } = {},
 ): Promise<readonly string[]> {
   const { voters, learners } = membership;
-  const statuses = await cluster.view.statuses([...voters, ...learners], 'normal');
+  const statuses = await cluster.view.recentStatuses([...voters, ...learners]);
   const reportsMembership = (status: ReportedStatus): boolean =>
     status.members === undefined ? acceptUnknown : hasMembers(status, membership);
   return statuses.filter(reportsMembership).map(({ node }) => node);

@@ -1,6 +1,7 @@
 // What the harness knows about the state of the nodes. Only this file calls the system's `status`
 // function, decides how long to wait for it, and infers a leader from the responses.
 
+import { getOrCreate } from '../base/multimap.ts';
 import {
   type CancellableSleep,
   cancellableSleep,
@@ -16,6 +17,7 @@ import type { NodeStatus } from '../system/node-status.ts';
 import { type NodeAccess, TestedNode } from '../system/tested-node.ts';
 import { awaitResponse } from './await-response.ts';
 import { type Inspector, isMonitored } from './inspector.ts';
+import { TracedStatus } from './traced-status.ts';
 import { TriggerFeed } from './triggers.ts';
 
 export interface ReportedStatus extends NodeStatus {
@@ -87,6 +89,8 @@ export class ClusterView {
   readonly #nodes: readonly string[];
   /** Each real node's latest response. There is no entry if the latest request failed. */
   readonly #cache = new Map<string, CachedStatus>();
+  /** Each simulated node's latest response. */
+  readonly #tracedStatuses = new Map<string, TracedStatus<ReportedStatus>>();
   /**
    * When each node was first seen claiming leadership. An unresponsive node keeps its entry, so
    * that its old claim does not look new when it responds again.
@@ -111,18 +115,25 @@ export class ClusterView {
   }
 
   /** Asks the nodes at once, by default all that serve clients. Omits those that do not respond. */
-  async statuses(nodes = this.#nodes, timeout: StatusTimeout = 'long'): Promise<ReportedStatus[]> {
-    const statuses = await Promise.all(nodes.map((node) => this.status(node, timeout)));
+  async statuses(nodes = this.#nodes): Promise<ReportedStatus[]> {
+    const statuses = await Promise.all(nodes.map((node) => this.status(node)));
     return statuses.filter((status) => status !== null);
   }
 
   /**
-   * Like `status`, but reads a simulated node directly if possible. That saves CPU time.
+   * Like `statuses`, for the steps of faults. It has the `normal` timeout, and does not ask a
+   * simulated node that has done nothing since its last response.
    */
+  async recentStatuses(nodes: readonly string[]): Promise<ReportedStatus[]> {
+    const statuses = await Promise.all(nodes.map((node) => this.#recentStatus(node, this.#timeoutMs('normal'))));
+    return statuses.filter((status) => status !== null);
+  }
+
+  /** Like `recentStatuses`, for one node, which it reads directly if a monitor sees it. */
   async peek(node: string): Promise<ReportedStatus | null> {
     const inspectStatus = this.#cluster.inspector?.status;
     if (!inspectStatus) {
-      return this.status(node, 'normal');
+      return this.#recentStatus(node, this.#timeoutMs('normal'));
     }
     const status = inspectStatus(node);
     return status && toReportedStatus(node, status);
@@ -222,7 +233,7 @@ export class ClusterView {
   }
 
   async #leaderStatus(timeoutMs: number): Promise<ReportedStatus | null> {
-    const timely = await Promise.all(this.#nodes.map((node) => this.#status(node, timeoutMs)));
+    const timely = await Promise.all(this.#nodes.map((node) => this.#recentStatus(node, timeoutMs)));
     const statuses = this.#nodes.flatMap((node, index) => timely[index] ?? this.#slowStatus(node, timeoutMs) ?? []);
     for (const { node, isLeader } of statuses) {
       if (!isLeader) {
@@ -237,12 +248,24 @@ export class ClusterView {
     return claims.sort((a, b) => b.term - a.term || claimedNs(b) - claimedNs(a))[0] ?? null;
   }
 
-  async #status(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+  #recentStatus(node: string, timeoutMs: number): Promise<ReportedStatus | null> {
+    return this.#status(node, timeoutMs, { mayReuse: true });
+  }
+
+  async #status(node: string, timeoutMs: number, { mayReuse = false } = {}): Promise<ReportedStatus | null> {
     // The simulator knows that no response will come, so there is no need to wait for the timeout.
     if (this.#cluster.backend === 'sim' && (await this.#cluster.observe(node)).state !== 'running') {
       return null;
     }
-    return this.#request(node, timeoutMs).catch(() => null);
+    const request = () => this.#request(node, timeoutMs).catch(() => null);
+    const traced = this.#tracedStatusOf(node);
+    const current = mayReuse ? traced?.current : null;
+    return current ?? traced?.renew(request) ?? request();
+  }
+
+  #tracedStatusOf(node: string): TracedStatus<ReportedStatus> | null {
+    const { inspector } = this.#cluster;
+    return inspector && getOrCreate(this.#tracedStatuses, node, () => new TracedStatus(node, this.#cluster, inspector));
   }
 
   async #request(node: string, timeoutMs: number): Promise<ReportedStatus | null> {

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { Cluster } from '../../src/cluster/cluster.ts';
 import { TriggerFeed } from '../../src/cluster/triggers.ts';
@@ -71,6 +71,59 @@ it.each([
 });
 
 const never = 1e6;
+
+describe('a simulated node that has just responded', () => {
+  /** Resolves to whether `ask` sends the node a request after `change`. */
+  async function isAskedAgain(change: (node: Node) => unknown, { ask = peek, hasTrace = true } = {}) {
+    const clock = virtualClock();
+    const listeners: ((line: string) => void)[] = [];
+    const node: Node = {
+      starts: 1,
+      trace: (event) => listeners.map((listener) => listener(JSON.stringify({ time: 0, event }))),
+      wait: (durationMs) => clock.drive(sleep(clock, durationMs)),
+    };
+    const status = vi.fn(() => sleep(clock, 1).then(() => ({ isLeader: false })));
+    const cluster = {
+      clock,
+      backend: 'sim',
+      timeScale: 1,
+      system: { status },
+      inspector: { onTraceLine: (_: string, listener: (line: string) => void) => listeners.push(listener) },
+      startCount: () => node.starts,
+      observe: async () => ({ state: 'running' }),
+    };
+    const view = new ClusterView(cluster as unknown as Cluster, ['n1']);
+
+    await clock.drive(view.status('n1'));
+    node.trace(hasTrace ? 'role' : 'send');
+    await clock.drive(view.status('n1'));
+    await change(node);
+    await clock.drive(ask(view));
+    return status.mock.calls.length > 2;
+  }
+
+  interface Node {
+    starts: number;
+    trace(event: string): unknown;
+    wait(durationMs: number): Promise<void>;
+  }
+  const peek = (view: ClusterView): Promise<unknown> => view.peek('n1');
+
+  it.each<[string, boolean, (node: Node) => unknown]>([
+    ['receives a message', false, (node) => node.trace('receive')],
+    ['idles for 400 ms', false, (node) => node.wait(400)],
+    ['idles for 500 ms', true, (node) => node.wait(500)],
+    ['commits', true, (node) => node.trace('commit')],
+    ['restarts', true, (node) => node.starts++],
+  ])('and then %s is asked again: %s', async (_, expected, change) => {
+    expect(await isAskedAgain(change)).toBe(expected);
+  });
+
+  it('is asked again if its trace shows no state, or the caller needs a response', async () => {
+    expect(await isAskedAgain(() => {}, { hasTrace: false })).toBe(true);
+    expect(await isAskedAgain(() => {}, { ask: (view) => view.status('n1') })).toBe(true);
+  });
+});
 
 it("a node's first status is no trigger", () => {
   const feed = new TriggerFeed(null);

@@ -242,7 +242,7 @@ function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): 
       return evidence;
     },
     heal: async (name) => {
-      const statuses = await cluster.view.statuses(all.voters, 'normal');
+      const statuses = await cluster.view.recentStatuses(all.voters);
       const isWitness = (node: string): boolean => node !== via || nowMs(cluster.clock) > appliedByMs;
       const witnesses = statuses
         .filter((status) => isWitness(status.node) && hasMembers(status, all))

@@ -158,7 +158,7 @@ async function waitForConfirmation(cluster: Cluster, transferee: string, before:
   const others = servingNodes(cluster).filter((node) => node !== transferee);
   const isLaterTerm = ({ term }: ReportedStatus): boolean => term > before.term || term === noTerm;
   return cluster.view.poll(pollIntervalMs, timeoutMs, async () => {
-    const responses = await cluster.view.statuses(others, 'normal');
+    const responses = await cluster.view.recentStatuses(others);
     const witness = responses.find((status) => status.leader === transferee && isLaterTerm(status));
     if (witness !== undefined) {
       return witness;

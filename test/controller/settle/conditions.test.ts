@@ -57,6 +57,7 @@ function runWith(defect: Defect, seconds: number) {
     status,
     request: status,
     statuses: (asked = nodes) => Promise.all(asked.map(status)),
+    recentStatuses: (asked: readonly string[]) => Promise.all(asked.map(status)),
     leader,
     awaitLeader: leader,
     awaitFirstLeader: (deadline: Deadline) => pollUntil(clock, 100, deadline, leader),
