@@ -187,6 +187,27 @@ No other simulator runs the same system, so the peer is an earlier commit of thi
   },
 };
 
+const swarms = {
+  title: 'Swarms',
+  script: 'simulator/swarm.mjs',
+  tools: { '/usr/bin/time': 'GNU time' },
+  about: `**No peer in this run.** \`run --backend sim --seed 1\` runs once with 30 seeds of [the textbook Raft](../examples/rafts/textbook/raft.js), which is a Node.js
+program, and once with 80 of the built-in node. The CPU time is that of all its processes. An election is a term in which a node became the leader.`,
+  measure() {
+    const systems = {
+      'the textbook Raft': ['--system', 'examples/rafts/textbook/system.ts', '30'],
+      'the built-in node': ['80'],
+    };
+    const figures = Object.entries(systems).flatMap(([name, args]) => {
+      const counts = resultOf(this.script, args);
+      return ['episodes', 'elections'].map((what) =>
+        alone(`${name}: ${what}`, 'per CPU second', counts[what] / counts.cpuS),
+      );
+    });
+    return { figures };
+  },
+};
+
 const transactions = {
   title: 'Transaction checker',
   script: 'checker/append.mjs',
@@ -276,6 +297,7 @@ export const sections = [
   overload,
   model,
   simulator,
+  swarms,
   transactions,
   totalOrder,
   report,
