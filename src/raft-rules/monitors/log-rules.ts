@@ -47,7 +47,7 @@ export class LogRules {
    * messages of earlier leaders.
    */
   #respondedTerm = 0;
-  /** Whether the latest message from a leader was a part of a snapshot. */
+  /** Whether a leader has sent a part of a snapshot since the node's last append. */
   #isOfferedSnapshot = false;
   /** A snapshot that the node has installed since its last append. */
   #installed: SnapshotTrace | null = null;
@@ -121,6 +121,7 @@ export class LogRules {
       node.log = new TracedLog(installed.index, installed.term);
     }
     this.#installed = null;
+    this.#isOfferedSnapshot = false;
     node.cluster.findings.noteLogEnd(node.name, { hasJumped: index > node.log.last + 1 });
     return index === node.log.last + 1;
   }
@@ -227,7 +228,7 @@ export class LogRules {
 
   /** Notes that a leader has sent entries or a snapshot. */
   onOffer({ kind, term, index }: MessageTrace): void {
-    this.#isOfferedSnapshot = kind === 'install-snapshot';
+    this.#isOfferedSnapshot ||= kind === 'install-snapshot';
     this.#offered.set(term, Math.max(index ?? 0, this.#offered.get(term) ?? 0));
   }
 

@@ -226,6 +226,14 @@ describe.each<[string, { before: Line[]; wrong: Line[]; allowed: Line[][] }]>([
         [...on('n2', recovered(3, 5), commit(4)), truncate(4)],
         // A leader between the two terms may lack the entry.
         [...on('n2', recovered(5, 5), committedIn(5, 5)), truncate(4)],
+        // It makes room for a snapshot, and a heartbeat has arrived since the last part.
+        [
+          ...on('n2', recovered(3, 5), commit(5)),
+          receive('n3', 'install-snapshot', 5, { index: 9 }),
+          receive('n3', 'append-entries', 5, { index: 0 }),
+          truncate(4),
+          snapshot(9, 5, true),
+        ],
       ],
     },
   ],
