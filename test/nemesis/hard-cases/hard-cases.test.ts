@@ -26,7 +26,7 @@ async function run(nemesis: string, overrides: Partial<TestRequest> = {}) {
 
 const secondsOf = ({ startTime, endTime = 0 }: FaultRecord): number => (endTime - startTime) / 1e9;
 const systemOf = (definition: SystemDefinition) => ({ module: '<other>', definition });
-const { observer: _observer, tuning: _tuning, ...opaque } = raft;
+const { observer: _observer, tuning: _tuning, noOpEntry: _noOpEntry, ...opaque } = raft;
 
 it.each([
   ['partition', 26_000],

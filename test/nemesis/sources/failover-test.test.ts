@@ -40,7 +40,7 @@ it('clients count as served only if every kind of operation has succeeded recent
 });
 
 it('hits each suspected leader, although some partitions spare the node that they aim at', async () => {
-  const { observer: _observer, tuning: _tuning, status: _status, ...opaque } = raft;
+  const { observer: _observer, tuning: _tuning, noOpEntry: _noOpEntry, status: _status, ...opaque } = raft;
   const definition = { ...opaque, kind: 'replicated' } as const;
   const request = {
     backend: 'sim',
@@ -57,7 +57,7 @@ it('hits each suspected leader, although some partitions spare the node that the
 
 /** Returns the overlapping faults of a Raft that does not state its election timeout. */
 async function overlappingFaults(electionMs: number, hasStatus: boolean, options = '') {
-  const { observer: _observer, tuning: _tuning, status, ...opaque } = raft;
+  const { observer: _observer, tuning: _tuning, noOpEntry: _noOpEntry, status, ...opaque } = raft;
   const definition = { ...opaque, kind: 'replicated', ...(hasStatus && status && { status }) } as const;
   const request = {
     backend: 'sim',

@@ -12,6 +12,8 @@ export default defineSystem({
     ...textbook.options,
     style: { summary: 'the variant', default: 'ok-stale-role', values: ['ok-stale-role', 'bad-two-leaders'] },
   },
+  // One of these statuses has no `lastIndex`.
+  noOpEntry: false,
   status: async (node, { options }) => {
     const status = await node.get('/status');
     if (options.style === 'bad-two-leaders') {
