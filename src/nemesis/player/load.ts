@@ -39,7 +39,10 @@ export class EpisodeLoad {
   }
 
   allowOnlyReads(): void {
-    this.#allow('reads');
+    // A new restriction would start the checkers' time for an outage anew.
+    if (this.#allowed !== 'reads') {
+      this.#allow('reads');
+    }
     this.#deps.load.startNow(this.#roles.leader ?? this.#roles.focus);
   }
 
@@ -51,17 +54,20 @@ export class EpisodeLoad {
 
   /**
    * Asks for what was acknowledged, without a write, which would make a new leader commit what it
-   * has inherited. Waits for the response for as long as the checkers allow.
+   * has inherited. Waits for the response for as long as the checkers allow. Clients that are
+   * writing go on, because a pause would split an outage into two that may each be short enough.
    */
   async demandRead(): Promise<void> {
     const { writes, hasLinearizableReads } = this.#deps;
     const watch = this.#watch;
-    if (hasLinearizableReads && this.#roles.owesProgress) {
-      const before = this.#allowed;
+    if (hasLinearizableReads && this.#allowed !== 'all' && this.#roles.owesProgress) {
+      const wasSilent = this.#allowed === 'none';
       const sinceNs = watch.nowNs();
       this.allowOnlyReads();
       await watch.until(() => !writes.areReadsUnserved(sinceNs), watch.reactionTimeoutMs, 'fast');
-      this.#allow(before);
+      if (wasSilent) {
+        this.#allow('none');
+      }
     }
   }
 

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { simulateRun } from '../../../src/controller/simulation.ts';
 import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import type { RoleStep, StepWait } from '../../../src/history/episode.ts';
-import { lastEvent } from '../../../src/history/events.ts';
+import { eventsOf, lastEvent } from '../../../src/history/events.ts';
 import { root } from '../../support/pages.ts';
 import { episodeAbout, plannedSpecOf } from './planned.ts';
 
@@ -39,6 +39,7 @@ async function play(steps: RoleStep[], systemOptions: Record<string, string>, sy
     valid: results.valid,
     sentences: results.anomalies.map(({ sentence }) => sentence).join('\n'),
     warnings: JSON.stringify(results.warnings),
+    pausesMs: eventsOf(operations, 'load-pause').map(({ value }) => value.durationNs / 1e6),
     transcript: lastEvent(operations, 'episode')!.value.taken.map(({ sentence }) => sentence),
   };
 }
@@ -73,6 +74,13 @@ it.each([
 ])('finds the mistake %s, and does not blame the correct Raft', async (mistake, steps, sentence) => {
   expect((await play([...deposeSilently, ...steps], { mistake })).sentences).toContain(sentence);
   expect((await play([...deposeSilently, ...steps], {})).valid).toBe(true);
+});
+
+it('does not split an outage of reads in two, each of which could be short enough to pass', async () => {
+  const steps = [...deposeSilently, step('read', 'all', election), step('settle', 'all', { for: 'progress' })];
+  const { pausesMs } = await play(steps, { mistake: 'no-commit-until-next-write' });
+  // The first pause outlasts the 3 s of the wait for progress, and goes on in the wait for a read.
+  expect(pausesMs[0]).toBeGreaterThanOrEqual(10_000);
 });
 
 describe('a Raft without a no-op entry and without linearizable reads', () => {
