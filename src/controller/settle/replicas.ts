@@ -93,7 +93,7 @@ export function leaderCommitsItsLog(run: Run): Condition {
 }
 
 const lazyCommitWarning =
-  'a leader did not commit its whole log until a client wrote, so acknowledged writes may be invisible after an election; if each new leader should append a no-op entry, set `noOpEntry: true` to make this a failure';
+  'a leader did not commit its whole log while no client wrote, so acknowledged writes may be invisible after an election; if each new leader should append a no-op entry, set `noOpEntry: true` to make this a failure';
 
 /** Omits the nodes that do not respond, or report no commit index. */
 async function fetchCommitIndexes({ cluster }: Run, nodes: readonly string[]): Promise<Map<string, number>> {

@@ -97,7 +97,7 @@ describe('a Raft without a no-op entry and without linearizable reads', () => {
   it('gets a warning', async () => {
     expect(await playWith(false)).toMatchObject({
       valid: true,
-      warnings: expect.stringContaining('until a client wrote'),
+      warnings: expect.stringContaining('while no client wrote'),
     });
   });
 
