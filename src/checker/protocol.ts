@@ -33,8 +33,9 @@ import type { Anomaly, CheckerResult } from './verdict.ts';
  *   changes nothing.
  * - `election-timer`: a leader's message restarts the timer, a refused vote does not, and a voter
  *   stands for election when it fires.
- * - `one-change`: a leader appends a configuration only after the previous one is committed, and
- *   each node uses the latest one in its log.
+ * - `one-change`: a leader appends a configuration only after the previous one is committed. It
+ *   changes the voters in a single step only once an entry of its term is committed. Each node uses
+ *   the latest configuration in its log.
  * - `spurious-rejection`: a node never rejects a vote request or entries without cause.
  *
  * Or an invariant about what the nodes' callers observe:

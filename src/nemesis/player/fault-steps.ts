@@ -24,7 +24,7 @@ export interface StepContext {
 
 /**
  * - `cut` and `stop` make nodes *absent* until they return: unreachable, or not running.
- * - `slow` stretches or hinders the nodes' work, so that later steps can strike in the middle of it.
+ * - `slow` stretches or hinders the nodes' work, so that later steps can strike during it.
  * - `members` lasts until all nodes are voters again.
  * - `request` is over with its response.
  * - `other` is any fault that no role has selected, such as one of a user's nemesis.
