@@ -19,9 +19,11 @@ export function randomEpisode(context: SourceContext, nth: number): Episode {
   const { cluster, nemeses, random } = context;
   const { hasVirtualTime, injectsInstantly } = capabilitiesOf(cluster);
   const kinds = nemeses.flatMap(({ spec }) => stepsOf(spec, cluster.system));
+  // Once a disk has failed, checks excuse much, and the final restart is left out. So that happens
+  // only at the end of a run, and only where runs are many.
+  const mayFailDisk = hasVirtualTime && nth === context.episodeCount;
   const vocabulary = {
-    // Checks excuse much on a node whose disk has failed, so only the last episode may do that.
-    kinds: kinds.filter((kind) => kind !== 'fail-disk' || nth === context.episodeCount),
+    kinds: kinds.filter((kind) => kind !== 'fail-disk' || mayFailDisk),
     electionMs: electionMsOf(context, injectsInstantly ? 1 : realTimeoutShare),
     seesProtocol: seesProtocol(cluster),
     hasBreakpoints: cluster.breakpoints !== null,

@@ -69,7 +69,7 @@ export class CommitRules {
     const { name, term, log, cluster } = this.#node;
     const before = this.#node.members.filter(({ role }) => role !== 'learner');
     const after = members.filter(({ role }) => role !== 'learner');
-    const isSingleStep = [...before, ...after].every(({ role }) => role === 'voter');
+    const isSingleStep = before.length > 0 && [...before, ...after].every(({ role }) => role === 'voter');
     if (isSingleStep && formatMemberSet(before) !== formatMemberSet(after)) {
       // A leader that resumes its term after a restart may have forgotten its commit index.
       const knownIndex = cluster.highestCommits.findLast((commit) => commit.term <= term)?.index ?? 0;
