@@ -136,7 +136,7 @@ function playEpisodes(run: Run, countdown: Countdown): Promise<void> {
   return player.play(nemeses.length === 0 ? [] : episodes);
 }
 
-const maxIdleLoadShare = 1 / 8;
+const maxIdleLoadShare = 1 / 16;
 /** More requests a second would take CPU time from the other clusters on the machine. */
 const maxRealRates = { busy: 50, idle: 6 };
 

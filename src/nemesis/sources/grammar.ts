@@ -44,7 +44,7 @@ export function drawEpisode(random: Random, vocabulary: Vocabulary): Episode {
   const draw = new StepDrawer(random, vocabulary);
   const { electionMs, isRealTime } = vocabulary;
   const canDepose = absences.some((kind) => draw.has(kind));
-  if (canDepose && random.fork('succession').fraction() < (isRealTime ? 0.1 : 0.3)) {
+  if (canDepose && random.fork('succession').fraction() < (isRealTime ? 0.1 : 0.2)) {
     const steps = successionSteps(draw, random);
     return { focus: { role: 'leader', choice: draw.fraction() }, electionMs, settlesSilently: true, steps };
   }
