@@ -147,9 +147,9 @@ function change(draw: StepDrawer, lastWait: StepWait): RoleStep[] {
 function returnToLeader(draw: StepDrawer): RoleStep[] {
   const fault = () => strike(draw, 'catch-up');
   // Requests go first, because a fault ends the work that they are meant to overlap with.
-  const first = draw.maybe(0.8, () => requests(draw, mostlyFocus, 'catch-up'));
+  const first = draw.maybe(0.8, () => draw.some(1, 3, () => requests(draw, mostlyFocus, 'catch-up')));
   return [
-    ...draw.maybe(0.4, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
+    ...draw.maybe(0.6, () => draw.step(slowdowns, ['focus', 'focus', 'leader'], progress)),
     ...draw.step(['return'], ['focus'], progress),
     ...draw.firstOf(
       draw.maybe(0.12, () => overtake(draw)),
