@@ -9,7 +9,6 @@ import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { assumedUnitMs } from '../../nemesis/sources/overlap.ts';
 import { damagesFiles, isModule, nemesisSpec, parseNemesis } from '../../nemesis/spec.ts';
 import { hasTiming } from '../../nemesis/timing.ts';
-import type { HookedObserver } from '../../system/observer.ts';
 import { allowedFaults, allows, isLimitedCrash, mayUse, plainActions, withNemesisOptions } from './allowed-faults.ts';
 import {
   hasStatus,
@@ -114,18 +113,6 @@ function groupsOf(context: ScenarioContext) {
     .filter((plans) => plans.length > 0);
 }
 
-/**
- * These faults aim at events. A monitor shows those at once, `status` shows some of them later, and
- * without either there are none.
- */
-function weightOfGroup(context: ScenarioContext): number {
-  const observer: HookedObserver | undefined = context.system.observer;
-  if (observer?.createMonitor !== undefined) {
-    return 20;
-  }
-  return hasStatus(context) ? 10 : 5;
-}
-
 export const overlapScenario: Scenario = {
   name: 'overlap',
   summary: 'many short faults of a few kinds at once',
@@ -134,7 +121,8 @@ export const overlapScenario: Scenario = {
     needsSimulator,
     need('a fault that may hit any node, such as partition', (context) => groupsOf(context).length > 0),
   ],
-  weights: { virtual: (context) => groupsOf(context).length * weightOfGroup(context) },
+  // Without `status`, faults cannot aim at leaders or events.
+  weights: { virtual: (context) => groupsOf(context).length * (hasStatus(context) ? 20 : 5) },
   hasShortFaults: true,
   plan: (run) => {
     const groups = groupsOf(run);
