@@ -280,7 +280,8 @@ sub lose_unsynced_writes {
 
 # Nobody can miss the writes to a deleted file, whose link count is 0.
 sub describe_rollback {
-  my ($handle, $counts) = @{ $_[0] }{qw(handle counts)};
+  my ($rollback) = @_;
+  my ($handle, $counts) = @{$rollback}{qw(handle counts)};
   return if !(stat $handle)[3];
   my $path = readlink('/proc/self/fd/' . fileno $handle) =~ tr/\t\r\n/ /r;
   return map { "$_ $counts->{$_} $path" } keys %{$counts};

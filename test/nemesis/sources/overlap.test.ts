@@ -182,7 +182,7 @@ it("sees the starts and syncs of a user's program, and tears its synchronous wri
 
   expect(results.valid).toBe(true);
   expect(kinds).toEqual(new Set(['start', 'sync']));
-  expect(results.faults.at(-1)?.evidence.join()).toMatch(/tore [1-9]/);
+  expect(results.faults.flatMap(({ evidence }) => evidence).join()).toMatch(/n1 lost parts of 1 write to \/data\/keys/);
 });
 
 it('infers steps and the leader from statuses, if no observer reports them', () => {

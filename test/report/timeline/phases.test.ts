@@ -38,7 +38,9 @@ it('names the phases, and draws the final restart as a kill', { tags: 'integrati
 
 it('names episodes, and any settling that takes time', { tags: 'integration' }, async () => {
   const barsOf = await barsOfRun('--nemesis partition --scenario random --final-restart none');
-  expect(phaseNames(barsOf('data-lane="phases"'))).toMatch(/^episode 1, settling, episode 2, .*recovery/);
+  expect(phaseNames(barsOf('data-lane="phases"'))).toMatch(
+    /^(episode 1, settling, )+(episode 1, )?episode 2, .*recovery/,
+  );
   expect(barsOf('data-lane="faults"').map(({ labels }) => labels?.[0])).not.toContain('final kill');
 });
 
