@@ -156,8 +156,15 @@ export class LeaderTaskRunner {
     this.#isHandingOver = true;
     this.#abortJobs();
     await this.#waitUntil(() => isOver() || this.running === 0, this.#settings.requestTimeoutMs);
-    if (!isOver() && this.running === 0) {
-      await this.#host.planHandover(index)?.();
+    const transfer = !isOver() && this.running === 0 ? this.#host.planHandover(index) : null;
+    if (transfer !== null) {
+      // The transfer waits for its target to lead, but this node may win the next election itself.
+      let isPending = true;
+      void transfer().finally(() => {
+        isPending = false;
+        this.#waiters.check();
+      });
+      await this.#waitUntil(() => isOver() || !isPending);
     }
     this.#isHandingOver = false;
     this.#waiters.check();

@@ -1,6 +1,9 @@
 import { expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
+import { resolveConfig } from '../../../src/raft/config-validation.ts';
+import { LeaderTaskRunner } from '../../../src/raft/driver/leadership.ts';
 import { type Leadership, Raft, RaftError } from '../../../src/raft/index.ts';
+import { virtualClock } from '../../../src/simulator/world/clock.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
 import { bytes, recorder } from '../rafts.ts';
 import { port } from '../transport/peers.ts';
@@ -103,4 +106,26 @@ it('an error has the HTTP status that tells a client whether to retry', () => {
     new RaftError('bad-config', '', true),
   ].map(({ statusCode }) => statusCode);
   expect(statuses).toEqual([503, 504, 413, 400]);
+});
+
+it('a handover that is still pending does not delay the job of a later term', async () => {
+  const clock = virtualClock();
+  const settings = resolveConfig({ peers, self: 'n1', path: 'data' });
+  const runner = new LeaderTaskRunner(clock, settings, {
+    onEnded: () => {},
+    onFailed: () => {},
+    commitIndex: () => 0,
+    // The successor has crashed, so it is never seen to lead.
+    planHandover: () => () => sleep(clock, 60_000),
+  });
+  const terms: number[] = [];
+  const failFirst = async (term: number) => expect(terms.push(term)).toBeGreaterThan(1);
+  void runner.run(async () => {}, failFirst);
+
+  runner.onLeaderChange(1);
+  await clock.drive(sleep(clock, 1.5 * settings.timing.electionTimeoutMs[1]));
+  runner.onLeaderChange(null);
+  runner.onLeaderChange(3);
+  await clock.drive(sleep(clock, 1));
+  expect(terms).toEqual([1, 3]);
 });
