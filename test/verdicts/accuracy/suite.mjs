@@ -144,7 +144,7 @@ const systems = [
     prepare: () => plantLazyRaft(join(root, 'runs/planted/lazy-raft')),
   },
   { ...brokenTextbook, option: 'mistake=vote-ignores-index', foundBy: 'overlap' },
-  { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'overlap' },
+  { ...brokenTextbook, option: 'mistake=votes-twice', foundBy: 'random' },
   { ...brokenTextbook, option: 'mistake=install-keeps-own-members', foundBy: 'random' },
   { ...brokenTextbook, option: 'mistake=change-before-commit-in-term', foundBy: 'random' },
   { ...brokenTextbook, option: 'mistake=no-commit-until-next-write', foundBy: 'random' },
