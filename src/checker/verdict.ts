@@ -259,7 +259,7 @@ export interface Finding {
   readonly powerCuts?: readonly PowerCutLoss[] | undefined;
 }
 
-/** What a power cut has discarded on one node. `timeNs` counts from the start of the run. */
+/** The changes that a power cut discarded on one node. `timeNs` counts from the run's start. */
 export interface PowerCutLoss {
   readonly node: string;
   readonly timeNs: number;

@@ -244,5 +244,5 @@ const discardedChange = v.variant('operation', [
   }),
   v.object({ operation: v.literal('rename'), path: v.string(), newPath: v.string(), count: v.number() }),
 ]);
-/** What a power cut has undone on one node. See `DiscardedChange` in base/ports/conditions.ts. */
+/** The changes that a power cut has undone on one node. See base/ports/conditions.ts. */
 export const discardedChanges = v.array(discardedChange);

@@ -122,7 +122,7 @@ export class SimNode {
   readonly onFaultsChanged: () => void;
   /** Lists the writes that power cuts have lost. There are none if tracing is off. */
   readonly lostWrites: () => readonly LostWrite[];
-  /** What power cuts have discarded, until `PowerFaults.takeDiscarded` takes it. */
+  /** The changes that power cuts have discarded, until `PowerFaults.takeDiscarded` takes them. */
   readonly discarded: DiscardedChange[] = [];
   /** Called at the end of the run, to let the current process write its last trace lines. */
   endTrace: (() => void) | null = null;
