@@ -27,7 +27,7 @@ export { type PostgresOptions, postgres } from './simulator/databases/postgres.t
 export { type RedisSettings, redis } from './simulator/databases/redis.ts';
 export type { Action, Actions, ClusterChanges } from './system/actions.ts';
 export { clientProgram } from './system/client-program.ts';
-export type { ClusterInfo, NodeDescriptor } from './system/cluster-info.ts';
+export type { ClusterInfo, ClusterSecrets, NodeDescriptor } from './system/cluster-info.ts';
 export { defineSystem } from './system/define-system.ts';
 export type {
   Dependency,

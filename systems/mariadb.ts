@@ -37,7 +37,7 @@ export default defineSystem({
   guarantees: ({ isolation }) => ({
     append: isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation,
   }),
-  ready: { node: (node) => query(node, `CREATE DATABASE IF NOT EXISTS test; ${createTable}`) },
+  ready: { cluster: ([node]) => query(node!, `CREATE DATABASE IF NOT EXISTS test; ${createTable}`) },
   version: async (node) => (await query(node, 'SELECT VERSION() AS version'))[0][0]?.['version'],
   clients: {
     append: async (node, { options: { isolation } }) => {

@@ -44,7 +44,7 @@ export default defineSystem({
     const documented = isolation === 'repeatable-read' ? 'snapshot-isolation' : isolation;
     return { append: model === 'documented' ? documented : model };
   },
-  ready: { node: (node) => query(node, 'CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, list int[])') },
+  ready: { cluster: ([node]) => query(node!, 'CREATE TABLE IF NOT EXISTS lists (key text PRIMARY KEY, list int[])') },
   version: async (node) => (await query(node, 'SHOW server_version')).rows[0].server_version,
   clients: {
     append: async (node, { options: { isolation } }) => {

@@ -32,6 +32,7 @@ import type { Route } from '../system/tested-node.ts';
 import type { Breakpoints } from './breakpoints.ts';
 import type { Inspector } from './inspector.ts';
 import type { Maintenance } from './maintenance.ts';
+import type { NodeReadiness } from './readiness.ts';
 import type { ClusterView } from './view.ts';
 
 /** One direction of a connection: packets sent by `from` to `to`. */
@@ -515,6 +516,9 @@ export interface Cluster {
    * possible now. Absent in a simulation.
    */
   readTrace?(node: string, start: number, maxBytes: number): Promise<Buffer | null>;
+
+  /** Runs the system's `ready.node` after each start of a node. */
+  readonly readiness: NodeReadiness;
 
   /** A number that rises whenever a node's process starts, for whatever reason. */
   startCount(node: string): number;

@@ -1,5 +1,7 @@
 // The description of a run's cluster that the harness passes to a system's functions.
 
+import { noteSecret } from '../base/secrets/secrets.ts';
+
 /** A node before it starts. */
 export interface NodeDescriptor {
   readonly name: string;
@@ -35,4 +37,43 @@ export interface ClusterInfo<Options extends string = string> {
   readonly seed: number;
   /** The system-specific options, including defaults. */
   readonly options: Readonly<Record<Options, string>>;
+  /** The values that the system's functions have learned in this run, such as a token. */
+  readonly secrets: ClusterSecrets;
+}
+
+/**
+ * Passes values from a system's set-up to its clients and to later starts of its nodes. Each run has
+ * its own store. The values are redacted from the run's output, unless they are shorter than ten
+ * characters.
+ */
+export interface ClusterSecrets {
+  /** Stores a value. Throws if it is not a string, as when a response lacks the expected field. */
+  set(name: string, value: string): void;
+  has(name: string): boolean;
+  /**
+   * Returns a value, and throws if there is none. A function of `ready` is then retried, so it
+   * waits for the one that stores the value.
+   */
+  get(name: string): string;
+}
+
+export function emptySecrets(): ClusterSecrets {
+  const values = new Map<string, string>();
+  return {
+    set: (name, value) => {
+      if (typeof value !== 'string') {
+        throw new Error(`the secret ${name} must be a string, but is ${value === null ? 'null' : typeof value}`);
+      }
+      noteSecret(value, true);
+      values.set(name, value);
+    },
+    has: (name) => values.has(name),
+    get: (name) => {
+      const value = values.get(name);
+      if (value === undefined) {
+        throw new Error(`the secret ${name} has not been set`);
+      }
+      return value;
+    },
+  };
 }

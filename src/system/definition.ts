@@ -157,6 +157,7 @@ export interface SystemDefinition<Options extends string = string> {
    */
   readonly raftLibrary?: true | RaftLibraryOptions;
 
+  /** The steps that set the system up, and that say when it is ready. */
   readonly ready?: Readiness<Options>;
   /**
    * Returns a node's status, or rejects if the node does not respond. If this function is provided,
@@ -400,25 +401,28 @@ export interface SystemOption {
 }
 
 /**
- * Defines when a system is ready. A function that rejects is retried until it resolves. Durations
- * are in milliseconds.
+ * Sets a system up, and defines when it is ready. A function that rejects is called again until it
+ * resolves, and no call is cut short. Store what the functions learn, such as a token, in
+ * `cluster.secrets`.
  */
 export interface Readiness<Options extends string = string> {
   /**
-   * Resolves when the node is ready. Without this function, a node is ready when its port accepts
-   * connections.
+   * Called after every start of a node, whatever caused it. It can do what an operator does then,
+   * such as unsealing the node, and resolves when the node is ready. Without this function, a node
+   * is ready when its port accepts connections.
    */
   readonly node?: (node: TestedNode, cluster: ClusterInfo<Options>) => Promise<unknown>;
   /**
-   * The time limit for a node to start, in milliseconds. Defaults to 60,000, and is extended up to
-   * tenfold on an overloaded machine.
+   * The time limit for a node's first start, and for each request of `node`, in milliseconds.
+   * Defaults to 60,000. The first is extended up to tenfold on an overloaded machine.
    */
   readonly nodeTimeoutMs?: number;
   /**
-   * Called once all nodes are ready and before the first fault, for example to create tables or to
-   * wait for replicas.
+   * Called once all nodes are ready and before the first fault, for example to log in, create
+   * tables or wait for replicas. It is called again whenever a rolling restart, an upgrade or a
+   * replacement waits for the cluster, so it must also resolve if its work is already done.
    */
   readonly cluster?: (nodes: readonly TestedNode[], cluster: ClusterInfo<Options>) => Promise<unknown>;
-  /** The time limit for `cluster`, in milliseconds. Defaults to 60,000. */
+  /** The time limit for `cluster` and its requests, in milliseconds. Defaults to 60,000. */
   readonly clusterTimeoutMs?: number;
 }

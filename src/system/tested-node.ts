@@ -285,7 +285,7 @@ export interface NodeAccess {
   /** Resolves to the address at which clients can reach another port on the node. */
   reachableAddress(node: string, port: number): Promise<Address>;
   call(node: string, request: ApiRequest, timeoutMs: number, done: Callback<ApiResponse>, route?: Route): void;
-  exec?(node: string, command: readonly string[], timeoutMs: number): Promise<CommandResult>;
+  readonly exec?: ((node: string, command: readonly string[], timeoutMs: number) => Promise<CommandResult>) | undefined;
 }
 
 export interface CommandResult {

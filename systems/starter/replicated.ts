@@ -31,8 +31,8 @@ export default defineSystem({
     `--initial-cluster-token=${id}`,
   ],
 
-  // The port for clients. A node counts as ready when it accepts connections there; add `ready` for
-  // further conditions.
+  // The port for clients. A node counts as ready when it accepts connections there. Add `ready` to
+  // log in, create tables, or do something after each start.
   port: 2379,
 
   // Optional: reports whether a node is the leader. Some faults target the leader, and the report

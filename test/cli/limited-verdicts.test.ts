@@ -64,7 +64,7 @@ describe('a crash during the first start', () => {
 
 it('names the node whose readiness check never settles', async () => {
   const { stderr } = await runSystem('nodes: 1, ready: { node: () => new Promise(() => {}), nodeTimeoutMs: 2000 }');
-  expect(stderr).toMatch(/n1 runs, but is not ready: .* 2000 ms/);
+  expect(stderr).toMatch(/n1 runs, but is not ready after 2 s: no response yet/);
 });
 
 it('names an undefined environment variable', async () => {

@@ -2,6 +2,7 @@ import { seededRandom } from '../../src/base/random.ts';
 import { type PostgresOptions, postgres } from '../../src/simulator/databases/postgres.ts';
 import { Program } from '../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { emptySecrets } from '../../src/system/cluster-info.ts';
 import type { HookedMachine } from '../../src/system/machine-hooks.ts';
 import { Obstacles } from '../../src/system/obstacles.ts';
 
@@ -30,6 +31,7 @@ export async function runWithPostgres(file: string, run: PostgresRun = {}): Prom
     options: {},
     nodes: programs.map((name) => ({ name, host: name })),
     dependencies: [{ name: 'db', host: 'db' }],
+    secrets: emptySecrets(),
   };
   const lines: string[] = [];
   const exit = (node: string) => (error: Error) => void lines.push(`${node} has ended: ${error.message}`);

@@ -14,6 +14,7 @@ import {
 } from 'raft-chaos';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { importedTraits } from '../../src/history/operation-traits.ts';
+import { emptySecrets } from '../../src/system/cluster-info.ts';
 import { clients } from '../../systems/maelstrom/clients.ts';
 import { messageTraces } from '../../systems/maelstrom/messages.ts';
 import { commandOf, imageOf } from '../../systems/maelstrom/program.ts';
@@ -33,7 +34,14 @@ function temporaryFolder(): string {
 
 function clusterOf(names: readonly string[]): ClusterInfo {
   const nodes = names.map((name) => ({ name, host: '127.0.0.1' }));
-  return { id: crypto.randomUUID(), nodes, dependencies: [], seed: 1, options: { topology: 'grid' } };
+  return {
+    id: crypto.randomUUID(),
+    nodes,
+    dependencies: [],
+    seed: 1,
+    secrets: emptySecrets(),
+    options: { topology: 'grid' },
+  };
 }
 
 /** Describes bridges on this machine. Each has a `start` function, and a handle for clients. */

@@ -13,7 +13,6 @@ import pg from 'pg';
 import { defineSystem, postgres, redis } from 'raft-chaos';
 
 const user = { email: 'a@example.com', password: 'long enough' };
-let authorization = '';
 
 export default defineSystem({
   name: 'shop',
@@ -33,16 +32,17 @@ export default defineSystem({
     BUG: options.mistake,
   }),
   ready: {
-    cluster: async ([node]) => {
-      await node?.post('/auth/signup', user);
-      const session = await node?.post<{ token: string }>('/auth/login', user);
-      authorization = `Bearer ${session?.token}`;
+    cluster: async ([node], { secrets }) => {
+      if (!secrets.has('token')) {
+        await node!.post('/auth/signup', user);
+        secrets.set('token', (await node!.post<{ token: string }>('/auth/login', user)).token);
+      }
     },
   },
   guarantees: () => ({ requests: 'idempotent' }),
   clients: {
-    requests: (node) => ({
-      request: (key) => node.post('/orders', { key, amount: 500 }, { authorization }),
+    requests: (node, { secrets }) => ({
+      request: (key) => node.post('/orders', { key, amount: 500 }, { authorization: `Bearer ${secrets.get('token')}` }),
       effects: async () =>
         (await node.dependency('api.stripe.com').get<{ order: string }[]>('/')).map(({ order }) => order),
     }),

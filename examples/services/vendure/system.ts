@@ -8,7 +8,6 @@
 import { defineSystem, postgres } from 'raft-chaos';
 
 const login = 'mutation { login(username: "admin", password: "only for tests") { __typename } }';
-let token = '';
 
 export default defineSystem({
   name: 'vendure',
@@ -18,15 +17,16 @@ export default defineSystem({
   dependencies: { db: postgres({ database: 'vendure', migrations: { command: 'node migrate.js', cwd: './app' } }) },
   environment: () => ({ DATABASE_URL: 'postgres://postgres@db/vendure', VENDURE_DISABLE_TELEMETRY: 'true' }),
   ready: {
-    cluster: async ([node]) => {
-      token = String((await node?.request('POST', '/admin-api', { query: login }))?.headers['vendure-auth-token']);
+    cluster: async ([node], { secrets }) => {
+      const { headers } = await node!.request('POST', '/admin-api', { query: login });
+      secrets.set('token', headers['vendure-auth-token']!);
     },
   },
   clients: {
-    requests: (node) => {
+    requests: (node, { secrets }) => {
       // GraphQL reports errors with the status 200.
       const send = async <Data>(query: string) => {
-        const headers = { authorization: `Bearer ${token}` };
+        const headers = { authorization: `Bearer ${secrets.get('token')}` };
         const { data, errors } = await node.post<{ data: Data; errors?: Error[] }>('/admin-api', { query }, headers);
         if (errors !== undefined) {
           throw new Error(errors[0]?.message);

@@ -20,13 +20,13 @@ import { realClock } from '../../base/real/clock.ts';
 import { raisePriority } from '../../base/real/priority.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
-import type { ClusterInfo, NodeDescriptor } from '../../system/cluster-info.ts';
+import { type ClusterInfo, emptySecrets, type NodeDescriptor } from '../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, programOf, workersOf } from '../../system/dependencies.ts';
 import { runOutsideDrivers } from '../../system/driver-errors.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { type CommandResult, Refused, type Route, TestedNode } from '../../system/tested-node.ts';
+import { type CommandResult, Refused, type Route } from '../../system/tested-node.ts';
 import { settleAll } from '../agent/promises.ts';
 import { type NodeLinkFaults, noLinkFaults } from '../agent/protocol.ts';
 import {
@@ -43,6 +43,7 @@ import {
   servingNodes,
 } from '../cluster.ts';
 import type { Feature } from '../features.ts';
+import { NodeReadiness, readVersion } from '../readiness.ts';
 import { ClusterView } from '../view.ts';
 import { type ClientAddresses, clientAddresses, clientAddressKindOf } from './client-addresses.ts';
 import { AgentLinkFaults } from './link-faults.ts';
@@ -78,9 +79,6 @@ export interface ContainerOptions {
   readonly features?: readonly Feature[];
 }
 
-/** The timeout for requests to nodes during cluster startup. */
-const startupRequestTimeoutMs = 2000;
-
 /**
  * A cluster of nodes in containers. A subclass provides the pods (`pod.ts`), and the faults that
  * only its platform has.
@@ -105,6 +103,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Measures how overloaded the machine that runs the pods is. */
   readonly machine: AgentMeter;
   readonly view: ClusterView;
+  readonly readiness = new NodeReadiness(this);
   readonly inspector = null;
   abstract readonly hosts: Cluster['hosts'];
   abstract readonly pauseMethods: Cluster['pauseMethods'];
@@ -134,7 +133,14 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   ) {
     this.options = { ...options, system, log, systemOptions, environment, features };
     this.#addressKind = clientAddressKindOf(environment);
-    this.#plan = { id: randomUUID(), seed: options.seed, nodes: [], dependencies: [], options: systemOptions };
+    this.#plan = {
+      id: randomUUID(),
+      seed: options.seed,
+      nodes: [],
+      dependencies: [],
+      options: systemOptions,
+      secrets: emptySecrets(),
+    };
     this.system = system;
     this.nodes = [...options.nodes, ...dependenciesOf(system).keys()];
     this.podSet = new PodSet({ nodes: this.nodes, system, exitHandling: (node) => this.exitHandling(node) });
@@ -386,6 +392,7 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   protected async release(): Promise<void> {
     this.#restorePriority?.();
     this.machine.stop();
+    this.readiness.stop();
     this.#client.close();
     this.#clientAddresses?.close();
     await this.podSet.release();
@@ -410,28 +417,20 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
 
   /** Waits until the system is ready. Resolves to its version, or null if it reports none. */
   async #waitForSystem(pods: readonly Pod[]): Promise<string | null> {
-    const { system, clock, plan } = this;
+    const { system } = this;
     await this.#waitForDependencyPods(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
-    const readyNodes = await this.#waitForProgram(system, serving);
-    const { pod, tested } = present(readyNodes[0], 'no node serves clients');
+    await this.#waitForProgram(system, serving);
 
-    const { nodeVersion } = pod.state;
+    const { nodeVersion } = present(serving[0], 'no node serves clients').state;
     if (system.image === undefined && nodeVersion.split('.')[0] !== process.version.split('.')[0]) {
       this.options.log(
         `warning: the base image runs the program on Node.js ${nodeVersion}, but this machine has ${process.version}; check RAFT_CHAOS_BASE_IMAGE`,
       );
     }
-    if (system.version === undefined) {
-      return system.image === undefined ? `on Node.js ${nodeVersion}` : null;
-    }
-    // Inside `then`, an error that the user's function throws becomes a rejection.
-    const response = Promise.resolve(plan).then((clusterPlan) => system.version?.(tested, clusterPlan) ?? null);
-    const version = await withTimeout(clock, startupRequestTimeoutMs, response).catch(
-      (thrown: Error) => `unknown: ${thrown.message}`,
-    );
+    const version = await readVersion(this);
     this.podSet.throwIfStopped();
-    return version;
+    return version ?? (system.image === undefined ? `on Node.js ${nodeVersion}` : null);
   }
 
   /** Waits until the dependencies are ready. Called before the other nodes are created. */
@@ -445,15 +444,10 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     await Promise.all(pods.map((pod) => this.#waitForProgram(programOf(this.system, pod.node), [pod])));
   }
 
-  /**
-   * Waits for pods that all run the program of `system`. Resolves to each pod with its
-   * `TestedNode`, through which the system's definition sends requests to the node.
-   */
-  async #waitForProgram(system: SystemDefinition, pods: readonly Pod[]) {
-    const nodes = pods.map((pod) => ({ pod, tested: new TestedNode(pod.node, this, startupRequestTimeoutMs) }));
+  /** Waits for pods that all run the program of `system`. */
+  #waitForProgram(system: SystemDefinition, pods: readonly Pod[]): Promise<void> {
     const throwIfStopped = () => this.podSet.throwIfStopped();
-    await waitUntilReady({ system, plan: this.plan, nodes, throwIfStopped, log: this.options.log });
-    return nodes;
+    return waitUntilReady({ cluster: this, system, pods, throwIfStopped, log: this.options.log });
   }
 
   /** Makes the pods created so far reachable by clients. */

@@ -1,26 +1,25 @@
-import { ChaosError, messageOf } from '../../base/errors.ts';
+import { ChaosError } from '../../base/errors.ts';
 import { formatList } from '../../base/format.ts';
 import { loadScaledDeadline } from '../../base/real/load-scaling.ts';
-import type { ClusterInfo } from '../../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
-import type { TestedNode } from '../../system/tested-node.ts';
+import type { Cluster } from '../cluster.ts';
+import { Attempts, callClusterHook, clusterTimeoutMsOf, readyPollMs } from '../readiness.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import type { Pod } from './pod.ts';
 
 export interface ReadinessRequest {
+  readonly cluster: Cluster;
+  /** The system, or one of its dependencies. */
   readonly system: SystemDefinition;
-  /** The description of the cluster that is passed to the system's `ready` functions. */
-  readonly plan: ClusterInfo;
-  /** The nodes, each with the handle that is passed to the system's functions. */
-  readonly nodes: readonly { readonly pod: Pod; readonly tested: TestedNode }[];
-  /** Called before each attempt. Throws if the cluster has been stopped. */
+  /** The pods that run the program of `system`. */
+  readonly pods: readonly Pod[];
+  /** Throws if the cluster has been stopped. */
   readonly throwIfStopped: () => void;
   /** Receives a message every 10 seconds describing what is not ready yet. */
   readonly log: (line: string) => void;
 }
 
-const pollMs = 50;
 const logIntervalMs = 10_000;
 const timeoutRemedy = 'Check the output of the nodes, and the conditions and timeouts in `ready` of the system.';
 
@@ -35,13 +34,20 @@ export async function waitUntilReady(request: ReadinessRequest): Promise<void> {
 }
 
 /** A node is ready when the system's `ready.node` succeeds, or by default when it is listening. */
-async function waitForNodes({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
+async function waitForNodes({ cluster, system, pods, throwIfStopped, log }: ReadinessRequest): Promise<void> {
   const { ready = {} } = system;
-  const { node: nodeReady } = ready;
+  const beginAttempts = (pod: Pod): ReadinessWait['attempts'] => {
+    if (ready.node === undefined) {
+      const attempts = new Attempts(() => checkListening(pod, system.port));
+      return () => attempts;
+    }
+    cluster.readiness.watch(pod.node);
+    return () => cluster.readiness.attemptsOf(pod.node);
+  };
   await awaitStarts(
-    nodes.map(({ pod, tested }) =>
+    pods.map((pod) =>
       retryUntilReady({
-        attempt: () => (nodeReady === undefined ? checkListening(pod, system.port) : nodeReady(tested, plan)),
+        attempts: beginAttempts(pod),
         timeoutMs: ready.nodeTimeoutMs ?? defaultReadyTimeoutMs,
         throwIfStopped,
         onWaiting: (reason) => log(`waiting for ${pod.node}: ${reason}`),
@@ -52,20 +58,15 @@ async function waitForNodes({ system, plan, nodes, throwIfStopped, log }: Readin
   );
 }
 
-async function waitForCluster({ system, plan, nodes, throwIfStopped, log }: ReadinessRequest): Promise<void> {
-  const { ready = {} } = system;
-  const { cluster: clusterReady } = ready;
-  if (clusterReady === undefined) {
+async function waitForCluster({ cluster, system, pods, throwIfStopped, log }: ReadinessRequest): Promise<void> {
+  if (system.ready?.cluster === undefined) {
     return;
   }
-  const pods = nodes.map(({ pod }) => pod);
+  const timeoutMs = clusterTimeoutMsOf(system);
+  const attempts = new Attempts(() => callClusterHook(cluster, timeoutMs));
   await retryUntilReady({
-    attempt: () =>
-      clusterReady(
-        nodes.map(({ tested }) => tested),
-        plan,
-      ),
-    timeoutMs: ready.clusterTimeoutMs ?? defaultReadyTimeoutMs,
+    attempts: () => attempts,
+    timeoutMs,
     throwIfStopped,
     onWaiting: (reason) => log(`all nodes are ready; waiting for the cluster: ${reason}`),
     describeExit: () => pods.map((pod) => describeNodeExit(pod, system)).find((exit) => exit !== null) ?? null,
@@ -75,7 +76,8 @@ async function waitForCluster({ system, plan, nodes, throwIfStopped, log }: Read
 }
 
 interface ReadinessWait {
-  readonly attempt: () => Promise<unknown>;
+  /** Returns the current attempts. They begin anew if a supervisor restarts the node. */
+  readonly attempts: () => Attempts;
   readonly timeoutMs: number;
   readonly throwIfStopped: () => void;
   readonly onWaiting: (reason: string) => void;
@@ -85,12 +87,12 @@ interface ReadinessWait {
 }
 
 /**
- * Retries `attempt` until it succeeds or times out. The timeout applies even if an attempt hangs,
+ * Repeats the attempts until one succeeds or time runs out. The timeout applies even if one hangs,
  * as database drivers sometimes do. It is extended on an overloaded machine. There is no extension
  * if the node is listening on the wrong port, because waiting longer would not help.
  */
 async function retryUntilReady({
-  attempt,
+  attempts,
   timeoutMs,
   throwIfStopped,
   onWaiting,
@@ -98,15 +100,14 @@ async function retryUntilReady({
   createError,
 }: ReadinessWait): Promise<void> {
   const deadline = loadScaledDeadline(timeoutMs);
-  const attempts = new BackgroundAttempts(attempt);
   const startMs = performance.now();
   let nextLogMs = logIntervalMs;
 
   for (;;) {
     throwIfStopped();
-    attempts.startIfIdle();
-    await new Promise((resolve) => setTimeout(resolve, pollMs));
-    const { state, problem, isWrongPort } = attempts;
+    attempts().startIfIdle();
+    await new Promise((resolve) => setTimeout(resolve, readyPollMs));
+    const { state, problem, lastError } = attempts();
     if (state === 'ready') {
       return;
     }
@@ -121,43 +122,9 @@ async function retryUntilReady({
       onWaiting(`${problem} (at most ${timeoutMs / 1000} s, or longer on a busy machine)`);
       nextLogMs += logIntervalMs;
     }
-    const isWrongPortTimeout = isWrongPort && waitedMs > timeoutMs;
+    const isWrongPortTimeout = lastError instanceof WrongPortError && waitedMs > timeoutMs;
     if (deadline.isExpired() || isWrongPortTimeout) {
       throw await createError(`after ${describeWait(timeoutMs, waitedMs)}: ${problem}`);
-    }
-  }
-}
-
-/**
- * Runs readiness checks in the background, one at a time. The caller polls `state` instead of
- * awaiting them, so that it notices exits and the timeout even if a check hangs.
- */
-class BackgroundAttempts {
-  state: 'idle' | 'pending' | 'ready' = 'idle';
-  /** Why the last attempt failed. */
-  problem = 'no response yet';
-  isWrongPort = false;
-  readonly #attempt: ReadinessWait['attempt'];
-
-  constructor(attempt: ReadinessWait['attempt']) {
-    this.#attempt = attempt;
-  }
-
-  startIfIdle(): void {
-    if (this.state === 'idle') {
-      void this.#run();
-    }
-  }
-
-  async #run(): Promise<void> {
-    this.state = 'pending';
-    try {
-      await Promise.resolve().then(this.#attempt);
-      this.state = 'ready';
-    } catch (thrown) {
-      this.problem = messageOf(thrown);
-      this.isWrongPort = thrown instanceof WrongPortError;
-      this.state = 'idle';
     }
   }
 }

@@ -9,20 +9,18 @@
 import { present } from '../../base/assert.ts';
 import { AbortedError, type Callback, ChaosError, failure, UsageError } from '../../base/errors.ts';
 import { HttpErrors } from '../../base/http-errors.ts';
-import { withTimeout } from '../../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { type Random, seededRandom, timeSeededRandom } from '../../base/random.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
 import type { NodeConnection } from '../../history/event-values.ts';
 import { type MemoryWorld, memoryWorld } from '../../simulator/world/world.ts';
-import type { ClusterInfo } from '../../system/cluster-info.ts';
-import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
+import { type ClusterInfo, emptySecrets } from '../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf, isSupervised, programOf } from '../../system/dependencies.ts';
 import { observerHooksOf } from '../../system/observer.ts';
 import { Obstacles } from '../../system/obstacles.ts';
 import { stubsOf } from '../../system/stubs.ts';
-import { type Route, TestedNode } from '../../system/tested-node.ts';
+import type { Route } from '../../system/tested-node.ts';
 import {
   type AddressFaults,
   type ClockFaults,
@@ -38,6 +36,7 @@ import {
   servingNodes,
   terminationGraceMs,
 } from '../cluster.ts';
+import { NodeReadiness, readVersion } from '../readiness.ts';
 import { ClusterView } from '../view.ts';
 import { AddressTable } from './addresses.ts';
 import { simulatedBreakpoints } from './breakpoints.ts';
@@ -54,7 +53,7 @@ import { createMaintenance } from './maintenance.ts';
 import type { SimOptions } from './options.ts';
 import { createPowerFaults } from './power-faults.ts';
 import { type Observers, SimNode, type SimulatedProgram } from './sim-node.ts';
-import { pollUntilReady, startPrograms } from './startup.ts';
+import { startPrograms, waitForCluster } from './startup.ts';
 
 /**
  * An in-memory simulated cluster. It runs the same program as the containers, but in virtual time,
@@ -89,6 +88,7 @@ export class SimCluster implements Cluster {
   readonly detach = null;
   readonly pauseMethods = ['freezer', 'signal'] as const;
   readonly view: ClusterView;
+  readonly readiness = new NodeReadiness(this);
   readonly inspector: SimInspector;
   readonly #options: SimOptions;
   readonly #random: Random;
@@ -100,6 +100,7 @@ export class SimCluster implements Cluster {
   readonly #clients: SimClients;
   #mayRestart: (node: string) => boolean = () => false;
   readonly #crashListeners: Listeners<NodeCrash>;
+  readonly #secrets = emptySecrets();
   readonly #warnings = new Set<string>();
   /** For each database, the hashes of its initial data, which are stored with the run. */
   readonly #dumps = new Map<string, object>();
@@ -178,7 +179,14 @@ export class SimCluster implements Cluster {
     });
     const { nodes, seed, systemOptions = {} } = this.#options;
     const dependencies = this.nodes.slice(nodes.length).map(planNode);
-    return { id: 'simulation', seed, nodes: nodes.map(planNode), dependencies, options: systemOptions };
+    return {
+      id: 'simulation',
+      seed,
+      nodes: nodes.map(planNode),
+      dependencies,
+      options: systemOptions,
+      secrets: this.#secrets,
+    };
   }
 
   drive<T>(work: Promise<T>): Promise<T> {
@@ -197,7 +205,6 @@ export class SimCluster implements Cluster {
       this.#nodes.set(name, this.#createNode(name));
     }
 
-    const serverNodes = this.#options.nodes;
     await startPrograms({
       cluster: this,
       options: this.#options,
@@ -207,22 +214,11 @@ export class SimCluster implements Cluster {
     this.#isStarted = true;
     this.#onFaultsChanged();
 
-    const { cluster: isReady, clusterTimeoutMs = defaultReadyTimeoutMs } = this.system.ready ?? {};
-    if (isReady !== undefined) {
-      const testedNodes = serverNodes.map((name) => new TestedNode(name, this, clusterTimeoutMs));
-      await pollUntilReady(this.clock, 'the cluster', clusterTimeoutMs, () => isReady(testedNodes, this.plan));
-    }
+    await waitForCluster(this);
 
     const dumps = this.#dumps.size === 0 ? undefined : Object.fromEntries(this.#dumps);
-    const { version } = this.system;
-    if (version === undefined) {
-      return { simulated: true, dumps };
-    }
-    const first = new TestedNode(present(serverNodes[0], 'the cluster has no nodes'), this, clusterTimeoutMs);
-    const systemVersion = await withTimeout(this.clock, clusterTimeoutMs, version(first, this.plan)).catch(
-      (error: Error) => `unknown: ${error.message}`,
-    );
-    return { simulated: true, dumps, systemVersion };
+    const systemVersion = await readVersion(this);
+    return { simulated: true, dumps, ...(systemVersion !== undefined && { systemVersion }) };
   }
 
   clientAddress(node: string): Address {
@@ -375,6 +371,7 @@ export class SimCluster implements Cluster {
       node.discard();
     }
     this.#stopped = true;
+    this.readiness.stop();
     this.#clients.stop();
   }
 

@@ -2,19 +2,18 @@
 //
 // Any obstacle makes the startup fail.
 
-import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
+import { ChaosError, UsageError } from '../../base/errors.ts';
 import { type Clock, deadlineAfter, pollUntil, sleep, withTimeout } from '../../base/ports/clock.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
 import { programOf, workersOf } from '../../system/dependencies.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
 import { hasSimulatedClients } from '../../system/simulated-clients.ts';
-import { TestedNode } from '../../system/tested-node.ts';
 import type { Cluster } from '../cluster.ts';
+import { Attempts, callClusterHook, clusterTimeoutMsOf, readyPollMs } from '../readiness.ts';
 import { awaitStarts, StartupExitError } from '../startup.ts';
 import type { SimOptions } from './options.ts';
 import type { SimNode } from './sim-node.ts';
 
-const readyPollMs = 50;
 /**
  * How long the programs keep running after a startup that hit obstacles. Their first background
  * tasks may hit more obstacles, which the error then lists too.
@@ -76,44 +75,42 @@ async function startNodes({ cluster, options, nodeOf }: StartupContext, names: r
 
   await Promise.all(
     names.map(async (name) => {
-      const isReady = programOf(cluster.system, name).ready?.node;
       // Only the built-in node has no simulated clients, and it needs no check: it is ready once
       // its `simulate` function resolves.
-      if (isReady === undefined || !hasSimulatedClients(options.system)) {
+      if (programOf(cluster.system, name).ready?.node === undefined || !hasSimulatedClients(options.system)) {
         return;
       }
-      // `true` sends the checks from a separate host, so that they do not affect client latencies.
-      const testedNode = new TestedNode(name, cluster, timeoutMsOf(name), undefined, true);
-      await pollUntilReady(cluster.clock, name, timeoutMsOf(name), () => isReady(testedNode, cluster.plan));
+      cluster.readiness.watch(name);
+      await waitUntilReady(cluster.clock, name, timeoutMsOf(name), () => cluster.readiness.attemptsOf(name));
     }),
   );
 }
 
-/**
- * Retries `check`, a readiness check from the system definition, until it succeeds or times out.
- */
-export async function pollUntilReady(
+/** Waits until the system's `ready.cluster` has resolved, if it has one. */
+export async function waitForCluster(cluster: Cluster): Promise<void> {
+  if (cluster.system.ready?.cluster === undefined) {
+    return;
+  }
+  const timeoutMs = clusterTimeoutMsOf(cluster.system);
+  const attempts = new Attempts(() => callClusterHook(cluster, timeoutMs));
+  await waitUntilReady(cluster.clock, 'the cluster', timeoutMs, () => attempts);
+}
+
+async function waitUntilReady(
   clock: Clock,
   subject: string,
   timeoutMs: number,
-  check: () => Promise<unknown>,
+  attempts: () => Attempts,
 ): Promise<void> {
-  let lastError: unknown;
-  const isReady = await pollUntil(clock, readyPollMs, deadlineAfter(clock, timeoutMs), () =>
-    withTimeout(clock, timeoutMs, check()).then(
-      () => true,
-      (error: unknown) => {
-        lastError = error;
-        return null;
-      },
-    ),
-  );
-
-  if (isReady !== null) {
-    return;
+  // The extra interval lets a request time out first, so that the error can name it.
+  const isReady = await pollUntil(clock, readyPollMs, deadlineAfter(clock, timeoutMs + readyPollMs), async () => {
+    attempts().startIfIdle();
+    return attempts().state === 'ready' || null;
+  });
+  if (isReady === null) {
+    const message = `${subject} runs, but is not ready after ${timeoutMs / 1000} s: ${attempts().problem}`;
+    throw new ChaosError('cluster-not-ready', message);
   }
-  const { message } = asChaosError(lastError, 'ready');
-  throw new ChaosError('cluster-not-ready', `${subject} runs, but is not ready: ${message}`);
 }
 
 async function startNode(node: SimNode, clock: Clock, timeoutMs: number): Promise<void> {

@@ -5,7 +5,7 @@
 
 import { UsageError } from '../../base/errors.ts';
 import { formatList } from '../../base/format.ts';
-import { type Deadline, sleep } from '../../base/ports/clock.ts';
+import { type Deadline, pollUntil, sleep } from '../../base/ports/clock.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import { lastOutputLine } from '../../checker/verdict.ts';
 import { servingNodes } from '../../cluster/cluster.ts';
@@ -110,7 +110,8 @@ class Recovery {
     const silent = allSilent.filter(({ node }) => run.requiredNodes.includes(node) || node === this.#unreplaced);
     const warnings = allSilent
       .filter((each) => !silent.includes(each))
-      .map((each) => ({ topic: 'damage', sentence: describeDamage(each) }));
+      .map((each) => ({ topic: 'damage', sentence: describeDamage(each) }))
+      .concat(await this.#describeFailedHooks());
     const exited = allSilent.filter(({ hasExited }) => hasExited).map(({ node }) => node);
     const stats = { answeredAfterMs: this.#answeredAfterMs, membersAfterMs, exited };
     const common = { isLast: true, warnings, stats };
@@ -131,6 +132,28 @@ class Recovery {
       statuses: await cluster.view.statuses(),
     });
     return { ...common, ...outage };
+  }
+
+  /**
+   * Warns of the running nodes for which `ready.node` has not resolved since their latest start. If
+   * such a node is silent, that is the likely reason. If it serves, the hook is probably wrong.
+   */
+  async #describeFailedHooks(): Promise<{ topic: string; sentence: string }[]> {
+    const { cluster } = this.#run;
+    const isUnready = async (node: string) =>
+      cluster.readiness.problemOf(node) !== null && (await cluster.observe(node)).state === 'running';
+    const warnings = cluster.nodes.map(async (node) => {
+      // A node may serve a moment before its hook resolves.
+      await pollUntil(cluster.clock, probeIntervalMs, this.#deadline, async () =>
+        (await isUnready(node)) ? null : true,
+      );
+      if (!(await isUnready(node))) {
+        return [];
+      }
+      const problem = cluster.readiness.problemOf(node);
+      return [{ topic: 'ready', sentence: `\`ready.node\` has not succeeded since ${node} last started: ${problem}` }];
+    });
+    return (await Promise.all(warnings)).flat();
   }
 
   #describeStart(): string {

@@ -1,11 +1,10 @@
 import type { Random } from '../../base/random.ts';
 import { awaitResponse } from '../../cluster/await-response.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
-import { TestedNode } from '../../system/tested-node.ts';
+import { callClusterHook, clusterTimeoutMsOf } from '../../cluster/readiness.ts';
 import type { Fault } from '../nemesis.ts';
 import { describeConnection } from './outage.ts';
 
-const requestTimeoutMs = 1000;
 const pollIntervalMs = 200;
 /**
  * How long to wait for a restarted node to serve clients again, in milliseconds. After that, the
@@ -65,29 +64,20 @@ export function rollingRestart(
 
 /**
  * Whether the node accepts clients, meets the system's own `ready` conditions, and is or follows a
- * leader. A dependency, such as a database, only has to be running.
+ * leader. A dependency, such as a database, only has to be running and `ready`.
  */
 export async function isServing(cluster: Cluster, node: string): Promise<boolean> {
-  const { plan, system } = cluster;
-  const { ready = {} } = system;
-  const testedNode = (name: string) => new TestedNode(name, cluster, requestTimeoutMs, undefined, true);
-
   const { state, connection } = await cluster.observe(node);
-  const serving = servingNodes(cluster);
-  if (!serving.includes(node)) {
-    return state === 'running';
+  if (!servingNodes(cluster).includes(node)) {
+    return state === 'running' && cluster.readiness.problemOf(node) === null;
   }
-  if (connection !== 'accepted') {
+  if (connection !== 'accepted' || cluster.readiness.problemOf(node) !== null) {
     return false;
   }
 
+  const timeoutMs = Math.min(clusterTimeoutMsOf(cluster.system), readyTimeoutMs);
   try {
-    if (ready.node !== undefined) {
-      await awaitResponse(cluster, requestTimeoutMs, ready.node(testedNode(node), plan));
-    }
-    if (ready.cluster !== undefined) {
-      await awaitResponse(cluster, requestTimeoutMs, ready.cluster(serving.map(testedNode), plan));
-    }
+    await awaitResponse(cluster, timeoutMs, callClusterHook(cluster, timeoutMs));
   } catch {
     return false;
   }

@@ -1,10 +1,18 @@
 import { expect, it } from 'vitest';
 import { plannedContainer } from '../../../src/cluster/containers/planned-container.ts';
+import { emptySecrets } from '../../../src/system/cluster-info.ts';
 import type { SystemDefinition } from '../../../src/system/definition.ts';
 
 const node = { name: 'n1', host: '10.0.0.1' };
 const other = { name: 'n2', host: '10.0.0.2' };
-const plan = { id: 'cluster', nodes: [node, other], seed: 1, dependencies: [], options: {} };
+const plan = {
+  id: 'cluster',
+  nodes: [node, other],
+  seed: 1,
+  dependencies: [],
+  options: {},
+  secrets: emptySecrets(),
+};
 
 function planned(functions: object) {
   const system = { name: 'store', image: 'store', port: 80, clients: {}, ...functions } as SystemDefinition;

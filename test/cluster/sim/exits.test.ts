@@ -7,6 +7,7 @@ import { createDiskFaults } from '../../../src/cluster/sim/disk-faults.ts';
 import { SimNode } from '../../../src/cluster/sim/sim-node.ts';
 import { raft } from '../../../src/node/raft.ts';
 import { type HostPorts, type MemoryHost, memoryWorld } from '../../../src/simulator/world/world.ts';
+import { emptySecrets } from '../../../src/system/cluster-info.ts';
 import { Obstacles } from '../../../src/system/obstacles.ts';
 
 const eio = { kind: 'error', code: 'EIO', ratio: 1, operations: ['fdatasync'] } as const;
@@ -25,7 +26,14 @@ function singleNodeCluster() {
       return onPorts;
     },
   };
-  const plan = { id: 'c', seed: 1, nodes: [{ name: 'n1', host: 'n1' }], dependencies: [], options: {} };
+  const plan = {
+    id: 'c',
+    seed: 1,
+    nodes: [{ name: 'n1', host: 'n1' }],
+    dependencies: [],
+    options: {},
+    secrets: emptySecrets(),
+  };
   const crashes: NodeCrash[] = [];
   const node = new SimNode(
     { node: 'n1', system: raft, plan: () => plan, random: seededRandom(5), clock: world.clock, isSupervised: false },

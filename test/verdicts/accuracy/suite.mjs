@@ -85,6 +85,9 @@ const systems = [
   styled('shop', 'ok-double-submit', 'requests'),
   styled('shop', 'bad-double-submit', 'requests', { foundBy: 'races' }),
 
+  styled('sealed', 'ok-plain', 'unique-ids', { docker: true }),
+  styled('sealed', 'bad-new-key', 'unique-ids', { foundBy: 'any' }),
+
   styled('payments', 'ok-plain', 'requests', { docker: true }),
   styled('payments', 'bad-new-key', 'requests', { foundBy: 'http-errors' }),
   styled('payments', 'bad-unchecked', 'requests', { foundBy: 'http-errors' }),

@@ -16,6 +16,7 @@ import { podImages } from '../../../../src/cluster/docker/images/images.ts';
 import { createNetwork } from '../../../../src/cluster/docker/network.ts';
 import type { NodeWatch } from '../../../../src/cluster/docker/node-watch.ts';
 import { raftSystem } from '../../../../src/node/raft.ts';
+import { emptySecrets } from '../../../../src/system/cluster-info.ts';
 import { needsDocker } from '../../../support/needs.ts';
 import { clusterConformance } from '../../conformance.ts';
 import { leftovers, log, newRunId, until } from '../support.ts';
@@ -44,6 +45,7 @@ async function composeUp(): Promise<void> {
         seed: 1,
         nodes,
         dependencies: [],
+        secrets: emptySecrets(),
         options: {},
       });
       const container = await docker.createContainer({
