@@ -50,6 +50,7 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'found/pysyncobj.md': 'Report: PySyncObj',
     'found/raft-lite.md': 'Report: raft-lite',
     'found/sofajraft.md': 'Reports: SOFAJRaft',
+    'found/vault.md': 'Report: Vault',
     'mistakes.md': 'Planted mistakes',
     'reference/fault-table.md': 'Faults on five systems',
     'benchmarks.md': 'Benchmarks',

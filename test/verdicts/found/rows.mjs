@@ -240,6 +240,19 @@ export const rows = [
     isHeldOut: true,
   },
   {
+    name: 'vault',
+    system: 'Vault 2.0.1',
+    anomaly:
+      'A node that was sent its unseal key twice while it joined stays active beside its successor, and serves stale secrets.',
+    kinds: ['stale-read'],
+    draft: 'vault.md',
+    module: 'systems/vault.ts',
+    workload: 'register',
+    options: { unseal: 'repeat' },
+    correction: { unseal: 'once' },
+    settings: '--nemesis partition',
+  },
+  {
     ...kafka,
     name: 'kafka-disks',
     anomaly:
