@@ -176,7 +176,24 @@ function editDistance(from: string, to: string): number {
   return row[to.length]!;
 }
 
-/** Returns an error's message, or any other thrown value as a string. */
+/**
+ * Returns an error's message, or any other thrown value as a string. The messages of its causes
+ * follow, unless it quotes them already: `fetch` and ORMs keep the explanation there. The message
+ * of a ChaosError is complete.
+ */
 export function messageOf(thrown: unknown): string {
-  return thrown instanceof Error ? thrown.message : String(thrown);
+  if (!(thrown instanceof Error)) {
+    return String(thrown);
+  }
+  // A set also ends a chain that is a cycle.
+  const chain = new Set([thrown]);
+  let text = thrown.message;
+  for (const error of chain) {
+    const { cause } = error;
+    if (cause instanceof Error && !(error instanceof ChaosError)) {
+      chain.add(cause);
+      text += text.includes(cause.message) ? '' : `, caused by ${cause.message}`;
+    }
+  }
+  return text;
 }

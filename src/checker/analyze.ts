@@ -2,7 +2,8 @@
 // summary, the findings and the statistics. One more checker always runs, `sanity`, so that a
 // history in which nothing was tested is never valid.
 
-import { abbreviate, asSentence, formatList, truncateMiddle } from '../base/format.ts';
+import { shortenError } from '../base/error-text.ts';
+import { abbreviate, asSentence, formatList } from '../base/format.ts';
 import { declarationOf, hasOnly } from '../history/fault-events.ts';
 import type { Operation } from '../history/operation.ts';
 import { anomalyKind } from './anomaly-kinds.ts';
@@ -141,8 +142,6 @@ function withNotes({ marks: _, ...result }: CheckerResult, overview: Overview): 
   return { ...result, anomalies };
 }
 
-const maxErrorLength = 160;
-
 /**
  * Describes the first refused operation in an anomaly. Returns an empty string if there is none.
  */
@@ -158,7 +157,7 @@ function describeRefusal({ kind, operations }: Anomaly, { refusals }: Overview):
   const name = anomalyKind(kind).family === 'isolation' ? `T${refused}` : `Operation #${refused}`;
   const by = node === undefined ? '' : ` by ${node}`;
   const code = error.code === error.message ? '' : ` (${error.code})`;
-  const quoted = `"${truncateMiddle(error.message, maxErrorLength)}"${code}`;
+  const quoted = `"${shortenError(error.message)}"${code}`;
   const retryHint = /ECONNREFUSED/.test(`${error.code} ${error.message}`)
     ? ' If it retries, an earlier attempt may have taken effect.'
     : '';

@@ -2,12 +2,14 @@
 //
 // A layout has *essential* rows, of which there are never more than the limit, and lists of
 // *details*. Details are added in order of importance while they fit. If the essential rows alone
-// wrap into too many lines, the longest lose their ends.
+// wrap into too many lines, the longest lose their middles.
 //
 // A narrow terminal shows what one of the default width does, in more lines. A command or a path is
 // never broken or cut, and counts as one line. A finding's steps and its power cuts are never cut
 // either, because any of them may be the cause, and each list counts as one line.
 
+import { binarySearch } from '../base/binary-search.ts';
+import { shortenError } from '../base/error-text.ts';
 import type { Validity } from '../checker/verdict.ts';
 import { defaultWidth, type Row, type Terminal, terminalWidth, wrapBeside } from './terminal.ts';
 
@@ -78,14 +80,12 @@ function clip(rows: readonly Row[], maxLines: number): Row[] {
   while (sum(heights) > Math.max(maxLines, rows.length)) {
     heights[heights.lastIndexOf(Math.max(...heights))]!--;
   }
-  const ellipsis = ' …';
   return rows.map((row, index) => {
     if (heights[index] === heightOf(row)) {
       return row;
     }
-    const lines = wrapBeside(row.label, row.text, width() - ellipsis.length).slice(0, heights[index]);
-    // A line with a long path has no room for the ellipsis, unless no space separates them.
-    const text = lines.join('\n') + ellipsis;
-    return { ...row, text: heightOf({ ...row, text }) > lines.length ? `${lines.join('\n')}…` : text };
+    const shorten = (length: number): Row => ({ ...row, text: shortenError(row.text, length) });
+    const tooLong = binarySearch(0, row.text.length, (length) => heightOf(shorten(length)) > heights[index]!);
+    return shorten(tooLong - 1);
   });
 }

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { stripVTControlCharacters, styleText } from 'node:util';
+import { shortenError } from '../base/error-text.ts';
 import { escapeControl, escapeControlLines } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
@@ -77,7 +78,7 @@ export class Terminal {
   printRow(valid: Validity | null, name: string, summary: string): void {
     const label = rowLabel(valid, name);
     const firstLine = escapeControl(summary.replace(/\r?\n.*/s, ''));
-    this.#writeLine(process.stdout, label + truncate(firstLine, terminalWidth() - widthOf(label)));
+    this.#writeLine(process.stdout, label + shortenError(firstLine, terminalWidth() - widthOf(label)));
   }
 
   /**
@@ -219,12 +220,6 @@ export function rowLabel(valid: Validity | null, name: string): string {
   const word = valid === null ? '-' : styled(valid, 'word');
   const padding = ' '.repeat('INVALID'.length - widthOf(word));
   return `  ${word}${padding}  ${escapeControl(name)}  `;
-}
-
-/** Shortens text to `width` characters, ending it with an ellipsis if anything was cut. */
-function truncate(text: string, width: number): string {
-  const room = Math.max(width, 1);
-  return text.length <= room ? text : `${text.slice(0, room - 1).trimEnd()}…`;
 }
 
 const widthOf = (text: string): number => stripVTControlCharacters(text).length;

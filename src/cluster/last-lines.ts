@@ -6,14 +6,9 @@
 //     [cause]: Error: ECONNREFUSED        Error: cannot start; [cause]: Error: ECONNREFUSED
 //   Node.js v22.1.0
 
-import { truncateText } from '../base/format.ts';
+import { shortenError } from '../base/error-text.ts';
 import { redact } from '../base/secrets/secrets.ts';
-import {
-  joinMessage,
-  maxMessageLineLength,
-  maxMessageLines,
-  readCrashReports,
-} from '../checker/health/crash-reports.ts';
+import { joinMessage, maxMessageLines, readCrashReports } from '../checker/health/crash-reports.ts';
 
 /**
  * Returns the last lines of a program's output, omitting stack traces and boilerplate exit
@@ -117,9 +112,7 @@ function loggedErrors(lines: readonly string[]): string | null {
   // Also quote the last line, unless it is routine: the program may have handled the earlier
   // errors, and exited for the reason given there.
   const quoted = routineLevel.test(last) ? earlier : [...earlier, last];
-  const messages = quoted.map((line) =>
-    truncateText(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, ''), maxMessageLineLength),
-  );
+  const messages = quoted.map((line) => shortenError(line.replace(/^\d{4}[-/][\d\s/:.,TZ+-]+\s/, '')));
   return [...new Set(messages)].slice(-maxMessageLines).join('; ');
 }
 

@@ -43,7 +43,7 @@ export function originsInOutput(lines: Iterable<string>): CrashOrigin[] {
       continue;
     }
     const origin = originInStack(line);
-    const error = lastOutputLine(message)?.slice(0, maxErrorLength);
+    const error = lastOutputLine(message)?.slice(0, matchedLength);
     if (origin !== undefined && error) {
       origins.set(error, { ...origin, error });
       message = '';
@@ -53,10 +53,10 @@ export function originsInOutput(lines: Iterable<string>): CrashOrigin[] {
 }
 
 /**
- * Messages are cut to this length so that they match the crash in the history, which keeps only the
- * beginning of a long line.
+ * Messages are cut to this length so that they match the crash in the history, which lacks the
+ * middle of a long line.
  */
-const maxErrorLength = 100;
+const matchedLength = 90;
 
 function originInStack(stack: string): CrashOrigin | undefined {
   const location = parseStack(stack).find(isSystemCode);

@@ -11,7 +11,8 @@
 // `checker/anomaly-kinds.ts` gives each kind of anomaly its category and its family.
 
 import { parse } from 'node:path';
-import { asSentence, truncateText } from '../base/format.ts';
+import { shortenError } from '../base/error-text.ts';
+import { asSentence } from '../base/format.ts';
 import { distinctBy, groupBy } from '../base/multimap.ts';
 import {
   anomalyKind,
@@ -347,11 +348,11 @@ function stallSymptom(stall: Anomaly): string {
   }
   const name = [condition, detailOf(stall, 'action')].filter(Boolean).join(' ');
   const error = mask(detailOf(stall, 'error') ?? '').replaceAll(/\s+/g, ' ');
-  return ['liveness', name, truncateText(error, maxErrorLength)].filter(Boolean).join(': ');
+  return ['liveness', name, shortenError(error, maxErrorLength)].filter(Boolean).join(': ');
 }
 
 /** An error may quote a whole page. Express begins its message after 150 characters of markup. */
-const maxErrorLength = 240;
+const maxErrorLength = 500;
 
 /**
  * Whether an anomaly was proven after one of `causes`. It may also be up to `concurrencyNs`

@@ -11,7 +11,6 @@
 // without the nemesis that chose it.
 
 import type { Random } from '../base/random.ts';
-import { redact } from '../base/secrets/secrets.ts';
 import type { FaultRecord } from '../checker/verdict.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Feature } from '../cluster/features.ts';
@@ -115,13 +114,6 @@ export interface Evidence extends Pick<FaultRecord, 'unnoticed' | 'discarded' | 
  */
 export function counted(count: number): Pick<Evidence, 'effective' | 'unnoticed'> {
   return { effective: count > 0, unnoticed: count === 0 || undefined };
-}
-
-const maxQuotedChars = 300;
-
-/** Redacts and shortens a node's output, such as a log line, for use as evidence. */
-export function quote(text: string): string {
-  return redact(text).slice(0, maxQuotedChars);
 }
 
 /** A kind of nemesis, as shown by `raft-chaos list nemeses`. */

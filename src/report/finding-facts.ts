@@ -1,4 +1,5 @@
-import { capitalize, truncateText } from '../base/format.ts';
+import { shortenError } from '../base/error-text.ts';
+import { capitalize } from '../base/format.ts';
 import { describeRelated } from '../checker/findings.ts';
 import { describeNoFault, nameFaults } from '../checker/health/outages.ts';
 import { leadUpFacts } from '../checker/lead-up.ts';
@@ -40,7 +41,7 @@ export function findingFacts(
     ...leadUpFacts(finding).map(([label, text]) => [capitalize(label), text] as const),
     ['Related', describeRelated(finding)],
   ] as const;
-  return facts.flatMap(([label, text]) => (text == null ? [] : [[label, truncateText(text, maxSentenceLength)]]));
+  return facts.flatMap(([label, text]) => (text == null ? [] : [[label, shortenError(text, maxSentenceLength)]]));
 }
 
 /** Describes the event that caused a finding, with its location in the user's code if known. */

@@ -1,3 +1,4 @@
+import { shortenError } from '../base/error-text.ts';
 import { formatCount, plural, truncateText } from '../base/format.ts';
 import { describeLatency, describeOperationCounts, describeThroughput } from '../checker/figures.ts';
 import { titleWithClass } from '../checker/findings.ts';
@@ -86,7 +87,7 @@ function findings(run: RunData, explanations: readonly Explanation[]): string[] 
 function checks(run: RunData): string[] {
   return listChecks(run.results, run).map(({ outcome, name, text }) => {
     const mark = checkMarks[`${outcome}`];
-    return `${mark} **${escapeMarkdown(name)}**: ${escapeMarkdown(truncateText(text, 400))}`;
+    return `${mark} **${escapeMarkdown(name)}**: ${escapeMarkdown(shortenError(text, 400))}`;
   });
 }
 

@@ -1,7 +1,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { redact } from '../base/secrets/secrets.ts';
+import { shortenError } from '../base/error-text.ts';
 import { tryParseJson } from '../base/value-checks.ts';
 import { notSentCode } from '../history/operation-traits.ts';
 import type { ClusterInfo } from './cluster-info.ts';
@@ -139,7 +139,7 @@ class ClientProcess {
     if (typeof response === 'object' && response !== null) {
       return response as Readonly<Record<string, unknown>>;
     }
-    throw new Error(`${this.#name} printed a line that is not a JSON object: ${redact(line).slice(0, maxStderrChars)}`);
+    throw new Error(`${this.#name} printed a line that is not a JSON object: ${shortenError(line)}`);
   }
 
   #fail(reason: string, code = clientExitedCode): void {

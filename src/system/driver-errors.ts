@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { messageOf } from '../base/errors.ts';
 import { addNodeLocator } from '../base/subprocess/watchdog.ts';
 import type { DriverErrorValue } from '../history/event-values.ts';
 import type { SystemDefinition } from './definition.ts';
@@ -107,5 +108,8 @@ function wrapClient<Client extends object>(client: Client, node: string, runForN
 
 function codeAndMessage(error: unknown): Pick<DriverErrorValue, 'code' | 'message'> {
   const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown };
-  return { code: typeof code === 'string' ? code : 'unknown', message: String(message ?? error) };
+  return {
+    code: typeof code === 'string' ? code : 'unknown',
+    message: error instanceof Error ? messageOf(error) : String(message ?? error),
+  };
 }

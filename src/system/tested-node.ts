@@ -1,6 +1,7 @@
 // The API for a system's clients: `TestedNode`, their handle on a node, and the errors by which
 // they say what is known about a failed operation (`Refused`, `NotLeader`).
 
+import { shortenError } from '../base/error-text.ts';
 import { type Callback, ChaosError, type Outcome } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../base/ports/network.ts';
@@ -136,7 +137,7 @@ export class TestedNode {
     }
     const { status, stdout, stderr } = await this.#access.exec(this.name, command, this.#timeoutMs);
     if (status !== 0) {
-      const reason = redact(stderr.trim() || stdout.trim()).slice(-maxStderrChars);
+      const reason = shortenError(stderr.trim() || stdout.trim(), maxStderrChars);
       throw new ChaosError('command-failed', `${command[0]} exited with status ${status}: ${reason}`);
     }
     return stdout;

@@ -8,8 +8,7 @@
 //
 // A stack trace of Python, Java or Node.js is no such report: programs also print handled errors.
 
-import { truncateText } from '../../base/format.ts';
-import { redact } from '../../base/secrets/secrets.ts';
+import { shortenError } from '../../base/error-text.ts';
 
 interface ReportFormat {
   /** The kind of anomaly. */
@@ -97,11 +96,10 @@ export const reportFormats: readonly ReportFormat[] = [
 ];
 
 export const maxMessageLines = 4;
-export const maxMessageLineLength = 200;
 
 /** Joins the lines of a message. One that ends in a colon runs on into the next. */
 export function joinMessage(lines: readonly string[]): string {
-  const parts = lines.map((line) => truncateText(redact(line).trim(), maxMessageLineLength));
+  const parts = lines.map((line) => shortenError(line.trim()));
   return [...new Set(parts)].join('; ').replaceAll(':; ', ': ');
 }
 

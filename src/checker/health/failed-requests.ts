@@ -1,6 +1,7 @@
 // Collects the operations that ended in an error, adds what the server logged about each, and
 // groups equal errors for summaries.
 
+import { shortenError } from '../../base/error-text.ts';
 import { formatCount, plural } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
 import { addToList } from '../../base/multimap.ts';
@@ -46,8 +47,6 @@ export interface Request {
   readonly outcome: CallOutcome;
   /** Whether the operation may wait for another client, so that a timeout is no error. */
   readonly mayBlock: boolean;
-  /** See `OperationTraits.optional`. */
-  readonly isOptional?: boolean | undefined;
   readonly node: string;
   readonly beginNs: number;
   readonly endNs: number;
@@ -84,8 +83,7 @@ export function requestsOf(history: readonly Operation[]): Request[] {
     const { node = '', time: endNs = 0 } = completion;
     const outcome = traits.outcomeOf(completion);
     const mayBlock = traits.mayBlock(invocation);
-    const isOptional = traits.of(invocation).optional;
-    return { invocation, completion, outcome, mayBlock, isOptional, node, beginNs: invocation.time ?? 0, endNs };
+    return { invocation, completion, outcome, mayBlock, node, beginNs: invocation.time ?? 0, endNs };
   });
   return requests.sort((a, b) => a.completion.index - b.completion.index);
 }
@@ -175,10 +173,7 @@ function shortMessage(
     return `${invocation.f}: timed out`;
   }
   const line = mask(redactedMessage.replace(/ at [\w.-]+:\d+: /, ': ')).replaceAll(/\s+/g, ' ');
-  // A long message keeps its end, which has the cause. It is cut at spaces, if any are near.
-  const start = line.slice(0, 150).replace(/ \S{0,30}$/, '');
-  const end = line.slice(-80).replace(/^\S{0,30} /, '');
-  return line.length < 240 ? line : `${start} … ${end}`;
+  return shortenError(line);
 }
 
 /**
@@ -203,23 +198,21 @@ export function groupErrors(
   isExplained = (_: Request) => true,
 ): ErrorGroup[] {
   return mergeErrors(
-    failures
-      .filter(({ isOptional, completion }) => !isOptional || completion.error?.code !== 'not-supported')
-      .map((failure) => {
-        const { status, source, completion } = failure;
-        const message = messagePattern(failure);
-        const example = shortMessage(failure);
-        const afterFinalRestart = restartIndex >= 0 && completion.index > restartIndex ? 1 : undefined;
-        return {
-          message,
-          example: example === message ? undefined : example,
-          status,
-          source,
-          count: 1,
-          afterFinalRestart,
-          unexplained: isExplained(failure) ? undefined : 1,
-        };
-      }),
+    failures.map((failure) => {
+      const { status, source, completion } = failure;
+      const message = messagePattern(failure);
+      const example = shortMessage(failure);
+      const afterFinalRestart = restartIndex >= 0 && completion.index > restartIndex ? 1 : undefined;
+      return {
+        message,
+        example: example === message ? undefined : example,
+        status,
+        source,
+        count: 1,
+        afterFinalRestart,
+        unexplained: isExplained(failure) ? undefined : 1,
+      };
+    }),
   );
 }
 

@@ -3,8 +3,8 @@
 // verdict. Only crash reports and the user's patterns make a run invalid. `suspiciousPatterns`
 // only cause warnings.
 
+import { shortenError } from '../../base/error-text.ts';
 import { plural } from '../../base/format.ts';
-import { redact } from '../../base/secrets/secrets.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, maxListedPerKind } from '../verdict.ts';
 import { CrashReport, reportFormats } from './crash-reports.ts';
@@ -45,8 +45,6 @@ export const suspiciousPatterns: readonly LogPattern[] = [
   },
 ];
 
-const maxLineLength = 300;
-
 /**
  * Searches the logs of all nodes for lines that match a pattern. Throws if a pattern is invalid. In
  * the result, `failing` lists the first few failures of each kind, and `unlisted` counts the rest.
@@ -79,7 +77,7 @@ export function searchLogs(
       }
 
       const { kind, isFailure, format } = match;
-      const entry = { kind, node, source, line: lineNumber, text: quoteLine(line) };
+      const entry = { kind, node, source, line: lineNumber, text: shortenError(line.trim()) };
       if (format !== undefined) {
         report = new CrashReport(format, line);
         reports.set(entry, report);
@@ -153,12 +151,6 @@ function compile(given: LogPattern) {
 
 function toRegExp(pattern: string | RegExp): RegExp {
   return typeof pattern === 'string' ? new RegExp(pattern, 'u') : pattern;
-}
-
-function quoteLine(line: string): string {
-  // A secret would no longer be recognized once its line is truncated.
-  const text = redact(line).trim();
-  return text.length > maxLineLength ? `${text.slice(0, maxLineLength)}...` : text;
 }
 
 function toAnomaly({ kind, node, source, line, text }: LogMatch): Anomaly {

@@ -1,9 +1,10 @@
 // Runs a system's `finalChecks`: the user's own queries, such as "no order is charged twice", each
 // of which returns its violations. Background jobs may still repair those, so a check is retried.
 
+import { shortenError } from '../../base/error-text.ts';
+import { messageOf } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import { sleep, withTimeout } from '../../base/ports/clock.ts';
-import { redact } from '../../base/secrets/secrets.ts';
 import { foundText } from '../../base/value-checks.ts';
 import type { FinalCheck } from '../../system/definition.ts';
 import { TestedNode } from '../../system/tested-node.ts';
@@ -12,7 +13,6 @@ import { type Condition, inDoubt, type Poll, settle } from './settle.ts';
 import { backgroundTimeoutMsOf, doublingPauseMs } from './timeouts.ts';
 
 const maxQuotedViolations = 3;
-const maxQuoteLength = 200;
 
 /** Resolves to whether all checks hold. They settle side by side, so a slow one delays no other. */
 export async function settleFinalChecks(run: Run): Promise<boolean> {
@@ -23,7 +23,7 @@ export async function settleFinalChecks(run: Run): Promise<boolean> {
 
 function holds(run: Run, name: string, check: FinalCheck): Condition {
   const { clock } = run.cluster;
-  const couldNotRun = (reason: unknown): Poll => inDoubt(`"${name}" could not run: ${String(reason)}`);
+  const couldNotRun = (reason: unknown): Poll => inDoubt(`"${name}" could not run: ${shortenError(messageOf(reason))}`);
   const judge = (violations: readonly unknown[]): Poll => {
     if (violations.length === 0) {
       return { gaps: [], summary: `in the end, "${name}" held` };
@@ -67,6 +67,5 @@ async function attempt({ cluster, options }: Run, check: FinalCheck): Promise<un
 /** Formats a violation. Database drivers may return `bigint` values, which JSON cannot encode. */
 function quote(violation: unknown): string {
   const json = JSON.stringify(violation, (_, value) => (typeof value === 'bigint' ? String(value) : value));
-  // Redact first, because a secret that is cut in half is no longer recognized.
-  return redact(String(json)).slice(0, maxQuoteLength);
+  return shortenError(String(json));
 }

@@ -11,7 +11,8 @@
 
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
-import { UsageError } from '../../base/errors.ts';
+import { shortenError } from '../../base/error-text.ts';
+import { messageOf, UsageError } from '../../base/errors.ts';
 import { addToList } from '../../base/multimap.ts';
 import { nowMs, sleep, withTimeout } from '../../base/ports/clock.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
@@ -21,7 +22,7 @@ import { waitForBreakpoint } from '../breakpoint-wait.ts';
 import { kill } from '../faults/kill.ts';
 import { pause } from '../faults/pause.ts';
 import { power } from '../faults/power.ts';
-import { type Evidence, type Fault, type FaultTarget, quote } from '../nemesis.ts';
+import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 import { actionLogOf } from './action-log.ts';
@@ -89,7 +90,7 @@ export async function callAction(
     await withTimeout(cluster.clock, timeoutMs, call());
     return null;
   } catch (thrown) {
-    const message = quote(String((thrown as Partial<Error> | null)?.message ?? thrown));
+    const message = shortenError(messageOf(thrown));
     return { message, isDeclined: isRefused(thrown) && thrown.code === 'declined' };
   }
 }
@@ -203,7 +204,7 @@ function atBreakpoint(inner: Fault, target: ActionTarget, { fault, node, ...brea
     const place =
       reached === null
         ? 'missed the breakpoint, so the fault came later'
-        : `stopped ${breakpoint.when} ${quote(reached)}`;
+        : `stopped ${breakpoint.when} ${shortenError(reached)}`;
     return {
       ...injected,
       evidence: [...outcome, `${node}: ${place}`, ...injected.evidence],

@@ -6,6 +6,7 @@
 
 import { present } from '../../base/assert.ts';
 import { parseDurationMs } from '../../base/duration.ts';
+import { shortenError } from '../../base/error-text.ts';
 import { UsageError } from '../../base/errors.ts';
 import { sleep } from '../../base/ports/clock.ts';
 import type { DiskCounters, DiskFault } from '../../base/ports/conditions.ts';
@@ -206,7 +207,7 @@ async function collectEvidence(
         fault === 'slow' ? slowdownEffect(baseline, now) : errorEffect(fault, baseline, now, output);
       return {
         isVisible,
-        sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${output.slice(-maxOutputChars)}`,
+        sentence: `${node}: disk ${sentence}; process ${detail}, last output: ${shortenError(output)}`,
       };
     }),
   );

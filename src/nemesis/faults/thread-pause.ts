@@ -6,11 +6,12 @@
 // the thread is stopped at one of the node's next log lines. A node that logs too little is stopped
 // at its next intercepted system call of any kind, which is usually a file operation.
 
+import { shortenError } from '../../base/error-text.ts';
 import { UsageError } from '../../base/errors.ts';
 import { deadlineAfter, pollUntil } from '../../base/ports/clock.ts';
 import type { Watch } from '../../cluster/breakpoints.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { counted, type Evidence, type Fault, type FaultTarget, quote } from '../nemesis.ts';
+import { counted, type Evidence, type Fault, type FaultTarget } from '../nemesis.ts';
 import { parseNumberOption } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 
@@ -84,7 +85,7 @@ function evidenceOf(nodes: readonly string[], heldAt: ReadonlyMap<string, string
     const event = heldAt.get(node);
     return event === undefined
       ? `${node}: no thread logged or changed a file, so none was paused`
-      : `${node}: a thread waited before ${quote(event)}`;
+      : `${node}: a thread waited before ${shortenError(event)}`;
   });
   return { evidence, ...counted(heldAt.size), observed: { paused: [...heldAt.keys()] } };
 }

@@ -2,13 +2,13 @@
 // a monitored simulation, the trace of a simulated node, or else changes of the node's status.
 // Replicating entries is not unusual, because a node does that all the time.
 
+import { shortenError } from '../../base/error-text.ts';
 import { recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { isMonitored } from '../../cluster/inspector.ts';
 import { triggerDetectors } from '../../cluster/triggers.ts';
 import type { ReportedStatus } from '../../cluster/view.ts';
 import type { EventTopic, TriggerKind } from '../../history/episode.ts';
-import { quote } from '../nemesis.ts';
 import type { Countdown } from './countdown.ts';
 
 /** A step of a node, as in `starts an election`. */
@@ -121,7 +121,7 @@ function describeTraceLine({ event, kind, role, installed }: Readonly<Record<str
     case 'recovered':
       return triggerEvents.start;
     case 'role':
-      return role === 'leader' ? triggerEvents.elected : [quote(`becomes ${role}`), 'election'];
+      return role === 'leader' ? triggerEvents.elected : [shortenError(`becomes ${role}`), 'election'];
     case 'snapshot':
       return installed ? triggerEvents.install : triggerEvents.snapshot;
     case 'truncate':

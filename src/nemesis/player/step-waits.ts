@@ -1,9 +1,9 @@
 // Waits for the moment of a step (`StepWait` in history/episode.ts).
 
+import { shortenError } from '../../base/error-text.ts';
 import type { RoleStep, StepWait } from '../../history/episode.ts';
 import { countPatterns } from '../actions/action-points.ts';
 import { type BreakpointWait, waitForBreakpoint } from '../breakpoint-wait.ts';
-import { quote } from '../nemesis.ts';
 import { awaitEvent, type SeenEvent } from './events.ts';
 import type { ActiveFault } from './faults.ts';
 import { endIfStuck } from './settle.ts';
@@ -215,7 +215,7 @@ export class StepWaits {
     const reach = () => this.#forBreakpoint({ when, nth, event: '*', except, onReached: take }, () => endNs);
     // A node that has not been away has no work of its own, unless writes make it compact.
     const event = await (this.hasReturned ? reach() : load.whileWriting(reach));
-    return event && `just ${when} "${quote(event)}"`;
+    return event && `just ${when} "${shortenError(event)}"`;
   }
 
   /** A node can finish its work before a breakpoint is set, so that happens before the cause. */
@@ -239,7 +239,7 @@ export class StepWaits {
       // `tmp123` must become `tmp*`. A bare `*` would also exclude all files beside it.
       this.#reachedSyncs.push(event.replace(/(\b[a-f]*)?\d[a-z\d]*|[^ -~]+/gi, '*'));
     }
-    return event && `just before "${quote(event)}"`;
+    return event && `just before "${shortenError(event)}"`;
   }
 
   async #forBreakpoint(point: BreakpointWait, endNs: () => number): Promise<string | null> {

@@ -5,7 +5,7 @@
 // There are usually more rows than fit, so choose-rows.ts selects them by priority. Priority 1 is
 // the most important.
 
-import { truncateText } from '../../base/format.ts';
+import { shortenError } from '../../base/error-text.ts';
 import { externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
 import { type FaultRecord, lastOutputLine } from '../../checker/verdict.ts';
@@ -18,7 +18,7 @@ import { logPositionOf } from '../anomaly-descriptions.ts';
 import { formatTime } from '../format.ts';
 import { faultId } from '../timeline/timeline.ts';
 import { withoutOldRows } from './choose-rows.ts';
-import { maxValueLength, requestRow, responseRow } from './operations.ts';
+import { requestRow, responseRow } from './operations.ts';
 import { condenseRoutineRows } from './routine-rows.ts';
 import { violationRow } from './violation-row.ts';
 
@@ -135,7 +135,7 @@ export class ExplanationBuilder {
     const externalCause = externalCauses[cause];
     const nodeReason = cause === 'itself' ? lastOutputLine(output) : 'it exceeded the memory limit of its container';
     const reason = externalCause ?? nodeReason;
-    const detail = reason === null ? '' : `: ${truncateText(reason, 2 * maxValueLength)}`;
+    const detail = reason === null ? '' : `: ${shortenError(reason)}`;
     this.#emphasizeMessages(node, { count: messagesBeforeCrash, sinceNs: Number.NEGATIVE_INFINITY });
 
     // The node is to blame for a crash, unless something outside it was the cause.

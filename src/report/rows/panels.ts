@@ -7,6 +7,7 @@
 // preferred.
 
 import { stripVTControlCharacters } from 'node:util';
+import { shortenError } from '../../base/error-text.ts';
 import { formatCount, formatDuration, plural, truncateText } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { markKind } from '../../checker/findings.ts';
@@ -114,7 +115,7 @@ function operationRow(pair: ClientOperation, labels: ReadonlyMap<number, readonl
       key: [...new Set(keysOf(invocation).map(shortName))],
       text: describeValues(pair, maxTextLength / 2),
       outcome: outcomeWord(outcome),
-      error: error === undefined ? '' : truncateText(`${error.code}: ${error.message}`, maxTextLength),
+      error: error === undefined ? '' : shortenError(`${error.code}: ${error.message}`, maxTextLength),
       anomaly: [...new Set(indices.flatMap((index) => labels.get(index) ?? []))],
     },
   };

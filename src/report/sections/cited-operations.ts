@@ -2,6 +2,7 @@
 // proof. An anomaly cites them by their indexes in the history.
 
 import { isDeepStrictEqual } from 'node:util';
+import { shortenError } from '../../base/error-text.ts';
 import { plural, truncateText } from '../../base/format.ts';
 import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { indicesOf, nodeOf, type Operation, type Pair, pairOperations, sessionOf } from '../../history/operation.ts';
@@ -108,7 +109,7 @@ function outcomeLabel({ completion }: Pair): Html {
   if (error === undefined) {
     return label;
   }
-  return html`${label} <span class="code">${error.code}: ${truncateText(error.message, 160)}</span>`;
+  return html`${label} <span class="code">${error.code}: ${shortenError(error.message)}</span>`;
 }
 
 function timeRange({ invocation, completion }: Pair): Html | null {

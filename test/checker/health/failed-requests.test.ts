@@ -8,18 +8,15 @@ import {
 } from '../../../src/checker/health/failed-requests.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 
-it('counts all failed searches for a leader as one kind, and a missing readEnd as none', () => {
-  const value = [{ f: 'read-end', optional: true }];
-  const traits: Operation = { index: 0, process: 'nemesis', type: 'info', f: 'operation-traits', value };
+it('counts all failed searches for a leader as one kind', () => {
   const calls = [
     { code: 'no-leader', message: 'found no leader (n1 is down)' },
     { code: 'no-leader', message: 'found no leader (n1 knows none)' },
-    { code: 'not-supported', message: 'the client does not support readEnd' },
   ].flatMap((error, index): Operation[] => [
-    { index: 2 * index + 1, process: 0, type: 'invoke', f: 'read-end', value: null },
-    { index: 2 * index + 2, process: 0, type: 'fail', f: 'read-end', value: null, error },
+    { index: 2 * index, process: 0, type: 'invoke', f: 'read-end', value: null },
+    { index: 2 * index + 1, process: 0, type: 'fail', f: 'read-end', value: null, error },
   ]);
-  const failures = failedRequests(requestsOf([traits, ...calls]), undefined, String);
+  const failures = failedRequests(requestsOf(calls), undefined, String);
   expect(describeErrors(groupErrors(failures, -1))).toEqual(['2 × found no leader']);
 });
 

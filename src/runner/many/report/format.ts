@@ -1,5 +1,6 @@
 // Formats failures and runs for all outputs of a summary.
 
+import { shortenError } from '../../../base/error-text.ts';
 import { shellQuote } from '../../../base/escape.ts';
 import { formatCount, truncateText } from '../../../base/format.ts';
 import { flagOf } from '../../../base/options.ts';
@@ -9,7 +10,7 @@ import { describeSignature } from '../../../report/format.ts';
 import type { Failure, LedgerEntry, NightlyRef, RunCounts } from '../summary.ts';
 
 export function titleOf({ system, signature: { workload, title } }: LedgerEntry): string {
-  return truncateText(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
+  return shortenError(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
 }
 
 /**
@@ -30,7 +31,7 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
   const facts = {
     status: failure.status,
     accepted: failure.reason,
-    [cause ? 'cause' : 'example']: hasDetails && truncateText(cause || signature.sentence, 1000),
+    [cause ? 'cause' : 'example']: hasDetails && shortenError(cause || signature.sentence, 1000),
     source: signature.source,
     signature: describeSignature(signature.id),
     note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,

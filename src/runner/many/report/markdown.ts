@@ -1,4 +1,5 @@
-import { plural, truncateText } from '../../../base/format.ts';
+import { shortenError } from '../../../base/error-text.ts';
+import { plural } from '../../../base/format.ts';
 import { formatTimestamp } from '../../../report/format.ts';
 import { codeBlock, escapeMarkdown, verdictHeading } from '../../../report/markdown.ts';
 import { currentFailures } from '../failures.ts';
@@ -18,20 +19,20 @@ export function renderMarkdown(nightly: Summary): string {
     plural(tests.length, 'test'),
     `runs: ${formatRunCounts(sumCounts(tests), valid)}`,
   ];
-  const parts = [verdictHeading(valid, truncateText(summary, 600)), escapeMarkdown(facts.join(' · '))];
+  const parts = [verdictHeading(valid, shortenError(summary, 600)), escapeMarkdown(facts.join(' · '))];
 
   parts.push(...currentFailures(nightly).map(renderFailure));
   if (inconclusive.length > 0) {
     parts.push(inconclusiveSection(inconclusive));
   }
   if (warnings.length > 0) {
-    const lines = warnings.slice(0, maxWarnings).map((warning) => `- ${escapeMarkdown(truncateText(warning, 400))}`);
+    const lines = warnings.slice(0, maxWarnings).map((warning) => `- ${escapeMarkdown(shortenError(warning, 400))}`);
     parts.push('### Warnings', lines.join('\n'));
   }
   if (coverage.length > 0) {
     parts.push(`The runs tested ${formatCoverage(coverage)}.`);
   }
-  parts.push(...nightly.notTested.map((gap) => `Not tested: ${escapeMarkdown(truncateText(gap, 400))}`));
+  parts.push(...nightly.notTested.map((gap) => `Not tested: ${escapeMarkdown(shortenError(gap, 400))}`));
 
   parts.push('See `index.html` in the folder of these runs for all tests, run reports and trends.');
   return `${parts.join('\n\n')}\n`;
@@ -55,7 +56,7 @@ export function renderFailure(failure: LedgerEntry): string {
 function inconclusiveSection(inconclusive: readonly InconclusiveReason[]): string {
   const lines = inconclusive.slice(0, maxInconclusiveReasons).map(({ sentence, remedy, runs }) => {
     const text = remedy === null ? sentence : `${sentence} ${remedy}`;
-    return `- ${plural(runs, 'run')}: ${escapeMarkdown(truncateText(text, 400))}`;
+    return `- ${plural(runs, 'run')}: ${escapeMarkdown(shortenError(text, 400))}`;
   });
   return `### Runs without a verdict\n\nThese could not be checked.\n\n${lines.join('\n')}`;
 }

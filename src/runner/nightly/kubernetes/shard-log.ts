@@ -10,6 +10,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import * as v from 'valibot';
+import { shortenError } from '../../../base/error-text.ts';
 import { asChaosError, ChaosError } from '../../../base/errors.ts';
 import { listFilesRecursive } from '../../../base/real/folder-files.ts';
 import { sightingsOf } from '../../many/failures.ts';
@@ -85,7 +86,7 @@ export function decodeShard(log: string, shard: Shard, folder: string): StoredNi
   const lines = log.trimEnd().split('\n');
   const last = lines.findLast((line) => line.startsWith(prefixes.shard));
   if (last === undefined) {
-    throw badLogError(`it ends with: ${lines.slice(-3).join(' ').slice(-500)}`);
+    throw badLogError(`it ends with: ${shortenError(lines.slice(-3).join(' '))}`);
   }
   const { manifest, records } = decodeLine(last, nightlySchema);
   if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count) {
@@ -120,7 +121,7 @@ function decodeLine<Document>(line: string, schema: v.GenericSchema<unknown, Doc
     const json = brotliDecompressSync(compressed, { maxOutputLength: maxLineBytes }).toString();
     return v.parse(schema, JSON.parse(json), { abortEarly: true });
   } catch (thrown) {
-    throw badLogError(asChaosError(thrown, 'it is corrupt').message.slice(0, 500));
+    throw badLogError(shortenError(asChaosError(thrown, 'it is corrupt').message));
   }
 }
 
