@@ -445,9 +445,9 @@ export interface Cluster {
    */
   observe(node: string): Promise<NodeObservation>;
   /**
-   * Returns the last lines of a node's output, or an empty string if there is none. Also works for
-   * dead nodes. If a node in Docker has printed a line that matches `pattern` since its last
-   * start, returns the last such line instead, because a database often prints many more lines
+   * Returns the last lines that a node's latest process printed, or an empty string if there are
+   * none. Also works for dead nodes. If a process in a container has printed a line that matches
+   * `pattern`, returns the last such line instead, because a database often prints many more lines
    * after the error of interest.
    */
   lastOutput(node: string, pattern?: RegExp): Promise<string>;

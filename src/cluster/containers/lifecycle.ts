@@ -13,6 +13,12 @@ export class Lifecycle {
   /** The most recent exit code. */
   exitCode: number | null = null;
   /**
+   * When Docker reported the exit of the previous process and of the latest one, as Unix time in
+   * seconds. The latest process printed its output between the two.
+   */
+  previousExitS = 0;
+  exitS: number | null = null;
+  /**
    * Signals sent to the current process from outside the harness, for example with `docker kill`.
    * Maps each signal number to when it was last sent, as Unix time in seconds.
    */
@@ -43,6 +49,8 @@ export class Lifecycle {
   markStarted(): void {
     this.startCount++;
     this.alive = true;
+    this.previousExitS = this.exitS ?? this.previousExitS;
+    this.exitS = null;
     this.isPermanentlyDown = false;
     this.kill = null;
     this.exitRequested = false;

@@ -146,6 +146,8 @@ export class PodSet<P extends Pod> {
       return null;
     }
 
+    // The output is asked for at once, because a restart policy may start the next process.
+    const pendingOutput = this.lastOutput(node).catch(() => '');
     const { system, exitHandling } = this.#options;
     const handling = await exitHandling(node);
     if (handling !== 'crash') {
@@ -156,7 +158,7 @@ export class PodSet<P extends Pod> {
 
     // The node has crashed. It is restarted if it failed by itself and the system has a restart
     // policy. After a failed liveness probe, the kubelet restarts it in any case.
-    const output = await this.lastOutput(node).catch(() => '');
+    const output = await pendingOutput;
     const cause = await pendingCause;
     const hasSupervisor = (exitCode !== 0 && isSupervised(system, node)) || this.mayRestart(node);
     const willRestart = (hasSupervisor && externalCauses[cause] === null) || cause === 'liveness-probe';

@@ -1,6 +1,7 @@
 import { promisify } from 'node:util';
 import type Docker from 'dockerode';
 import { asChaosError } from '../../base/errors.ts';
+import type { Lifecycle } from '../containers/lifecycle.ts';
 import { dataDirectory, type Extract, writeLogs } from '../containers/node-files.ts';
 import type { CollectOptions } from '../containers/pod.ts';
 import { untar } from '../containers/untar.ts';
@@ -86,38 +87,38 @@ export async function getDataArchive(container: Docker.Container): Promise<NodeJ
 const tailLines = { usual: 100, search: 5000, crashReport: 20_000 };
 
 /**
- * Returns the last informative lines of a container's output, plus a note if it was OOM-killed. For
- * a restarted container, only output since the restart is included.
+ * Returns the last informative lines that one process of a container printed, plus a note if it was
+ * OOM-killed. Its output begins after the previous exit, because the engine may record its start
+ * only after it has printed something.
  *
- * If `pattern` matches any of the last 5,000 lines since the container's latest start, returns only
- * the last matching line, cut off 80 characters after the match.
+ * If `pattern` matches any of its last 5,000 lines, returns only the last matching line, cut off 80
+ * characters after the match.
  */
-export async function lastOutput(container: Docker.Container, pattern?: RegExp): Promise<string> {
+export async function lastOutput(
+  container: Docker.Container,
+  { previousExitS, exitS }: Pick<Lifecycle, 'previousExitS' | 'exitS'>,
+  pattern?: RegExp,
+): Promise<string> {
   const { State } = await container.inspect();
-  const readText = async (options: { tail: number; since?: number }): Promise<string> => {
-    const { stdout, stderr } = await readLogs(container, options);
+  // A restart policy may already have started the next process.
+  const isReplaced = exitS !== null && Date.parse(State.StartedAt) / 1000 > exitS;
+  const period = { since: previousExitS.toFixed(6), ...(isReplaced && { until: exitS.toFixed(6) }) };
+  const readText = async (tail: number): Promise<string> => {
+    const { stdout, stderr } = await readLogs(container, { tail, ...period });
     return Buffer.concat([...stdout, ...stderr]).toString('utf8');
   };
 
-  // Subtract a second, because the engine records the start time only after the program is already
-  // running.
-  const startS = Math.max(0, Date.parse(State.StartedAt) / 1000 - 1);
-  const match = pattern && lastMatch(await readText({ tail: tailLines.search, since: startS }), pattern);
+  const match = pattern && lastMatch(await readText(tailLines.search), pattern);
   if (match) {
     return match;
   }
 
-  // For a container that has never exited, the engine reports a time in the year 1.
-  const previousExitS = Date.parse(State.FinishedAt) / 1000;
-  const isRestarted = State.Running && previousExitS > 0;
-  const text = await readText(
-    isRestarted ? { tail: tailLines.usual, since: previousExitS } : { tail: tailLines.usual },
-  );
+  const text = await readText(tailLines.usual);
   // A crash report may begin much further back, as before the stacks of all goroutines in Go.
-  const sinceStart = await readText({ tail: tailLines.crashReport, since: isRestarted ? previousExitS : startS });
+  const longText = await readText(tailLines.crashReport);
   // Each text ends with stderr, however old that is. The latest lines show if the program went on.
-  const hasReport = reportedCause(`${sinceStart}\n${text}`) !== null;
-  const logs = lastLines((hasReport && sinceStart) || text);
+  const hasReport = reportedCause(`${longText}\n${text}`) !== null;
+  const logs = lastLines(hasReport ? longText : text);
   return State.OOMKilled && !State.Running ? `${logs}\n(killed by the kernel: out of memory)`.trim() : logs;
 }
 
@@ -133,7 +134,10 @@ export async function oomCause(container: Docker.Container): Promise<'memory-lim
   return (HostConfig.Memory ?? 0) > 0 ? 'memory-limit' : 'machine-memory';
 }
 
-async function readLogs(container: Docker.Container, options: { tail?: number; since?: number }): Promise<Output> {
+async function readLogs(
+  container: Docker.Container,
+  options: Pick<Docker.ContainerLogsOptions, 'tail' | 'since' | 'until'>,
+): Promise<Output> {
   return splitStreams(await container.logs({ stdout: true, stderr: true, follow: false, ...options }));
 }
 

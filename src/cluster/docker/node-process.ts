@@ -230,7 +230,7 @@ export class NodeProcess implements PodProcess {
   }
 
   lastOutput(pattern?: RegExp): Promise<string> {
-    return withEngineTimeout(outputTimeoutMs, lastOutput(this.container, pattern));
+    return withEngineTimeout(outputTimeoutMs, lastOutput(this.container, this.#lifecycle, pattern));
   }
 
   /** Explains the last exit if it came from the entrypoint wrapper that intercepts system calls. */

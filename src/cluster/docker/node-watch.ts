@@ -66,7 +66,7 @@ export async function watchNodes(docker: Docker, watched: WatchedNodes): Promise
 }
 
 function applyEvent(
-  { Action, Actor, time }: EngineEvent,
+  { Action, Actor, time, timeNano }: EngineEvent,
   node: string,
   lifecycle: Lifecycle,
   watched: WatchedNodes,
@@ -85,6 +85,7 @@ function applyEvent(
       break;
     case 'die': {
       lifecycle.alive = false;
+      lifecycle.exitS = timeNano / 1e9;
       lifecycle.exitCode = parseExitCode(Actor.Attributes['exitCode']);
       const { exitCode, exitRequested, kill } = lifecycle;
       const signalled = wasSignalled(lifecycle, time);
@@ -124,6 +125,8 @@ interface EngineEvent {
   readonly Actor: EngineActor;
   /** When the event happened, as Unix time in seconds on the engine's clock. */
   readonly time: number;
+  /** The same in nanoseconds. */
+  readonly timeNano: number;
 }
 
 export interface EngineActor {

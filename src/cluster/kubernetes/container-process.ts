@@ -144,22 +144,23 @@ export class ContainerProcess implements PodProcess {
 
   async lastOutput(pattern?: RegExp): Promise<string> {
     const { logs, lifecycle, lastTermination } = this.#pod;
-    // Ignore output from after the exit, because the process may restart during the fetch. Add a
-    // second, because Kubernetes rounds the time of the exit down.
-    const exitMs = Date.parse(lastTermination?.finishedAt ?? '');
-    const endMs = lifecycle.alive || Number.isNaN(exitMs) ? Infinity : exitMs + 1000;
+    const isAlive = lifecycle.alive;
     await logs.fetch().catch(() => undefined);
 
-    const lines = logs.lines.slice(-maxSearchedLines).map(parseLogLine);
-    const outputSince = (startMs: number): string =>
-      lines
-        .filter(({ timeMs }) => startMs <= timeMs && timeMs < endMs)
-        .map(({ text }) => text)
-        .join('');
-    const matchingLine = pattern === undefined ? null : lastMatch(outputSince(0), pattern);
-    // The crash report of an earlier process says nothing about this one.
-    const startMs = lifecycle.alive ? exitMs : Date.parse(lastTermination?.startedAt ?? '') - 1000;
-    return matchingLine ?? lastLines(outputSince(startMs || 0));
+    // Kubernetes rounds these times down to seconds, and may record a start after the first output.
+    // So they can select a process, but cannot separate its lines from those of its neighbours.
+    const exitMs = Date.parse(lastTermination?.finishedAt ?? '');
+    const startMs = (isAlive ? exitMs : Date.parse(lastTermination?.startedAt ?? '') - 1000) || 0;
+    const endMs = isAlive || Number.isNaN(exitMs) ? Infinity : exitMs + 1000;
+    const candidates = logs.linesByProcess.filter((lines) => {
+      const { timeMs } = parseLogLine(lines[0]!);
+      return startMs <= timeMs && timeMs < endMs;
+    });
+    const output = (candidates.at(isAlive ? -1 : 0) ?? [])
+      .slice(-maxSearchedLines)
+      .map((line) => parseLogLine(line).text)
+      .join('');
+    return (pattern && lastMatch(output, pattern)) ?? lastLines(output);
   }
 
   async killCause(): Promise<ExitCause | null> {

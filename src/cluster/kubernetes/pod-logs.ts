@@ -14,6 +14,8 @@ export class PodLogs {
    * because each begins with a nanosecond timestamp.
    */
   readonly #lines = new Set<string>();
+  /** The first line of each process. */
+  readonly #firstLines = new Set<string>();
   readonly #enqueue = serialQueue();
   readonly #startTime: string;
   #lastTime: string;
@@ -28,6 +30,18 @@ export class PodLogs {
   /** All lines that have been fetched, oldest first, each with its timestamp and line break. */
   get lines(): readonly string[] {
     return [...this.#lines].sort();
+  }
+
+  /** The same lines, in one list for each process that has printed any. */
+  get linesByProcess(): readonly (readonly string[])[] {
+    const processes: string[][] = [];
+    for (const line of this.lines) {
+      if (processes.length === 0 || this.#firstLines.has(line)) {
+        processes.push([]);
+      }
+      processes.at(-1)!.push(line);
+    }
+    return processes;
   }
 
   /** Fetches the lines that the most recent process has printed since the last fetch. */
@@ -57,6 +71,11 @@ export class PodLogs {
     const output = await this.#kubectl.run([...this.#args, ...flags], { timeoutMs });
     // Drop lines without a timestamp, which are the kubelet's own error messages.
     const lines = output.split('\n').filter((line) => /^\d{4}-\S+ /.test(line));
+    // A response has the lines of one process, and repeats the last known one. So if it begins with
+    // a new line, it is of a new process.
+    if (lines.length > 0 && !this.#lines.has(`${lines[0]}\n`)) {
+      this.#firstLines.add(`${lines[0]}\n`);
+    }
     for (const line of lines) {
       this.#lines.add(`${line}\n`);
     }

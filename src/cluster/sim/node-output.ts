@@ -1,4 +1,4 @@
-import { lastLines, reportedCause } from '../last-lines.ts';
+import { lastLines } from '../last-lines.ts';
 import { withoutHarnessFrames } from './harness-frames.ts';
 import { bufferedChars, Spool } from './spool.ts';
 
@@ -7,10 +7,8 @@ export class NodeOutput {
   readonly all: Spool;
   /** The true time and the source location of each line, as JSON. Empty if tracing is off. */
   readonly origins = new Spool();
-  /** The end of `all`. */
+  /** The end of the latest process's output. */
   tail = '';
-  /** The start of the latest process's output in `tail`. */
-  #processStart = 0;
   readonly #traceTime: (() => number) | null;
 
   /** `traceTime` returns the true time in nanoseconds. It is null if tracing is off. */
@@ -21,7 +19,7 @@ export class NodeOutput {
   }
 
   onProcessStart(): void {
-    this.#processStart = this.tail.length;
+    this.tail = '';
   }
 
   print(text: string, source?: string): void {
@@ -29,7 +27,6 @@ export class NodeOutput {
     if (this.tail.length > 2 * bufferedChars) {
       const dropped = this.tail.lastIndexOf('\n', this.tail.length - bufferedChars) + 1;
       this.tail = this.tail.slice(dropped);
-      this.#processStart = Math.max(0, this.#processStart - dropped);
     }
     this.tail += `${text}\n`;
     const time = this.#traceTime?.();
@@ -40,9 +37,7 @@ export class NodeOutput {
 
   /** The end of the output, as it goes into the history. */
   lastLines(): string {
-    // The crash report of an earlier process says nothing about this one.
-    const output = reportedCause(this.tail) === null ? this.tail : this.tail.slice(this.#processStart);
-    return lastLines(withoutHarnessFrames(output));
+    return lastLines(withoutHarnessFrames(this.tail));
   }
 
   close(): void {

@@ -10,6 +10,7 @@ import { TestedNode } from '../../../src/system/tested-node.ts';
 import { run, withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
 import { moduleOf, withService } from '../../support/tiny-service.ts';
+import { expectOutputOfFailedStart } from '../restart-output.ts';
 import { log, newRunId } from './support.ts';
 
 /** Stores a number. Node.js alone runs neither the `enum` nor the import without an extension. */
@@ -144,3 +145,5 @@ it.runIf(await needsDocker())(
     });
   },
 );
+
+it.runIf(await needsDocker())('explains a failed start by its own output', () => expectOutputOfFailedStart('docker'));

@@ -80,6 +80,10 @@ describe.skipIf(!(await needsDocker()))('systems in Docker', () => {
       expect(await cluster.lastOutput('n2')).toBe('listening');
       await cluster.restart('n2');
       await expect.poll(() => cluster.lastOutput('n2')).toBe('listening');
+      await cluster.kill('n2');
+      expect(await cluster.lastOutput('n2')).toBe('listening');
+      await cluster.restart('n2');
+      await expect.poll(() => cluster.lastOutput('n2')).toBe('listening');
     });
 
     it('only keeps the files selected by the system', async () => {

@@ -76,7 +76,7 @@ describe('a node that exits because of a failed disk call', () => {
       expect(node.state).toBe('running');
       await advance(2000);
     });
-    expect(node.output.tail).toContain('EIO');
+    expect([...node.output.all.texts()].join('')).toContain('EIO');
     expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 2]);
   });
 
@@ -166,7 +166,7 @@ describe('a flipped bit', () => {
       await starting;
       await advance(2000);
     });
-    expect(node.output.tail).toContain('offset');
+    expect([...node.output.all.texts()].join('')).toContain('offset');
     expect([crashes, node.state, node.startCount]).toEqual([[], 'running', 3]);
   });
 
@@ -273,7 +273,7 @@ describe('an uncaught exception', () => {
       });
       await advance(20);
     });
-    expect([crashes.length, node.output.tail]).toEqual([1, expect.not.stringContaining('a bug')]);
+    expect([crashes.length, [...node.output.all.texts()].join('')]).toEqual([1, expect.not.stringContaining('a bug')]);
   });
 
   it('is a failure of the harness if an invariant of the simulation is broken', async () => {

@@ -90,6 +90,10 @@ export async function attachPods(engine: Engine, request: AttachRequest): Promis
     const { name } = service;
     const lifecycle = watch.lifecycle(name);
     lifecycle.markStarted();
+    // The log may have the output of processes from before the run. For a container that has never
+    // exited, the engine reports a time in the year 1.
+    const { State } = await docker.getContainer(service.id).inspect();
+    lifecycle.previousExitS = Math.max(lifecycle.previousExitS, Date.parse(State.FinishedAt) / 1000);
 
     const attachedService = { service, network: networks.get(name)!, lifecycle };
     const agent = new ComposeAgent(docker, request, attachedService);

@@ -115,6 +115,24 @@ describe.skipIf(!(await needsDocker()))('the containers of a compose project', (
     await again.stop();
   });
 
+  it('report the output of their latest process only', async () => {
+    // The second cluster finds the output of earlier processes in the log.
+    for (const cluster of [attached(newRunId()), attached(newRunId())]) {
+      const starts = async () => (await cluster.lastOutput('db1')).match(/is ready/g)?.length;
+      try {
+        await cluster.start();
+        await expect.poll(starts).toBe(1);
+        await cluster.kill('db1');
+        await cluster.restart('db1');
+        await expect.poll(starts).toBe(1);
+        await cluster.kill('db1');
+        expect(await starts()).toBe(1);
+      } finally {
+        await cluster.stop();
+      }
+    }
+  });
+
   it('are rejected if faults would also hit other processes', async () => {
     const labels = { 'com.docker.compose.project': project, 'com.docker.compose.service': 'odd' };
     const [image] = await containersOf();
