@@ -82,6 +82,8 @@ export class Run {
   #offsets: ClockOffsets | undefined;
   /** The kinds of operation that have succeeded. They help to tell client bugs from system bugs. */
   readonly #working = new WorkingOperations();
+  /** The client that was last opened for each node. */
+  readonly #openedClients = new Map<string, object>();
   #hasWorkloadFailed = false;
   #rejectWorkload: (error: ChaosError) => void = () => {};
   readonly #cleanups: (() => Promise<void>)[] = [];
@@ -225,6 +227,8 @@ export class Run {
       options: { ...workloadDefinition.options, ...options.workload.options },
       optionalGuarantees: options.system.optionalGuarantees,
       isKeyFailing: (key: string) => this.failingKeys.has(key),
+      clientLacks: (method: string) =>
+        [...this.#openedClients.values()].some((client) => Reflect.get(client, method) === undefined),
     };
     return guardedRun(workloadDefinition, environment, (error) => {
       this.#hasWorkloadFailed = true;
@@ -269,6 +273,7 @@ export class Run {
       working: this.#working,
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
+      onOpen: (client) => this.#openedClients.set(node, client),
       isStarting: () => startingClients.has(testedNode),
     });
   }

@@ -41,7 +41,6 @@ export const operationTraits = v.object({
   mayBlock: v.optional(v.boolean()),
   releasedBy: v.optional(v.string()),
   declines: v.optional(strings),
-  optional: v.optional(v.boolean()),
 });
 
 const exitCause = v.picklist([

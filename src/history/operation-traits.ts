@@ -32,8 +32,6 @@ export interface OperationTraits {
    * one by throwing `Refused`. The codes `declined` and `conflict` are always normal.
    */
   readonly declines?: readonly string[] | undefined;
-  /** Whether a client need not offer it, so that its refusal as `not-supported` is no error. */
-  readonly optional?: boolean | undefined;
 }
 
 /**
@@ -163,7 +161,6 @@ export const notSentCode = 'not-sent';
 const harnessErrorCodes: ReadonlySet<string> = new Set([
   notSentCode,
   'client-closed',
-  'not-supported',
   'EADDRNOTAVAIL',
   'EAI_AGAIN',
   'EMFILE',

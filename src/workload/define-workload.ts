@@ -51,7 +51,6 @@ const traitsSchema = objectOf<OperationTraits>({
   mayBlock: flag,
   releasedBy: v.optional(nonEmptyString),
   declines: v.optional(stringArray),
-  optional: flag,
 });
 
 const workloadSchema = objectOf<Workload>({

@@ -1,4 +1,5 @@
 import { present } from '../base/assert.ts';
+import { messageOf } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports/clock.ts';
 import { recordOf } from '../base/value-checks.ts';
 import type { OperationError } from '../history/operation.ts';
@@ -15,6 +16,8 @@ export interface TypedClientDeps {
   readonly node: string;
   readonly timeoutMs: number;
   readonly open: () => object | Promise<object>;
+  /** Called with the open client before each of its operations. */
+  readonly onOpen?: (client: object) => void;
   /**
    * Whether the client's program is still starting. Applies only to clients that run as separate
    * programs.
@@ -94,6 +97,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       });
 
       const send = async (client: ClosableClient): Promise<void> => {
+        deps.onOpen?.(client);
         if (isSettled) {
           return;
         }
@@ -272,7 +276,7 @@ function toOperationError(thrown: unknown): OperationError {
   if (bug !== null) {
     return bug;
   }
-  const message = isRefused(thrown) || thrown instanceof Error ? thrown.message : String(thrown);
+  const message = messageOf(thrown);
   // `idleConnection` marks a failure on an idle keep-alive connection, which servers may close.
   const { code, idleConnection } = recordOf(thrown);
   const error = { code: typeof code === 'string' && code !== '' ? code : 'client-error', message };

@@ -123,6 +123,11 @@ export interface WorkloadContext extends Pick<CheckerContext, 'optionalGuarantee
    * moves on to fresh keys should keep using such a key, to reveal whether it stays broken.
    */
   readonly isKeyFailing?: (key: string) => boolean;
+  /**
+   * Whether the system's client lacks an optional method, so that no operation may call it. Ask
+   * while generating operations: the clients are opened after `start`, and before the load.
+   */
+  readonly clientLacks?: (method: string) => boolean;
 }
 
 /** The state of a workload during one run. */

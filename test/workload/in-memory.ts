@@ -46,7 +46,17 @@ export async function runInMemory<Typed extends object>(
   const openTyped = createSystem({ clock, random: systemRandom, networkDelay });
   const bursts = new Bursts(random.fork('workload'));
   const { options = {} } = workload;
-  const run = workload.start({ keyPrefix, nodes, clock, random: bursts.random, options, optionalGuarantees });
+  const sample: object = openTyped(nodes[0]!);
+  const clientLacks = (method: string) => Reflect.get(sample, method) === undefined;
+  const run = workload.start({
+    keyPrefix,
+    nodes,
+    clock,
+    random: bursts.random,
+    options,
+    optionalGuarantees,
+    clientLacks,
+  });
   const history: Operation[] = [];
   const record = (operation: NewOperation) =>
     void history.push({ index: history.length, time: clock.nowNs(), ...operation });

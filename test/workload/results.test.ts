@@ -85,23 +85,3 @@ it('a missing value in a transaction is read as null', async () => {
   const read = [['r', 'k1', undefined]];
   expect(await invokeReturning('append', { f: 'txn', value: [['r', 'k1', null]] }, read)).toMatchObject({ type: 'ok' });
 });
-
-it('no compare-and-set is tried after a client did not support it', () => {
-  const random = seededRandom(1);
-  const run = getWorkload('register').start({
-    keyPrefix: '',
-    nodes: ['n1'],
-    clock: virtualClock(),
-    random,
-    options: { keys: 5, operations: 200 },
-  });
-  const client = { number: 0, node: 'n1', busyClients: 0, elapsedMs: 0, random };
-  const generatedNames = () => {
-    const operations = Array.from({ length: 200 }, () => run.next(client));
-    return new Set(operations.map((next) => (typeof next === 'string' ? next : next.f)));
-  };
-  expect(generatedNames()).toEqual(new Set(['read', 'write', 'cas']));
-  const error = { code: 'not-supported', message: 'the client does not support cas' };
-  run.completed?.({ f: 'cas', key: 'k1', value: [1, 2] }, { type: 'fail', error }, 0);
-  expect(generatedNames()).toEqual(new Set(['read', 'write']));
-});

@@ -107,14 +107,10 @@ describe('an operation of a typed client', () => {
   });
 });
 
-describe('a compare-and-set', () => {
-  it.each([
-    ['another value', { ...workingClient, cas: async () => false }, 'cas-mismatch'],
-    ['a client without cas', { read: workingClient.read, write: workingClient.write }, 'not-supported'],
-  ])('fails with %s', async (_, client, code) => {
-    const completion = await createClient(() => client).invoke({ f: 'cas', key: 'k1', value: [1, 2] });
-    expect(completion).toMatchObject({ type: 'fail', error: { code } });
-  });
+it('fails a compare-and-set that finds another value', async () => {
+  const { invoke } = createClient(() => ({ ...workingClient, cas: async () => false }));
+  const completion = await invoke({ f: 'cas', key: 'k1', value: [1, 2] });
+  expect(completion).toMatchObject({ type: 'fail', error: { code: 'cas-mismatch' } });
 });
 
 it('closes the client at the end', async () => {

@@ -36,8 +36,7 @@ export class RecentWrites implements WriteMonitor, CallObserver {
 
   onCompletion({ isWrite, node, beginNs, endNs, completion, outcome }: ClientCall): void {
     if (!isWrite) {
-      // Nobody owes a read that the client does not offer.
-      if (isServed(outcome) || completion.error?.code === 'not-supported') {
+      if (isServed(outcome)) {
         this.#readBeginsNs.served = Math.max(this.#readBeginsNs.served, beginNs);
       }
       return;

@@ -4,7 +4,7 @@ import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { checkTotalOrder } from '../../checker/log/total-order.ts';
 import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
 import { localRead } from '../../history/operation-traits.ts';
-import { type Completion, type Invocation, Refused } from '../../system/tested-node.ts';
+import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { BroadcastClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { expectResult, resultTypes } from '../results.ts';
@@ -30,14 +30,9 @@ export const broadcast: Workload<BroadcastClient> = {
       const { boot, messages } = await client.deliveries(from);
       return { node, boot, from, messages };
     },
-    'read-end': async (client) => {
-      if (client.readEnd === undefined) {
-        throw new Refused('the client does not support readEnd', 'not-supported');
-      }
-      return expectResult('readEnd', await client.readEnd(), resultTypes.number);
-    },
+    'read-end': async (client) => expectResult('readEnd', await client.readEnd!(), resultTypes.number),
   },
-  traits: { deliveries: localRead, 'read-end': { access: 'read', optional: true } },
+  traits: { deliveries: localRead, 'read-end': { access: 'read' } },
   guarantees: ['linearizable'],
   converges: true,
   checkers: { 'total-order': checkTotalOrder },
@@ -78,7 +73,6 @@ export class BroadcastRun implements WorkloadRun {
   #progress = 0;
   /** Whether the last broadcast, which `settle` sends after the faults, has been acknowledged. */
   #hasMarker = false;
-  #canReadEnd = true;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -91,7 +85,15 @@ export class BroadcastRun implements WorkloadRun {
   }
 
   nextRead(): Invocation | 'done' {
-    return this.#canReadEnd ? { f: 'read-end' } : 'done';
+    if (!this.#context.clientLacks?.('readEnd')) {
+      return { f: 'read-end' };
+    }
+    if (this.#context.options['reads']) {
+      throw new UsageError('missing-method', "the workload's option `reads` needs the method readEnd()", {
+        remedy: "Add it to the client in the system's module, or leave out the option.",
+      });
+    }
+    return 'done';
   }
 
   /** Returns a broadcast of a new message. The harness also uses it to test a node's recovery. */
@@ -100,10 +102,7 @@ export class BroadcastRun implements WorkloadRun {
     return { f: 'broadcast', value: `${node}-${this.#messages}` };
   }
 
-  completed({ f }: Invocation, { type, value, error }: Completion): void {
-    if (f === 'read-end' && error?.code === 'not-supported') {
-      this.#stopReadingEnd();
-    }
+  completed({ f }: Invocation, { type, value }: Completion): void {
     if (type !== 'ok') {
       return;
     }
@@ -174,15 +173,6 @@ export class BroadcastRun implements WorkloadRun {
       }
     } while (!deadline.isExpired());
     return false;
-  }
-
-  #stopReadingEnd(): void {
-    this.#canReadEnd = false;
-    if (this.#context.options['reads']) {
-      throw new UsageError('missing-method', "the workload's option `reads` needs the method readEnd()", {
-        remedy: "Add it to the client in the system's module, or leave out the option.",
-      });
-    }
   }
 
   #readMore(node: string): Invocation {

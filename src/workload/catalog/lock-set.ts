@@ -57,6 +57,7 @@ interface GuardedSet {
 function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   const sets = new Map<Operation['key'], GuardedSet>();
   const anomalies = new AnomalyCollector();
+  const lostWrites = new Set<Operation>();
   let updates = 0;
 
   for (const operation of history) {
@@ -71,7 +72,8 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
       continue;
     }
 
-    for (const lost of writes.slice(read.writes)) {
+    for (const lost of writes.slice(read.writes).filter((write) => !lostWrites.has(write))) {
+      lostWrites.add(lost);
       anomalies.add('lost-update', operation.index, () => ({
         sentence:
           `${value} read the set of ${key} at ${formatTime(read.operation)} and wrote it back at ${formatTime(operation)}: ` +

@@ -24,10 +24,8 @@ export const register: Workload<RegisterClient> = {
   // after it.
   options: { keys: 5, operations: 200 },
   start: (context) => {
-    // Shared by all keys, so that none tries compare-and-set again once a client turns out to lack
-    // it.
-    const cas = { isSupported: true };
-    return perKey(context, keyOptions(context), () => registerWorkload(cas));
+    const hasCas = () => !context.clientLacks?.('cas');
+    return perKey(context, keyOptions(context), () => registerWorkload(hasCas));
   },
   operations: {
     read: async (client, _value, { key }) => {
@@ -41,10 +39,7 @@ export const register: Workload<RegisterClient> = {
       return isVersioned(result) ? new VersionedResult('write', result) : undefined;
     },
     cas: async (client, [from, to]: readonly [number, number], { key }) => {
-      if (client.cas === undefined) {
-        throw new Refused('the client does not support cas', 'not-supported');
-      }
-      const result = await client.cas(key, from, to);
+      const result = await client.cas!(key, from, to);
       return expectSuccess('cas', result, () => new Refused(`${key} was not ${from}`, 'cas-mismatch'));
     },
   },
@@ -77,15 +72,15 @@ export const sessionGuarantees: Workload<RegisterClient> = {
 
 /**
  * The workload for a single register. Each value is written only once, so that every read can be
- * traced to a unique write. `cas` tracks whether the clients support compare-and-set. If `cas` is
+ * traced to a unique write. `hasCas` says whether the clients offer compare-and-set. If it is
  * null, the workload only reads and writes.
  */
-function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
+function registerWorkload(hasCas: (() => boolean) | null): KeyRun {
   let last = 0;
   const read = () => ({ f: 'read' });
   const write = () => ({ f: 'write', value: ++last });
   const compareAndSet: OperationGenerator = ({ random }) => {
-    if (cas?.isSupported !== true) {
+    if (!hasCas?.()) {
       return 'done';
     }
     // Pick the expected value from the last three values written, so that about half of the
@@ -96,15 +91,10 @@ function registerWorkload(cas: { isSupported: boolean } | null): KeyRun {
   };
 
   return {
-    next: cas === null ? mix([1, read], [1, write]) : mix([5, read], [3, write], [2, compareAndSet]),
+    next: hasCas === null ? mix([1, read], [1, write]) : mix([5, read], [3, write], [2, compareAndSet]),
     nextRead: read,
     // The operation with which the harness tests whether the system has recovered.
     probe: write,
-    completed: (_invocation, { error }) => {
-      if (cas !== null && error?.code === 'not-supported') {
-        cas.isSupported = false;
-      }
-    },
     finalReads: (nodes) => readAt(nodes, read()),
   };
 }

@@ -15,7 +15,7 @@ import { isNumber, isTexts, recordOf } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
 import { checkWatch, isWatchResponse, type WatchEvent, type WatchResponse } from '../../checker/log/watch.ts';
 import { localRead } from '../../history/operation-traits.ts';
-import { type Completion, type Invocation, Refused } from '../../system/tested-node.ts';
+import type { Completion, Invocation } from '../../system/tested-node.ts';
 import type { WatchClient } from '../../system/typed-clients.ts';
 import { mix } from '../generators.ts';
 import { type LogScan, scanAll } from '../log-scans.ts';
@@ -42,27 +42,16 @@ export const watch: Workload<WatchClient> = {
       const made = Object.entries(requested).filter(([key, value]) => value !== null || deleted.includes(key));
       return { revision, changes: Object.fromEntries(made) };
     },
-    compact: async (client, revision: number) => {
-      if (client.compact === undefined) {
-        throw new Refused('the client does not support compact', 'not-supported');
-      }
-      await client.compact(revision);
-    },
+    compact: async (client, revision: number) => void (await client.compact!(revision)),
     watch: async (client, { from, prefix }: { readonly from?: number; readonly prefix: string }) => {
-      if (from !== undefined) {
-        await client.watch(from, prefix);
-      } else if (client.watchFromNow !== undefined) {
-        await client.watchFromNow(prefix);
-      } else {
-        throw new Refused('the client does not support watchFromNow', 'not-supported');
-      }
+      await (from === undefined ? client.watchFromNow!(prefix) : client.watch(from, prefix));
     },
     events: async (client) => expectResult('events', await client.events(), responsesType),
   },
   traits: {
     // A compaction counts as a read, because it changes no current value.
     compact: { access: 'read' },
-    watch: { ...localRead, mayBlock: true, optional: true },
+    watch: { ...localRead, mayBlock: true },
     events: localRead,
   },
   readersPerNode: 2,
@@ -153,9 +142,7 @@ class WatchRun implements WorkloadRun {
   #last = 0;
   /** The highest revision of a compaction that may have taken effect. */
   #compacted = 0;
-  /** False while a compaction is pending, and for good if the client has no `compact`. */
-  #canCompact = true;
-  #canWatchFromNow = true;
+  #isCompacting = false;
   /**
    * Counts the new watchers that start at the next revision. Every second one uses `watchFromNow`
    * instead of naming the revision.
@@ -199,7 +186,7 @@ class WatchRun implements WorkloadRun {
     const watcher = getOrCreate(this.#watchers, number, () => this.#createWatcher());
     if (watcher.node === null) {
       const isFromNow = isNew && watcher.next === this.#last + 1 && this.#currentStarts++ % 2 === 1;
-      return this.#open(watcher, node, isFromNow && this.#canWatchFromNow);
+      return this.#open(watcher, node, isFromNow && !this.#context.clientLacks?.('watchFromNow'));
     }
     return watcher.node === node ? events : 'pending';
   }
@@ -217,7 +204,7 @@ class WatchRun implements WorkloadRun {
     return this.#put(this.#context.random.pick(this.#keys));
   }
 
-  completed(invocation: Invocation, { type, value, error }: Completion, client: number): void {
+  completed(invocation: Invocation, { type, value }: Completion, client: number): void {
     const { f } = invocation;
     const watcher = this.#watchers.get(client);
     const isBroken = type === 'info' || (type === 'fail' && (f === 'watch' || f === 'events'));
@@ -226,10 +213,8 @@ class WatchRun implements WorkloadRun {
     }
 
     if (f === 'compact') {
-      this.#canCompact = error?.code !== 'not-supported';
+      this.#isCompacting = false;
       this.#compacted = type === 'fail' ? this.#compacted : Math.max(this.#compacted, Number(invocation.value));
-    } else if (f === 'watch') {
-      this.#canWatchFromNow &&= error?.code !== 'not-supported';
     } else if (f === 'events' && type === 'ok') {
       this.#receive(watcher, value as readonly WatchResponse[]);
     } else if (f === 'update' && type === 'ok') {
@@ -299,10 +284,10 @@ class WatchRun implements WorkloadRun {
     const timeMs = nowMs(this.#context.clock);
     this.#firstCompactionMs ??= timeMs;
     const isPaused = (timeMs - this.#firstCompactionMs) % compactionPeriodMs > compactingMs;
-    if (!this.#canCompact || isPaused || revision <= this.#oldest) {
+    if (this.#context.clientLacks?.('compact') || this.#isCompacting || isPaused || revision <= this.#oldest) {
       return 'pending';
     }
-    this.#canCompact = false;
+    this.#isCompacting = true;
     return { f: 'compact', value: revision };
   }
 

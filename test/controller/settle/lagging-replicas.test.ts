@@ -94,7 +94,7 @@ it('does not blame a replica on a starved machine', async () => {
 
 it('waits for a replica that restarts and slowly replays its log', async () => {
   const { checkers } = await run('broadcast', (seconds) =>
-    seconds < 10 ? { length: 40 } : { boot: 2, length: 0.7 * (seconds - 10) },
+    seconds < 10 ? { length: 40 } : { boot: 2, length: 0.8 * (seconds - 10) },
   );
   expect(checkers['total-order']?.valid).toBe(true);
 });

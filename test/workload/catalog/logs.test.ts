@@ -55,11 +55,11 @@ it('counts each send of a committed transaction as an acknowledged write', async
   expect(values.flat(2).filter((part) => part === 'send')).toHaveLength(checkers['log']!.acknowledgedWrites!);
 });
 
-it('tries only once to compact with a client that cannot', async () => {
+it('never compacts with a client that cannot', async () => {
   const { valid, history } = await runInMemory(getWorkload('watch'), 1, (memory) => {
     const open = createWatchedStore(memory, false);
     return (node) => ({ ...open(node), compact: undefined });
   });
   expect(valid).toBe(true);
-  expect(history.filter(({ f }) => f === 'compact').map(({ type }) => type)).toEqual(['invoke', 'fail']);
+  expect(history.filter(({ f }) => f === 'compact')).toEqual([]);
 });
