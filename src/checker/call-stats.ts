@@ -48,6 +48,7 @@ export class CallStats {
     ended: new TimeList(),
     served: new TimeList(),
     unserved: new TimeList(),
+    unservedByNode: new Map(),
   };
   /** The first and the last timestamp of the history, or null if it has none. */
   span: { readonly fromNs: number; toNs: number } | null = null;
@@ -121,8 +122,21 @@ export class CallStats {
     if (isServed(outcome)) {
       this.requests.served.push(endNs);
     }
-    if (!isServed(outcome) || endNs - beginNs >= longWaitNs) {
+
+    const isInVain = !isServed(outcome) || endNs - beginNs >= longWaitNs;
+    if (isInVain) {
       this.requests.unserved.push(beginNs);
+    }
+    // A request that followed a redirect was sent to both nodes.
+    for (const node of new Set([invocation.node, completion.node ?? invocation.node])) {
+      const times = getOrCreate(this.requests.unservedByNode, node, () => ({
+        began: new TimeList(),
+        ended: new TimeList(),
+      }));
+      if (isInVain) {
+        times.began.push(beginNs);
+        times.ended.push(endNs);
+      }
     }
   }
 

@@ -275,6 +275,8 @@ export interface Outage {
   readonly toNs: number;
   /** How many operations got a result within the period. */
   readonly served: number;
+  /** The nodes to which requests were sent in vain. Absent if that is true of all nodes. */
+  readonly nodes?: readonly string[] | undefined;
   /** Whether service resumed at `toNs`. If not, the clients stopped sending requests. */
   readonly hasEnded: boolean;
   /**

@@ -32,6 +32,8 @@ export interface AnomalyFocus {
 export interface Stall {
   readonly fromNs: number;
   readonly untilNs: number;
+  /** The nodes that the anomaly names, if it names any. */
+  readonly stuck?: readonly string[];
   /** The nodes that served clients, but lacked data. */
   readonly lagging: readonly string[];
   /** The nodes that were not expected to make progress, because a fault affected them. */

@@ -28,6 +28,11 @@ export interface RequestTimes {
   readonly served: TimeList;
   /** The start times of the requests that were not served, or only after a long wait. */
   readonly unserved: TimeList;
+  /**
+   * The start and end times of those requests for each node that got any request. The key is
+   * undefined for requests that name no node.
+   */
+  readonly unservedByNode: Map<string | undefined, { readonly began: TimeList; readonly ended: TimeList }>;
 }
 
 const minOutageNs = 1e9;
@@ -126,6 +131,11 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
   const unservedNs = requests.unserved.sort();
   const periods = slowPeriods(requests, servedNs).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
   const byTime = indexFaults(faults);
+  const byNode = [...requests.unservedByNode].map(([node, { began, ended }]) => ({
+    node,
+    beganNs: began.sort(),
+    endedNs: ended.sort(),
+  }));
 
   return periods.flatMap((period) => {
     const { fromNs, toNs } = period;
@@ -141,7 +151,15 @@ export function findOutages(requests: RequestTimes, faults: readonly FaultRecord
     // request.
     const next = binarySearch(0, unservedNs.length, (index) => unservedNs[index]! >= fromNs);
     const isIdle = (unservedNs[next] ?? toNs) >= toNs;
-    return isIdle || isStartup ? [] : [{ ...period, faults: related }];
+    if (isIdle || isStartup) {
+      return [];
+    }
+
+    // The period shows nothing about a node to which no request was sent in vain during it.
+    const failing = byNode.filter(({ beganNs, endedNs }) => countUpTo(beganNs, toNs) > countUpTo(endedNs, fromNs));
+    const nodes = failing.flatMap(({ node }) => node ?? []).sort();
+    const isPartial = nodes.length > 0 && nodes.length === failing.length && nodes.length < byNode.length;
+    return [{ ...period, faults: related, ...(isPartial && { nodes }) }];
   });
 }
 
@@ -274,10 +292,19 @@ function endOf({ endTime }: FaultRecord): number {
   return endTime ?? Number.POSITIVE_INFINITY;
 }
 
-/** Describes an outage, such as `No operation succeeded for 10.2 s, from 5.0 s to 15.2 s`. */
-export function describeOutage({ fromNs, toNs, served }: Outage): string {
-  const subject = served === 0 ? 'No operation succeeded for' : `Only ${plural(served, 'operation')} got a result in`;
-  return `${subject} ${formatDuration(toNs - fromNs)}, from ${formatElapsed(fromNs)} to ${formatElapsed(toNs)}`;
+/** Describes an outage, such as `No operation on n3 succeeded for 10.2 s, from 5.0 s to 15.2 s`. */
+export function describeOutage({ fromNs, toNs, served, nodes }: Outage): string {
+  const period = `${formatDuration(toNs - fromNs)}, from ${formatElapsed(fromNs)} to ${formatElapsed(toNs)}`;
+  if (served === 0) {
+    return `No operation${onNodes(nodes)} succeeded for ${period}`;
+  }
+  const failures = nodes === undefined ? '' : `, while those${onNodes(nodes)} failed or waited`;
+  return `Only ${plural(served, 'operation')} got a result in ${period}${failures}`;
+}
+
+/** Returns ` on n1 and n3` for an outage of some nodes, and an empty string for one of all. */
+export function onNodes(nodes: Outage['nodes']): string {
+  return nodes === undefined ? '' : ` on ${formatList(nodes)}`;
 }
 
 /**
@@ -304,14 +331,15 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
   return [...sentences, describeRecovery(fault, last)].join(' ');
 }
 
-function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded }: Outage): string {
+function describeRecovery({ startTime, stopTime }: FaultRecord, { toNs, hasEnded, nodes }: Outage): string {
+  const service = `Service${onNodes(nodes)}`;
   if (!hasEnded) {
-    return 'Service had not resumed when the clients stopped.';
+    return `${service} had not resumed when the clients stopped.`;
   }
   if (stopTime !== undefined && toNs >= stopTime) {
-    return `Service resumed ${formatDuration(toNs - stopTime)} after healing began.`;
+    return `${service} resumed ${formatDuration(toNs - stopTime)} after healing began.`;
   }
-  return `Service resumed ${formatDuration(toNs - startTime)} after the fault began, before it was healed.`;
+  return `${service} resumed ${formatDuration(toNs - startTime)} after the fault began, before it was healed.`;
 }
 
 /**

@@ -143,7 +143,14 @@ export const resultsSchema = v.object({
   ),
   hardCases: v.optional(v.array(v.object({ ...hardCase.entries, faults: v.array(number) }))),
   outages: v.array(
-    v.object({ fromNs: number, toNs: number, served: number, hasEnded: v.boolean(), faults: v.array(number) }),
+    v.object({
+      fromNs: number,
+      toNs: number,
+      served: number,
+      nodes: v.optional(strings),
+      hasEnded: v.boolean(),
+      faults: v.array(number),
+    }),
   ),
   errors: v.optional(
     v.array(

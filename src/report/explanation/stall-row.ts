@@ -3,16 +3,16 @@
 // none of these, it reports what the traces or else the nodes' statuses suggest, together with the
 // clients' most common error.
 
-import { formatList, truncateText } from '../../base/format.ts';
+import { shortenError } from '../../base/error-text.ts';
+import { formatList } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { describeCrash, externalCauses } from '../../checker/health/crashes.ts';
 import { describeRole } from '../../checker/health/fault-coverage.ts';
+import { mask } from '../../checker/mask.ts';
 import { eventsOf, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
 import type { DiagramRow, Stall, StallCause } from '../../system/explanation.ts';
-
-const maxErrorLength = 120;
 
 /**
  * Returns the cause of a stall as a row. Returns null if no cause is known. `traced` is the cause
@@ -36,7 +36,7 @@ function describeFailedAction(history: readonly Operation[]): StallCause | null 
   if (failed === undefined) {
     return null;
   }
-  const error = truncateText(String(failed.gaps[0]?.details?.['error']), maxErrorLength);
+  const error = shortenError(String(failed.gaps[0]?.details?.['error']));
   return { nodes: [], text: `the cluster served clients again, but ${failed.subject} keeps failing with "${error}"` };
 }
 
@@ -68,7 +68,8 @@ function describeLastCrash({ fromNs, untilNs }: Stall, history: readonly Operati
  * Describes what is wrong according to the latest statuses of the nodes that no fault affects: no
  * response, no leader, a node that stays behind, several leaders, or repeated elections.
  */
-function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly Operation[]): StallCause | null {
+function describeStatuses(stall: Stall, history: readonly Operation[]): StallCause | null {
+  const { fromNs, faulted, lagging } = stall;
   const reports = eventsOf(history, 'node-role').filter(({ value }) => !faulted.includes(value.node));
   const latest = [...new Map(reports.map(({ value }) => [value.node, value])).values()];
   const nodesWith = (role: string) => latest.flatMap((report) => (report.role === role ? [report.node] : [])).sort();
@@ -92,7 +93,7 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
   const leadership = `${formatList(leaders)} ${leaders.length > 1 ? 'each claim to lead' : 'leads'}${elections}`;
   const gaps = waitsFor(history, 'commit-indexes').at(-1)?.value.gaps ?? [];
   const behind = lagging.length > 0 ? lagging : gaps.flatMap(({ nodes = [] }) => nodes);
-  const stuck = latest.find(({ node }) => behind.includes(node));
+  const stuck = latest.find(({ node }) => behind.includes(node) && concerns(stall, node));
   if (stuck !== undefined) {
     return { nodes: [stuck.node], text: `${stuck.node} stays behind as ${describeRole(stuck)}, while ${leadership}` };
   }
@@ -103,24 +104,30 @@ function describeStatuses({ fromNs, faulted, lagging }: Stall, history: readonly
  * Describes the clients' most common error in the second half of a stall. Earlier errors may come
  * from operations that began during a fault.
  */
-function describeErrors({ fromNs, untilNs, faulted }: Stall, history: readonly Operation[]): StallCause | null {
+function describeErrors(stall: Stall, history: readonly Operation[]): StallCause | null {
+  const { fromNs, untilNs, faulted } = stall;
   // The errors of faulted nodes are expected, so they count only if there are no other nodes.
   const ofHealthyNodes = history.filter(({ node }) => node !== undefined && !faulted.includes(node));
   const traits = traitsOf(history);
-  const failuresByCode = new Map<string, Operation[]>();
+  const failuresByError = new Map<string, Operation[]>();
   for (const operation of ofHealthyNodes.length > 0 ? ofHealthyNodes : history) {
-    const { process, time = 0, error } = operation;
-    const isLate = time >= (fromNs + untilNs) / 2;
-    if (isLate && process !== 'nemesis' && error !== undefined && traits.outcomeOf(operation) !== 'declined') {
-      addToList(failuresByCode, error.code, operation);
+    const { process, time = 0, error, node = '' } = operation;
+    const isRelevant = time >= (fromNs + untilNs) / 2 && process !== 'nemesis' && concerns(stall, node);
+    if (isRelevant && error !== undefined && traits.outcomeOf(operation) !== 'declined') {
+      addToList(failuresByError, `${error.code} ${mask(error.message)}`, operation);
     }
   }
 
-  const [failures = []] = [...failuresByCode.values()].sort((a, b) => b.length - a.length);
+  const [failures = []] = [...failuresByError.values()].sort((a, b) => b.length - a.length);
   const error = failures.at(-1)?.error;
   if (error === undefined) {
     return null;
   }
   const nodes = [...new Set(failures.flatMap(({ node }) => node ?? []))].sort();
-  return { nodes, text: `clients of ${formatList(nodes)} get "${truncateText(error.message, maxErrorLength)}"` };
+  return { nodes, text: `clients of ${formatList(nodes)} get "${shortenError(error.message)}"` };
+}
+
+/** A node's lag or errors explain a stall only if the anomaly names that node, or names none. */
+function concerns({ stuck = [] }: Stall, node: string): boolean {
+  return stuck.length === 0 || stuck.includes(node);
 }

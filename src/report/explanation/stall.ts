@@ -32,7 +32,8 @@ export function stallOf(
     return { fromNs: Number(details?.['startNs']), untilNs, lagging: [], faulted: [] };
   }
   const isAfterFaults = ['no-recovery', 'not-converged', 'not-resumed'].includes(kind);
-  return isAfterFaults ? stallAfterFaults(history, untilNs, kind === 'not-converged' ? nodes : []) : undefined;
+  const stall = isAfterFaults ? stallAfterFaults(history, untilNs, kind === 'not-converged' ? nodes : []) : undefined;
+  return stall && { ...stall, stuck: nodes };
 }
 
 /**

@@ -5,7 +5,7 @@
 import { formatDuration, truncateText } from '../../base/format.ts';
 import { groupBy } from '../../base/multimap.ts';
 import { describeEffect, mayHaveEffect } from '../../checker/health/faults.ts';
-import { aftermathNs, describeOutage, longWaitNs } from '../../checker/health/outages.ts';
+import { aftermathNs, describeOutage, longWaitNs, onNodes } from '../../checker/health/outages.ts';
 import { preserveQuorum } from '../../checker/health/timeline.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -89,7 +89,7 @@ function key(timeline: Timeline, outages: readonly Outage[]): Html {
   const faults = [...groupBy(drawnBands, ({ fault }) => fault.nemesis)].map(
     ([kind, [first]]) => [`hit c${first!.colour}`, first!.id === 'final' ? `final ${kind}` : kind] as const,
   );
-  const causes = [...groupBy(outages, (outage) => outageCause(outage, timeline))].map(
+  const causes = [...groupBy(outages, (outage) => outageCause(outage, timeline) + onNodes(outage.nodes))].map(
     ([cause, { length }]) => `${length} × ${cause}`,
   );
   return html`<div id="key">${legendList('Phases:', [...phaseEntries, ...pauses])}${legendList('Faults:', faults)}
@@ -156,7 +156,10 @@ function hitMajority(bands: readonly FaultSpan[]): boolean {
 
 function outageBar(outage: Outage, timeline: Timeline): Bar {
   const title = `${describeOutage(outage)}, ${outageCause(outage, timeline)}`;
-  return { ...bar(outage, 'outage', title), labels: [title, formatDuration(outage.toNs - outage.fromNs)] };
+  return {
+    ...bar(outage, 'outage', title),
+    labels: [title, formatDuration(outage.toNs - outage.fromNs) + onNodes(outage.nodes)],
+  };
 }
 
 const stepButtons = [

@@ -95,3 +95,19 @@ it.each<[string, Timed[], string | undefined, StallCause?]>([
   const stall = { fromNs: 10e9, untilNs: 20e9, lagging: [], faulted: ['n3'] };
   expect(stallRow(stall, history, traced ?? null)?.text).toBe(text);
 });
+
+it('quotes an error only for the nodes that got it, and only if the anomaly is about them', () => {
+  const errors = { n1: ['sealed', 'sealed'], n2: ['disk full'] };
+  const history = Object.entries(errors)
+    .flatMap(([node, messages]) =>
+      messages.map((message) => ({ ...failure(19, node, '')[0]!, error: { code: 'client-error', message } })),
+    )
+    .map((operation, index) => ({ ...operation, index }));
+  const causeFor = (...stuck: string[]) =>
+    stallRow({ fromNs: 10e9, untilNs: 20e9, stuck, lagging: [], faulted: [] }, history, null)?.text;
+  expect([causeFor(), causeFor('n2'), causeFor('n3')]).toEqual([
+    'clients of n1 get "sealed"',
+    'clients of n2 get "disk full"',
+    undefined,
+  ]);
+});
