@@ -58,6 +58,8 @@ interface AnomalyKind {
   readonly severity?: Severity;
   /** Words the headline of a finding, such as `3 reads were stale`. */
   readonly title: (count: number, kind: string) => string;
+  /** The title if the anomalies are at positions of an ordered log, and so count other things. */
+  readonly logTitle?: (count: number, kind: string) => string;
   /** Replaces the kind's name after a number, where it would be unclear, as in `3 realtime`. */
   readonly noun?: readonly [one: string, several?: string];
   /** Explains the kind to readers who do not know the term. */
@@ -66,8 +68,8 @@ interface AnomalyKind {
   readonly logDescription?: string;
   /** The guarantee of a broadcast that is violated, if it is not the total order itself. */
   readonly guarantee?: 'linearizability' | 'convergence';
-  /** Set if the title counts reads, each of which may have an anomaly per element or range. */
-  readonly countsReads?: true;
+  /** Set if the title counts operations, each of which may have several of these anomalies. */
+  readonly countsOperations?: true;
   /** Set if the system's state shows it, whatever the workload. Its signature then names none. */
   readonly isOfState?: true;
   /** What a rule of Raft demands. `ProtocolRule` has the full definitions. */
@@ -94,7 +96,13 @@ function counted(one: string, several: string): Title {
   return (count) => plural(count, one, several);
 }
 
-const cycleTitle: Title = (count, kind) => `${plural(count, 'cycle')} of transactions (${kind})`;
+/** It is for checkers that report one anomaly for a whole group of the things that it counts. */
+function atLeast(one: string, several: string): Title {
+  return (count) => `At least ${plural(count, one, several)}`;
+}
+
+/** The search finds one cycle of a kind in each strongly connected component. */
+const cycleTitle: Title = (count, kind) => `At least ${plural(count, 'cycle')} of transactions (${kind})`;
 /** It has no count, because one violation can make every later read of a session an anomaly. */
 const sessionTitle: Title = (_, kind) => `A session guarantee was violated (${kind})`;
 const ruleTitle: Title = (_, kind) => `A Raft invariant was violated (${kind}): ${anomalyKind(kind).demand}`;
@@ -133,6 +141,7 @@ const rows: Rows = {
     family: 'order',
     title: counted('acknowledgement was wrong', 'acknowledgements were wrong'),
     noun: ['wrong acknowledgement'],
+    countsOperations: true,
     logDescription: 'an acknowledgement names the wrong entry, or the wrong place in the log',
   },
   realtime: {
@@ -158,39 +167,40 @@ const rows: Rows = {
   },
   gap: {
     family: 'order',
-    title: counted('read skipped a part of the log', 'reads skipped parts of the log'),
+    // It has no count, because an anomaly may stand for many reads, or for a hole that none saw.
+    title: () => 'A part of the log was skipped',
     logDescription: 'a part of the log was passed over without being delivered',
-    countsReads: true,
   },
   'poll-skip': {
     family: 'order',
-    title: counted('poll skipped records', 'polls skipped records'),
+    title: atLeast('poll skipped records', 'polls skipped records'),
     logDescription: 'a consumer passed over a record without polling it',
-    countsReads: true,
+    countsOperations: true,
   },
   'went-back': {
     family: 'order',
     title: counted('read went back in the log', 'reads went back in the log'),
     noun: ['step back by a reader', 'steps back by readers'],
     logDescription: 'a reader returned to a part of the log that it had already passed',
-    countsReads: true,
+    countsOperations: true,
   },
   'nonmonotonic-poll': {
     family: 'order',
     title: counted('poll went back in the log', 'polls went back in the log'),
     logDescription: 'a consumer returned to an offset that it had already passed',
-    countsReads: true,
+    countsOperations: true,
   },
 
   'stale-read': {
     family: 'staleness',
     title: counted('key had a stale read', 'keys had stale reads'),
+    logTitle: counted('read was stale', 'reads were stale'),
     noun: ['stale read'],
     description: 'a read returned a value that had already been overwritten',
     logDescription: 'a read found the log shorter than it was before the read began',
     guarantee: 'linearizability',
   },
-  stale: { family: 'staleness', title: counted('read was stale', 'reads were stale'), countsReads: true },
+  stale: { family: 'staleness', title: counted('read was stale', 'reads were stale'), countsOperations: true },
   nonlinearizable: {
     family: 'staleness',
     title: counted('key is not linearizable', 'keys are not linearizable'),
@@ -216,6 +226,7 @@ const rows: Rows = {
   G1a: {
     family: 'isolation',
     title: counted('read saw the write of a failed transaction (G1a)', 'reads saw writes of failed transactions (G1a)'),
+    logTitle: counted('record of a failed send was polled (G1a)', 'records of failed sends were polled (G1a)'),
     description: 'aborted read: a transaction saw the write of one that failed',
     logDescription: 'aborted read: a consumer polled a record whose send or transaction had definitely failed',
   },
@@ -244,7 +255,7 @@ const rows: Rows = {
   },
   'lost-update': {
     family: 'isolation',
-    title: counted('update was overwritten unseen (lost update)', 'updates were overwritten unseen (lost update)'),
+    title: atLeast('update was overwritten unseen (lost update)', 'updates were overwritten unseen (lost update)'),
     description: 'several transactions read the same version and overwrote it, so all but one update is lost',
   },
   'G-cursor': { family: 'isolation', title: cycleTitle },
@@ -277,7 +288,7 @@ const rows: Rows = {
   'writes-follow-reads': { family: 'sessions', title: sessionTitle },
   'missing-read-write-dependency': { family: 'sessions', title: sessionTitle },
 
-  'node-crash': { family: 'crash', category: 'crash', title: counted('node crashed', 'node crashes occurred') },
+  'node-crash': { family: 'crash', category: 'crash', title: counted('node crashed', 'nodes crashed') },
   crash: { family: 'crash' },
   assertion: { family: 'crash' },
   'out-of-memory': { family: 'crash' },
@@ -312,6 +323,7 @@ const rows: Rows = {
     category: 'shutdown',
     severity: 'crash',
     title: counted('request was dropped in a graceful shutdown', 'requests were dropped in graceful shutdowns'),
+    countsOperations: true,
   },
   'shutdown-timeout': {
     category: 'shutdown',
@@ -343,7 +355,7 @@ const rows: Rows = {
   },
   oversold: { title: counted('item was oversold', 'items were oversold') },
   'negative-balance': { title: counted('read had a negative balance', 'reads had a negative balance') },
-  diverged: { title: counted('divergence of replicas', 'divergences of replicas'), isOfState: true },
+  diverged: { title: () => 'The replicas diverged', isOfState: true },
   'final-check': { title: counted('final check failed', 'final checks failed'), isOfState: true },
   'corrupt-result': { title: counted('operation returned corrupt data', 'operations returned corrupt data') },
   'wrong-total': { title: counted('read had a wrong total', 'reads had a wrong total') },

@@ -242,7 +242,7 @@ export function markKind({ kind, related = {} }: Finding): string {
 function countedTitle(kind: string, { listed, all }: Evidence): string {
   const count = all.count(kind);
   const examples = listed.filter((anomaly) => anomaly.kind === kind);
-  const { title, countsReads } = anomalyKind(kind);
+  const { title, logTitle = title, countsOperations } = anomalyKind(kind);
 
   if (kind === 'lost' && count <= all.acknowledgedWrites) {
     const writes = plural(all.acknowledgedWrites, 'acknowledged write');
@@ -256,13 +256,10 @@ function countedTitle(kind: string, { listed, all }: Evidence): string {
     return `${nodes.length < count ? 'At least ' : ''}${title(Math.max(1, new Set(nodes).size), kind)}`;
   }
 
-  // The title of `stale-read` counts keys, because registers report that anomaly once per key. The
-  // log checker instead reports every stale read of a log's last position (`end`), so it needs the
-  // title of `stale`, which counts reads.
-  const isOfLog = kind === 'stale-read' && examples.some(({ details }) => 'end' in recordOf(details));
-  const marks = countsReads ? all.marks(kind) : [];
+  const marks = countsOperations ? all.marks(kind) : [];
   const repeatCount = marks.length - new Set(marks).size;
-  return (isOfLog ? anomalyKind('stale').title : title)(count - repeatCount, kind);
+  const isOfLog = examples.some(({ details }) => 'position' in recordOf(details));
+  return (isOfLog ? logTitle : title)(count - repeatCount, kind);
 }
 
 /** Returns a finding's title, which tells a failure of liveness from a certain violation. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { analyzeHistory, analyzeStream } from '../../src/checker/analyze.ts';
 import { independently } from '../../src/checker/compose.ts';
 import { checkListAppend } from '../../src/checker/elle/check.ts';
-import { describeImpact, describeNoFault, describeQuorum } from '../../src/checker/health/outages.ts';
+import { describeImpact, describeNoFault, describeOutage, describeQuorum } from '../../src/checker/health/outages.ts';
 import { twoLeaderWarnings } from '../../src/checker/health/two-leaders.ts';
 import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
@@ -137,7 +137,7 @@ describe('findings', () => {
       ...call(21, { f: 'read', value: range(15) }),
     );
     const { findings } = analyzeHistory(history, { set: () => checkSetFull(history, { linearizable: true }) });
-    expect(findings).toMatchObject([{ count: 15, title: expect.stringMatching(/^1 read /) }]);
+    expect(findings).toMatchObject([{ count: 1, title: expect.stringMatching(/^1 read /) }]);
   });
 
   it('are each named once in the summary', () => {
@@ -258,6 +258,16 @@ describe('outages', () => {
     expect(endingWith(...polls('ok'))).toMatchObject({ outages: [], stats: { throughput: expect.closeTo(100, 0) } });
     expect(endingWith(...polls('fail')).outages).toHaveLength(1);
     expect(endingWith(...call(20.1, {}, 3)).outages).toHaveLength(1);
+  });
+
+  it.each([
+    [['n3'], 'No operation on n3 succeeded for'],
+    [['n1', 'n2', 'n3'], 'No operation succeeded for'],
+  ])('are only of the nodes that got requests: %j', (asked, subject) => {
+    const load = range(300).flatMap((index) => call(index / 100, { node: `n${(index % 3) + 1}` }));
+    const probes = range(50).flatMap((index) => asked.flatMap((node) => call(3 + index / 10, { node, type: 'fail' })));
+    const { outages } = analyzeHistory(historyOf(...load, ...probes), {});
+    expect(outages.map(describeOutage)).toEqual([expect.stringContaining(subject)]);
   });
 
   it('do not claim a recovery that was not seen', () => {

@@ -62,7 +62,7 @@ export function checkCrashes(history: readonly Operation[], origins?: CrashOrigi
   const crashes = eventsOf(history, 'node-crash');
   const anomalies = crashAnomalies(crashes, origins);
   if (anomalies.length > 0) {
-    return { valid: false, reason: plural(anomalies.length, 'node crash', 'node crashes'), anomalies };
+    return { valid: false, reason: `${plural(anomalies.length, 'node')} crashed`, anomalies };
   }
 
   const faults = indexFaults(crashes.length === 0 ? [] : noticedFaults(history));

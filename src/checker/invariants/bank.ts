@@ -190,7 +190,8 @@ function checkReadAlone({ read, balances, total }: Balances, expected: Expected,
     }));
   } else if (total !== expected.total) {
     findings.add('wrong-total', index, () => describeWrongTotal(read, total, expected));
-  } else if (negative.length > 0 && !expected.negativeBalances) {
+  }
+  if (negative.length > 0 && !expected.negativeBalances) {
     findings.add('negative-balance', index, () => ({
       sentence: `A read shows a negative balance for ${formatAccounts(negative)} (operation #${index}).`,
       operations: [index],

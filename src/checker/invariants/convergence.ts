@@ -143,10 +143,10 @@ export class Convergence {
     const problems = this.last.map((read) => findAnomaly(read));
     const correct = this.last.find((_, index) => problems[index] === undefined);
     if (correct === undefined) {
-      // No node has the right value, so this is one anomaly of the system, not a lagging node.
-      const [problem] = problems;
-      if (problem !== undefined) {
-        this.report(problem.kind, this.last[0]!.completion.index, () => problem, missingAmount(problem));
+      // No node has the right value, so these reads are wrong, rather than those of lagging nodes.
+      for (const [index, read] of this.last.entries()) {
+        const problem = problems[index]!;
+        this.report(problem.kind, read.completion.index, () => problem, missingAmount(problem));
       }
       return;
     }

@@ -72,10 +72,13 @@ export function checkTotalQueue(history: readonly Operation[], options: QueueOpt
   // `Convergence` reports missing elements as anomalies only if the run waited long enough for
   // them. Otherwise they may just be late, and the verdict is unknown.
   const convergence = new Convergence(history, queue.dequeues, findings, options);
-  if (count > queue.uncertain) {
-    for (const element of missing) {
-      convergence.report('lost', element.acknowledged.at(-1), () => describeLost(element, count, queue.uncertain));
-    }
+  // Each missing copy of an element is a lost write, except as many as may have been dequeued
+  // unobserved.
+  const copies = missing.flatMap((element) =>
+    element.acknowledged.slice(element.dequeued.length).map((mark) => ({ element, mark })),
+  );
+  for (const { element, mark } of copies.slice(0, Math.max(0, count - queue.uncertain))) {
+    convergence.report('lost', mark, () => describeLost(element, count, queue.uncertain));
   }
   // A run repeats its final dequeues until `missing` is 0, or time runs out. Include the elements
   // that a dequeue with an unknown outcome may have taken, because they may be redelivered.

@@ -48,7 +48,7 @@ export interface SetFullOptions extends SetOptions, ConvergenceOptions {
  * whose last final read lacks it are reported as `not-converged`.
  *
  * An element that was never added is `unexpected`, and one that appears twice in a read is
- * `duplicated`. Stale reads are an anomaly (`stale`) only if the set must be linearizable.
+ * `duplicated`. Each stale read is an anomaly (`stale`), but only if the set must be linearizable.
  */
 export function checkSetFull(history: readonly Operation[], options: SetFullOptions = {}): CheckerResult {
   const { linearizable = false, dirtyReads = false, initial, labels = defaultLabels } = options;
@@ -80,10 +80,12 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
       }
     } else if (outcome === 'stable') {
       stable.push(element);
-      if (linearizable && isStale(element)) {
-        findings.add('stale', absent?.completion.index, () => describeStale(element, labels));
-      }
     }
+  }
+
+  const stale = stable.filter(isStale);
+  if (linearizable) {
+    reportStaleReads(reads, stale, findings, labels);
   }
 
   // An element that stayed in the set must have reached every node. If the run did not wait for the
@@ -100,7 +102,7 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     attempted: attempts.size,
     reads: reads.length,
     stable: stable.length,
-    stale: stable.filter(isStale).length,
+    staleElements: stale.length,
     neverRead,
     vanished,
     visibleAfterNs: quantilesOf(Float64Array.from(stable.flatMap((element) => delayOf(element) ?? [])).sort()),
@@ -315,6 +317,25 @@ function describeMissing({ completion }: Success, missing: readonly TrackedEleme
   };
 }
 
+/** Reports each read that misses one of the `stale` elements, although it was known by then. */
+function reportStaleReads(
+  reads: readonly Success[],
+  stale: readonly TrackedElement[],
+  findings: AnomalyCollector,
+  labels: SetLabels,
+): void {
+  // The search of a read ends at the first element that it misses, so it takes
+  // no more steps than the read has elements.
+  const inKnownOrder = stale.toSorted((a, b) => a.known!.index - b.known!.index);
+  for (const read of stale.length === 0 ? [] : reads) {
+    const found = new Set(readElements(read.completion).map(identityOf));
+    const first = inKnownOrder.find(({ attempt }) => !found.has(identityOf(attempt.element)));
+    if (first !== undefined && first.known!.index < read.invocation.index) {
+      findings.add('stale', read.completion.index, () => describeStale(first, read, labels));
+    }
+  }
+}
+
 function isStale({ known, absent }: TrackedElement): boolean {
   return known !== null && absent !== null && known.index < absent.invocation.index;
 }
@@ -355,15 +376,15 @@ function describeLost({ attempt, known, present, absent }: TrackedElement, label
 }
 
 /** Describes an element that was `known`, then `absent` from one read, but `present` in another. */
-function describeStale({ attempt, known, absent, present }: TrackedElement, labels: SetLabels) {
+function describeStale({ attempt, known, present }: TrackedElement, absent: Success, labels: SetLabels) {
   const knownIndex = known!.index;
-  const absentIndex = absent!.completion.index;
+  const absentIndex = absent.completion.index;
   const presentIndex = present!.completion.index;
 
   const evidence = `${elementName(attempt, labels)} was known to ${labels.present} (operation #${knownIndex})`;
   const survival =
     presentIndex < absentIndex
-      ? `Another final read has it (operation #${presentIndex}).`
+      ? `Another read has it (operation #${presentIndex}).`
       : `It reappeared in operation #${presentIndex}.`;
   return {
     sentence: `${evidence}, but a read that began later does not have it (operation #${absentIndex}). ${survival}`,

@@ -30,6 +30,8 @@ interface Visit {
   notBefore: number;
   cause?: PolledEntry;
   isReported?: boolean;
+  /** Whether it has been reported as read before it committed, by a poll of its own. */
+  readsItself?: boolean;
 }
 
 export function checkCommittedReads(transactions: readonly Transaction[]): void {
@@ -56,7 +58,9 @@ export function checkCommittedReads(transactions: readonly Transaction[]): void 
       if (read === undefined) {
         path.pop();
         visit.depth = undefined;
-        checkCommitTime(visit);
+        if (!visit.readsItself) {
+          checkCommitTime(visit);
+        }
       } else if (writer !== undefined && !visits.has(writer)) {
         enter(writer);
       } else {
@@ -84,6 +88,7 @@ function follow(path: readonly Visit[], read: PolledEntry, writer: Visit | undef
   }
 
   visit.isReported = true;
+  visit.readsItself = writer === visit;
   read.partition.log.report(writer === visit ? 'precommitted-read' : 'G1c', read.witness.index, () => {
     const reads = path.slice(writer.depth).map(({ transaction, next }) => transaction.polled[next]!);
     const problem =

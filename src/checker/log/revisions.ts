@@ -176,6 +176,7 @@ export class Revisions {
         nodes: [witness.node],
         details: { position: entry.position, message: entry.value },
       }));
+      return;
     }
   }
 

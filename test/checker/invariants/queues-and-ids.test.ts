@@ -91,7 +91,7 @@ describe('queue and total-queue', () => {
       reason: expect.stringContaining('1 dequeue with an unknown outcome'),
     });
     const two = withOpenDequeue(sequential(put(1), put(2), put(3), take(1)));
-    expect(checkTotalQueue(two).anomalies.map(({ kind }) => kind)).toEqual(['lost', 'lost']);
+    expect(checkTotalQueue(two).anomalies.map(({ kind }) => kind)).toEqual(['lost']);
     const drain = [...sequential(put(1), put(2), take(1)), ...script(['invoke', 2, 'drain'])].map(
       (operation, index) => ({ ...operation, index }),
     );

@@ -115,7 +115,7 @@ describe('set-full', () => {
     // Known at 1 ms, missed by the read from 2 ms on, seen by the read from 6 ms on.
     const history = sequential([0, 'add', 1, 1], [1, 'read', null, []], [0, 'add', 2, 2], [1, 'read', null, [1, 2]]);
     const result = checkSetFull(history);
-    expect(result).toMatchObject({ valid: true, stats: { stable: 2, stale: 1, neverRead: 0 } });
+    expect(result).toMatchObject({ valid: true, stats: { stable: 2, staleElements: 1, neverRead: 0 } });
     expect(result.stats?.['visibleAfterNs']).toEqual({ p50: 0, p95: 1e6, p99: 1e6, max: 1e6 });
     expect(checkSetFull(history, { linearizable: true })).toMatchObject({
       valid: false,
@@ -183,7 +183,7 @@ describe('set-full', () => {
     expect([found('lost'), found('vanished')]).toEqual([count('lost'), count('vanished')]);
     expect(result.stats).toMatchObject({
       stable: count('stable') + count('stale'),
-      stale: count('stale'),
+      staleElements: count('stale'),
       neverRead: count('never-read'),
     });
     const isBad = kindsOf(result).length > 0;
