@@ -350,8 +350,8 @@ const rows: Rows = {
     description: 'a lock was granted with a token that cannot fence off an earlier holder',
   },
   'thin-air-read': {
-    title: counted('key returned a value that nobody wrote', 'keys returned values that nobody wrote'),
-    description: 'a read returned a value that was never written',
+    title: counted('key returned a value that nobody had written', 'keys returned values that nobody had written'),
+    description: 'a read returned a value that no write can have stored by then',
   },
   oversold: { title: counted('item was oversold', 'items were oversold') },
   'negative-balance': { title: counted('read had a negative balance', 'reads had a negative balance') },

@@ -321,11 +321,6 @@ export interface HistoryStats extends Readonly<OutcomeCounts> {
   readonly durationNs: number | null;
   /** How long the host was too busy to run the test properly. Absent for imported histories. */
   readonly machineTooBusyNs?: number | undefined;
-  /**
-   * With `--partial`, which says that the start of the history is missing, how many operations
-   * returned values that were written in the missing part.
-   */
-  readonly older?: number;
 }
 
 /** The operations that ended in the same error. */

@@ -1,4 +1,4 @@
-import { clientPairs, type Operation, type Pair } from './operation.ts';
+import { clientPairs, type Operation, orphansOf, type Pair } from './operation.ts';
 
 /**
  * Moves keys out of the values into the `key` field. Jepsen's `independent` workloads record the
@@ -30,6 +30,9 @@ export function splitIndependentKeys(
     if (completion !== null) {
       split[completion.index] = withKey(completion, key);
     }
+  }
+  for (const orphan of orphansOf(operations).filter(mayHaveKeys)) {
+    split[orphan.index] = withKey(orphan, (orphan.value as Tuple)[0]);
   }
   return split;
 }

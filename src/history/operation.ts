@@ -180,6 +180,20 @@ export function clientPairs(history: readonly Operation[]): Pair[] {
   return pairOperations(history).filter(({ invocation }) => invocation.process !== 'nemesis');
 }
 
+/**
+ * The *orphans* of an excerpt: the completions of calls that began before it. The reader of a file
+ * has given them the type `info`, so they belong to no pair.
+ */
+export function orphansOf(history: readonly Operation[]): Operation[] {
+  const invoked = new Set<Operation['process']>(['nemesis']);
+  return history.filter(({ type, process }) => {
+    if (type === 'invoke') {
+      invoked.add(process);
+    }
+    return type === 'info' && !invoked.has(process);
+  });
+}
+
 /** The history indices of a call's invocation and, if it has one, its completion. */
 export function indicesOf({ invocation, completion }: Pair): number[] {
   return completion === null ? [invocation.index] : [invocation.index, completion.index];

@@ -61,7 +61,16 @@ export const checkerOptions = {
     type: stringType('name'),
     description: 'check linearizability against this model; see `raft-chaos list models`',
   },
-  partial: { name: 'partial', type: booleanType, description: 'the file is an excerpt, so earlier writes are unknown' },
+  partial: {
+    name: 'partial',
+    type: booleanType,
+    description: 'the file is an excerpt, so what happened before and after it is unknown',
+  },
+  cleanCut: {
+    name: 'cleanCut',
+    type: booleanType,
+    description: 'with `--partial`: only the start is missing, and no call that began in the missing part timed out',
+  },
   initial: {
     name: 'initial',
     type: valueType,

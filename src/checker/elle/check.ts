@@ -133,6 +133,10 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
 function scanForAnomalies(analysis: Analysis, request: ResolvedOptions): FoundAnomalies {
   const found = new FoundAnomalies(request.forbidden);
   const report: ReportAnomaly = (kind, transaction, describe) => {
+    // In an excerpt, a value without a writer may have been written before its start.
+    if (kind === 'garbage-read' && request.isExcerpt) {
+      return;
+    }
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same
     // problem.
     if (kind !== 'G-cursor' || !request.targets.has('G-single')) {

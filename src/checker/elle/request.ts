@@ -2,6 +2,7 @@
 // anomalies are forbidden, and which searches can find them.
 
 import { type Budget, unlimited } from '../budget.ts';
+import type { ExcerptOptions } from '../partial.ts';
 import { resolveAnomaly, sessionAnomalies, snapshotAnomalies, withImplying } from './anomalies.ts';
 import { type Scope, scopes } from './cycles/cycle-classes.ts';
 import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from './models.ts';
@@ -10,7 +11,7 @@ import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from '.
  * The models or anomalies to check. The default is strict serializability, which is named
  * `strong-serializable` here.
  */
-export interface TransactionOptions {
+export interface TransactionOptions extends Pick<ExcerptOptions, 'partial'> {
   /** Names from `consistencyModelNames`. */
   readonly consistencyModels?: readonly string[];
   /** Names from `anomalyNames`. */
@@ -61,6 +62,7 @@ export interface ResolvedOptions {
   readonly checksSessions: boolean;
   readonly indirectChecks: readonly IndirectCheck[];
   readonly budget: Budget;
+  readonly isExcerpt: boolean;
 }
 
 /**
@@ -70,6 +72,7 @@ export function resolveOptions({
   consistencyModels,
   anomalies,
   budget = unlimited,
+  partial = false,
 }: TransactionOptions): ResolvedOptions {
   const isDefault = consistencyModels === undefined && anomalies === undefined;
   const requestedModels = isDefault ? ['strong-serializable'] : (consistencyModels ?? []);
@@ -91,6 +94,7 @@ export function resolveOptions({
   ]);
   return {
     budget,
+    isExcerpt: partial,
     names: [...models, ...names],
     description: [...models, ...names].join(', '),
     forbidden,

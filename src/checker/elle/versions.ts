@@ -118,8 +118,8 @@ export class Versions {
    */
   originHint(version: number, options: string): string {
     const other = swapNumericType(this.values[version]);
-    const exists = other !== undefined && this.#versionIds[this.keys.at(version)]?.has(other);
-    if (!exists) {
+    const otherVersion = other === undefined ? undefined : this.#versionIds[this.keys.at(version)]?.get(other);
+    if (otherVersion === undefined || this.isGarbage(otherVersion)) {
       return ` (if it predates the history, pass ${options})`;
     }
     const type = typeof other === 'number' ? 'number' : 'string';

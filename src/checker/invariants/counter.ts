@@ -364,7 +364,7 @@ function checkBounds(read: Success, additions: Additions, freshness: Freshness):
   } else if (additions.hasDecrements) {
     explanation = 'An addition is missing, or was counted twice.';
   } else if (isTooHigh) {
-    explanation = 'An addition was counted twice, or was never requested.';
+    explanation = 'An addition was counted twice, or had not been requested.';
   }
 
   return {

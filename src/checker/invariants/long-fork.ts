@@ -1,5 +1,6 @@
 import { plural } from '../../base/format.ts';
 import { getOrCreate } from '../../base/multimap.ts';
+import { stringify } from '../../base/stringify.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
@@ -97,6 +98,8 @@ interface Writes {
    * did not fail, or the last one if all failed.
    */
   readonly keys: ReadonlyMap<Identity, Write>;
+  /** The completion index of the first failed write of each `[key, value]`, as text. */
+  readonly failures: ReadonlyMap<string, number>;
   /** A message for each repeated write of a key. */
   readonly duplicates: readonly string[];
 }
@@ -124,6 +127,7 @@ function parseMicroOps(operation: Operation): readonly MicroOp[] {
 
 function collectWrites(transactions: readonly Pair[]): Writes {
   const keys = new Map<Identity, Write>();
+  const failures = new Map<string, number>();
   const duplicates: string[] = [];
   for (const pair of transactions) {
     for (const [name, key, value] of parseMicroOps(pair.invocation)) {
@@ -133,18 +137,21 @@ function collectWrites(transactions: readonly Pair[]): Writes {
       const id = identityOf(key);
       const outcome = operationOutcome(pair);
       const failed = outcome === 'fail';
+      const { index } = pair.completion ?? pair.invocation;
+      if (failed) {
+        getOrCreate(failures, stringify([key, value]), () => index);
+      }
 
       const known = keys.get(id);
       if (known !== undefined && !known.failed && !failed) {
         duplicates.push(`key ${displayValue(key)} is written more than once (operation #${pair.invocation.index})`);
       }
       if (known === undefined || known.failed) {
-        const { index } = pair.completion ?? pair.invocation;
         keys.set(id, { value: identityOf(value), acknowledged: outcome === 'ok', failed, index });
       }
     }
   }
-  return { keys, duplicates };
+  return { keys, failures, duplicates };
 }
 
 /**
@@ -186,7 +193,7 @@ function compareWithWrites({ pair, keys }: Read, writes: Writes, findings: Anoma
       continue;
     }
 
-    const failed = write?.value === identityOf(value) ? write.index : null;
+    const failed = writes.failures.get(stringify([key, value])) ?? null;
     const reason =
       failed === null ? 'which was never written to it' : `whose write had definitely failed (operation #${failed})`;
     findings.add('garbage-read', index, () => ({

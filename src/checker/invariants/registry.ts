@@ -2,6 +2,7 @@ import { isMissing } from '../../history/fields.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type Checker, independently } from '../compose.ts';
 import { initialAt } from '../linearizability/model.ts';
+import type { ExcerptOptions } from '../partial.ts';
 import type { CheckerResult } from '../verdict.ts';
 import { bankVocabulary, checkBank } from './bank.ts';
 import { checkCounter, counterVocabulary } from './counter.ts';
@@ -14,7 +15,7 @@ import { checkUniqueIds, idsVocabulary } from './unique-ids.ts';
 import { type Numeric, returnsSum } from './values.ts';
 
 /** Test parameters that are not recorded in the history. */
-export interface InvariantOptions {
+export interface InvariantOptions extends ExcerptOptions {
   /** A single initial value for all keys, or a record that maps each key to its initial value. */
   readonly initial?: unknown;
   /** For `bank`: the sum of all balances, and whether balances may be negative. */
@@ -34,11 +35,8 @@ export interface Invariant {
   readonly summary: string;
   /** The names of the operations that the checker supports. */
   readonly functions: readonly string[];
-  /**
-   * The options that this checker supports. The `check` command refuses all others. `partial` means
-   * that the checker accepts an excerpt of a longer history.
-   */
-  readonly options: readonly (keyof InvariantOptions | 'partial')[];
+  /** The options that this checker supports. The `check` command refuses all others. */
+  readonly options: readonly (keyof InvariantOptions)[];
   checker(options: InvariantOptions): Checker;
   /**
    * Whether this checker applies to a history's operations. Used to select a checker when the user
@@ -58,7 +56,7 @@ export const invariants: readonly Invariant[] = [
     aliases: ['set'],
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
-    options: ['initial', 'partial'],
+    options: ['initial', 'partial', 'cleanCut'],
     checker: (options) => perKeyChecker(options, checkSetFull),
     recognizes: isSetHistory,
   },
@@ -88,7 +86,7 @@ export const invariants: readonly Invariant[] = [
     name: 'unique-ids',
     summary: 'no id is generated twice',
     functions: idsVocabulary.functions,
-    options: [],
+    options: ['partial', 'cleanCut'],
     checker: () => independently(checkUniqueIds),
     recognizes: (_, functions) => isSubset(functions, ['generate']),
   },
@@ -107,21 +105,21 @@ export const invariants: readonly Invariant[] = [
     name: 'sessions',
     summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
     functions: sessionsVocabulary.functions,
-    options: ['initial', 'partial'],
+    options: ['initial', 'partial', 'cleanCut'],
     checker: (options) => (history) => checkSessions(history, options),
   },
   {
     name: 'unordered-queue',
     summary: 'no element is dequeued more often than it was enqueued; the order is not checked',
     functions: queueVocabulary.functions,
-    options: ['initial', 'partial', 'atLeastOnce'],
+    options: ['initial', 'atLeastOnce'],
     checker: (options) => perKeyChecker(options, checkQueue),
   },
   {
     name: 'total-queue',
     summary: 'every enqueued element is dequeued exactly once',
     functions: queueVocabulary.functions,
-    options: ['initial', 'partial', 'atLeastOnce'],
+    options: ['initial', 'atLeastOnce'],
     checker: (options) => perKeyChecker(options, checkTotalQueue),
     recognizes: (_, functions) => isSubset(functions, ['enqueue', 'dequeue', 'drain']) && functions.has('drain'),
   },

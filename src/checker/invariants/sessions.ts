@@ -3,6 +3,7 @@ import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
+import type { ExcerptOptions } from '../partial.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
@@ -31,7 +32,7 @@ const precedence: readonly Guarantee[] = [
   'monotonic-writes',
 ];
 
-export interface SessionsOptions {
+export interface SessionsOptions extends ExcerptOptions {
   /**
    * A single initial value for all keys, or a record that maps each key to its initial value. Nil
    * is always accepted as an initial value too.
@@ -64,7 +65,10 @@ export const sessionsVocabulary: Vocabulary = {
  * Each key is checked separately, since ordering across keys is a matter of causal consistency.
  * Values must be unique: a key cannot be checked if the same value was written to it twice.
  */
-export function checkSessions(history: readonly Operation[], { initial }: SessionsOptions = {}): CheckerResult {
+export function checkSessions(
+  history: readonly Operation[],
+  { initial, partial = false }: SessionsOptions = {},
+): CheckerResult {
   const registers = collectRegisters(history, initial);
   const findings = new AnomalyCollector();
   const recoveredIndex = recoveryIndex(history);
@@ -77,7 +81,7 @@ export function checkSessions(history: readonly Operation[], { initial }: Sessio
       ambiguous ??= register;
       continue;
     }
-    steps += checkRegister(register, recoveredIndex, findings);
+    steps += checkRegister(register, recoveredIndex, partial, findings);
   }
 
   const stats = { keys: registers.size, checked: steps, ...findings.counts() };
@@ -198,14 +202,19 @@ interface VersionEdge {
  * Checks the session guarantees for one register. Returns how many pairs of consecutive operations
  * were compared.
  */
-function checkRegister(register: Register, recoveredIndex: number, findings: AnomalyCollector): number {
+function checkRegister(
+  register: Register,
+  recoveredIndex: number,
+  isExcerpt: boolean,
+  findings: AnomalyCollector,
+): number {
   const edges: VersionEdge[] = [];
   let steps = 0;
   for (const accesses of register.sessions.values()) {
     let lastCertain: Access | undefined;
     for (const access of accesses) {
       if (access.kind === 'read') {
-        checkRead(register, access, findings);
+        checkRead(register, access, isExcerpt, findings);
       }
 
       // A write with an unknown outcome is ordered after the session's earlier operations, but not
@@ -270,7 +279,12 @@ function checkLostWrites(
   }
 }
 
-function checkRead(register: Register, { version, value, index }: Access, findings: AnomalyCollector): void {
+function checkRead(
+  register: Register,
+  { version, value, index }: Access,
+  isExcerpt: boolean,
+  findings: AnomalyCollector,
+): void {
   // Skip the check for never-written values in two cases: the read returned the initial state, or
   // the history records no writes to this key to compare it with.
   if (version === initialState || register.writes.size === 0) {
@@ -282,8 +296,11 @@ function checkRead(register: Register, { version, value, index }: Access, findin
   }
 
   const failed = write !== undefined && write.invoked < index ? write : undefined;
-  const reason =
-    failed === undefined ? 'which was never written' : `whose write definitely failed (operation #${failed.index})`;
+  if (failed === undefined && isExcerpt) {
+    return;
+  }
+  const missing = write === undefined ? 'which was never written to it' : 'which no client had yet tried to write';
+  const reason = failed === undefined ? missing : `whose write definitely failed (operation #${failed.index})`;
   findings.add('garbage-read', index, () => ({
     sentence: `A read of ${registerName(register)} returned ${displayValue(value)}, ${reason} (operation #${index}).`,
     operations: sortedIndices(index, failed?.index ?? index),

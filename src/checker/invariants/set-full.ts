@@ -1,6 +1,7 @@
 import { abbreviate, capitalize, formatList, plural } from '../../base/format.ts';
 import { quantilesOf } from '../../base/numbers.ts';
 import type { Operation } from '../../history/operation.ts';
+import type { ExcerptOptions } from '../partial.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
@@ -15,10 +16,11 @@ import {
   type SetOptions,
   setVocabulary,
   unexpected,
+  withEarlierAttempts,
 } from './set.ts';
 import { describeAck, displayValue, filterCalls, type Identity, identityOf, isOk, type Success } from './values.ts';
 
-export interface SetFullOptions extends SetOptions, ConvergenceOptions {
+export interface SetFullOptions extends SetOptions, ConvergenceOptions, ExcerptOptions {
   /**
    * Whether an element may disappear after being read, provided that its add was never
    * acknowledged. This can happen when reads do not wait for replication.
@@ -53,8 +55,9 @@ export interface SetFullOptions extends SetOptions, ConvergenceOptions {
 export function checkSetFull(history: readonly Operation[], options: SetFullOptions = {}): CheckerResult {
   const { linearizable = false, dirtyReads = false, initial, labels = defaultLabels } = options;
   const calls = validatedCalls(history, setVocabulary);
-  const attempts = collectAttempts(calls, initial);
   const reads = filterCalls(calls, 'read').filter(isOk);
+  const recorded = collectAttempts(calls, initial);
+  const attempts = options.partial ? withEarlierAttempts(recorded, reads) : recorded;
 
   const findings = new AnomalyCollector();
   findings.acknowledgedWrites = calls.filter(isOk).length - reads.length;

@@ -132,6 +132,28 @@ export function collectAttempts(calls: readonly Pair[], initial: unknown): Map<I
   return attempts;
 }
 
+/**
+ * Assumes an add before the excerpt for each element that a read cannot contain otherwise. That add
+ * may take effect late, so it does not count as acknowledged. The order of first attempts is kept.
+ */
+export function withEarlierAttempts(
+  attempts: ReadonlyMap<Identity, Attempt>,
+  reads: readonly Success[],
+): Map<Identity, Attempt> {
+  const earlier = new Map<Identity, Attempt>();
+  for (const read of reads) {
+    for (const element of readElements(read.completion)) {
+      const id = identityOf(element);
+      const attempt = attempts.get(id);
+      if (!earlier.has(id) && !isPossible(attempt, read)) {
+        const outcome = attempt ?? beforeAnyOutcome(read.invocation);
+        earlier.set(id, { ...outcome, element, invoked: initialIndex, impossible: false });
+      }
+    }
+  }
+  return new Map([...earlier, ...[...attempts].filter(([id]) => !earlier.has(id))]);
+}
+
 function mergeAttempt(earlier: Attempt | undefined, { invocation, completion }: Pair): Attempt {
   const { invoked, acknowledged, acknowledgedTime, failed, impossible } = earlier ?? beforeAnyOutcome(invocation);
   const hasFailed = completion?.type === 'fail';

@@ -10,10 +10,12 @@ import { unknownNameError } from '../../base/errors.ts';
 import { formatCount, plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type Budget, describeLimit, unlimited, withDeadline, withinBudget } from '../budget.ts';
+import { asSuspicion, type ExcerptOptions } from '../partial.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import { type ObjectCalls, type Partitions, partitionHistory, type ResultRule } from './calls.ts';
 import { decidePart } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
+import { afterOrphans, amidUnseenCalls, withOrphans } from './excerpt.ts';
 import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
 import { defaultSemantics, type Semantics, type SequentialModel } from './model.ts';
 import { fifoQueue } from './models/containers.ts';
@@ -38,7 +40,8 @@ const defaultBudget: Budget = { ...unlimited, memoryBytes: 1 << 30 };
 /** The maximum number of keys whose anomalies are described in full. The rest are only counted. */
 const maxListed = 10;
 
-export interface LinearizabilityOptions {
+/** `partial` requires a model that has an `anyState`. */
+export interface LinearizabilityOptions extends ExcerptOptions {
   readonly semantics?: Semantics;
   /** Resource limits for the check. Each key may use the entire memory budget. */
   readonly budget?: Budget;
@@ -71,22 +74,73 @@ export function checkLinearizability(
   );
 }
 
-function checkHistory(
-  history: readonly Operation[],
-  model: SequentialModel,
-  {
-    semantics = defaultSemantics,
-    budget,
-    globalVersions = false,
-  }: LinearizabilityOptions & { readonly budget: Budget },
-): CheckerResult {
+type ResolvedOptions = LinearizabilityOptions & { readonly budget: Budget };
+
+function checkHistory(history: readonly Operation[], model: SequentialModel, options: ResolvedOptions): CheckerResult {
+  const { semantics = defaultSemantics, budget } = options;
   // A function that does nothing but throw once the time is up.
   const checkBudget = withDeadline(budget, () => {});
   const partitions = partitionHistory(history, model, semantics, checkBudget);
-  const result = withVersionCheck(checkValues(partitions, model, budget), partitions.parts, globalVersions, budget);
+  const result = options.partial
+    ? checkExcerpt(history, partitions, model, options)
+    : checkValuesAndVersions(partitions, model, options);
   // An ignored result can hide a violation, but cannot cause one.
   const notes = result.valid === false ? [] : [...partitions.ignoredBy].map((rule) => ignoredResults[rule]);
   return { ...result, reason: [result.reason, ...notes].join('; ') };
+}
+
+function checkValuesAndVersions(
+  partitions: Partitions,
+  model: SequentialModel,
+  { budget, globalVersions = false }: ResolvedOptions,
+): CheckerResult {
+  return withVersionCheck(checkValues(partitions, model, budget), partitions.parts, globalVersions, budget);
+}
+
+/**
+ * An excerpt is valid if some state at its start explains it, together with its orphans. It is
+ * invalid if no earlier history explains it. In between, the verdict is unknown.
+ */
+function checkExcerpt(
+  history: readonly Operation[],
+  partitions: Partitions,
+  model: SequentialModel,
+  options: ResolvedOptions,
+): CheckerResult {
+  const { semantics = defaultSemantics, budget, globalVersions = false, cleanCut } = options;
+  const parts = withOrphans(partitions.parts, history, semantics);
+  const result = checkValuesAndVersions({ ...partitions, parts }, model, options);
+  if (result.valid === true) {
+    return { ...result, reason: `${result.reason}, from an unknown initial state` };
+  }
+
+  if (cleanCut) {
+    const rest = checkValuesAndVersions(
+      { ...partitions, parts: afterOrphans(partitions.parts, history) },
+      model,
+      options,
+    );
+    if (rest.valid === false) {
+      return rest;
+    }
+  }
+
+  // An unseen delete may restart a key's versions, but neither global ones nor a lock's tokens.
+  // Given an unknown verdict, `withVersionCheck` only compares versions, and assumes no values.
+  const values = checkValues({ ...partitions, parts: amidUnseenCalls(partitions.parts) }, model, budget);
+  const versionsOnlyGrow = globalVersions || model === mutex;
+  const certain =
+    values.valid !== false && versionsOnlyGrow
+      ? withVersionCheck({ ...values, valid: 'unknown' }, parts, globalVersions, budget)
+      : values;
+  if (certain.valid === false) {
+    return certain;
+  }
+
+  const doubt = cleanCut
+    ? 'A call that was pending at the start of the excerpt may explain that; let the excerpt begin earlier'
+    : 'A call from before the excerpt may have taken effect late; if none timed out, pass --clean-cut';
+  return result.valid === false ? asSuspicion(result, doubt) : result;
 }
 
 const ignoredResults: Readonly<Record<ResultRule, string>> = {

@@ -173,7 +173,7 @@ export function describeProgress(part: ObjectCalls, explained: number): string {
  * The source of a value that was read. There are three cases:
  * - An operation wrote the value: `pair` is that operation.
  * - The value is the initial value: `pair` is null and `isKnown` is true.
- * - Nothing wrote the value: `pair` is null and `isKnown` is false.
+ * - Nothing had written the value: `pair` is null and `isKnown` is false.
  */
 interface Provenance {
   readonly isKnown: boolean;
@@ -184,7 +184,7 @@ interface Provenance {
 
 /**
  * Determines which operation wrote the value that a call read. Returns null if the call modified
- * the object or observed only part of its state.
+ * the object or observed only part of its state, or if the value may predate an excerpt.
  */
 function findSource(part: ObjectCalls, reader: number): Provenance | null {
   const { model, initial, calls } = part.problem;
@@ -194,6 +194,9 @@ function findSource(part: ObjectCalls, reader: number): Provenance | null {
   }
   const writers = findWriters(part, reader);
   const pair = part.pairs[writers.at(-1) ?? none] ?? null;
+  if (pair === null && initial === model.anyState) {
+    return null;
+  }
   return { isKnown: pair !== null || model.stateKey(initial) === observedState, pair, isUnique: writers.length === 1 };
 }
 
@@ -222,10 +225,19 @@ function summarize(
   const subject = `${capitalize(name)}${keySuffix} by ${actorOf(pair)}`;
   const observation = `${subject} ${outcome} (operation #${operationIndex(pair)})`;
   if (origin?.isKnown === false) {
-    return `${observation}, but that value was never written.`;
+    return `${observation}, but ${describeMissingWrite(part, witness.ids[unplaced]!)}.`;
   }
   const others = required.filter((index) => index !== unplaced);
   return `${observation}${describeSource(origin, pair)}, ${describeConflict(part, witness, others, origin)}.`;
+}
+
+/** Returns the clause that says why no write explains the read with this id. */
+function describeMissingWrite(part: ObjectCalls, reader: number): string {
+  const [later] = findWriters(part, reader, Number.POSITIVE_INFINITY);
+  if (later === undefined) {
+    return `nothing had written that value${part.key === undefined ? '' : ' to this key'}`;
+  }
+  return `a write of that value began only afterwards (operation #${part.pairs[later]!.invocation.index})`;
 }
 
 /** Returns the clause that says how the calls at `otherIndices` contradict the unplaced call. */

@@ -120,6 +120,11 @@ export interface SequentialModel<State = unknown, Action = unknown> {
    * before it.
    */
   readonly anyState?: State;
+  /**
+   * The same object while calls that the history does not show take effect at any time. A model
+   * omits this if such calls can lead from every state to every other.
+   */
+  readonly amidUnseenCalls?: SequentialModel<unknown, Action>;
   describeState(state: State): string;
   describe(action: Action): ActionText;
 }

@@ -116,9 +116,13 @@ function writerOfFinalState(
 
 /**
  * Returns the calls that may have written the state observed by `reader`, or an empty list if
- * `reader` is not a read.
+ * `reader` is not a read. They begin before the time `before`, which by default is the read's end.
  */
-export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: number): readonly number[] {
+export function findWriters(
+  { problem: { model, calls } }: ObjectCalls,
+  reader: number,
+  before?: number,
+): readonly number[] {
   const read = calls[reader];
   const observed = read && observedStateKey(model, read.action);
   if (read === undefined || observed === null) {
@@ -126,7 +130,7 @@ export function findWriters({ problem: { model, calls } }: ObjectCalls, reader: 
   }
   return [...calls.keys()].filter((call) => {
     const { action, invoked } = calls[call]!;
-    if (invoked >= read.completed) {
+    if (invoked >= (before ?? read.completed)) {
       return false;
     }
     const to = model.transition?.(action).to ?? null;

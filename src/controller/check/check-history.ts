@@ -1,7 +1,6 @@
-import { plural } from '../../base/format.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { analyzeHistory, analyzeStream } from '../../checker/analyze.ts';
-import { describeValueOrigin, dropPreexistingValues } from '../../checker/partial.ts';
+import { allowingForContinuation } from '../../checker/partial.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { UnknownOperationError } from '../../checker/vocabulary.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -14,28 +13,15 @@ import {
   rejectUnsupportedOptions,
   requestedChecker,
 } from './named-checkers.ts';
+import { withOriginHint } from './origin-hint.ts';
 
 /**
  * Checks a history, which need not belong to a stored run. To save memory, the checkers of ordered
  * logs and of transactions get the operations one at a time, instead of in an array.
- *
- * `request.partial` says that the recording began when the system already held data. Values that
- * were read but never written in this history are then left unchecked, and `stats.older` counts the
- * operations that returned them.
  */
 export function checkHistory(history: Iterable<Operation>, request: CheckerOptions): Results {
   try {
-    if (request.partial !== true) {
-      return runChecker(history, request);
-    }
-
-    const { operations, changedCount: preexistingCount } = dropPreexistingValues([...history]);
-    const results = runChecker(operations, request);
-    if (preexistingCount === 0) {
-      return results;
-    }
-    const note = `${plural(preexistingCount, 'operation')} returned values that were not written in this file; these values were not checked.`;
-    return { ...results, summary: `${results.summary} ${note}`, stats: { ...results.stats, older: preexistingCount } };
+    return runChecker(history, request);
   } catch (thrown) {
     // If the checker does not know an operation, suggest the flags that select a checker that does.
     throw thrown instanceof UnknownOperationError ? thrown.with(flagsSupporting(thrown.f)) : thrown;
@@ -50,15 +36,18 @@ function runChecker(history: Iterable<Operation>, request: CheckerOptions): Resu
   const streamChecker = shown && checker.streamChecker?.(request, head);
   if (streamChecker !== undefined) {
     rejectUnsupportedOptions(checker, request);
-    return analyzeStream(whole, checker.name, streamChecker);
+    return analyzeStream(whole, checker.name, (stream) => allowingForContinuation(streamChecker(stream), request));
   }
 
   const operations = [...whole];
   const needsModel = checker === linearizability && request.model === undefined;
   const options = needsModel ? { ...request, model: inferModel(operations).name } : request;
   rejectUnsupportedOptions(checker, options);
-  const results = analyzeHistory(operations, { [checker.name]: checker.checker(options) });
-  const explained = withOriginHint(results, request, operations);
+  const check = checker.checker(options);
+  const results = analyzeHistory(operations, {
+    [checker.name]: (all) => allowingForContinuation(check(all), request),
+  });
+  const explained = withOriginHint(results, checker, options, operations);
   return checker === linearizability ? withNestedKeyWarning(explained, operations) : explained;
 }
 
@@ -77,30 +66,6 @@ function withNestedKeyWarning(results: Results, history: readonly Operation[]): 
     'no operation has a key, and objects were compared as whole values; if they contain the key or the result, name its field, as in `--rename value.k=key,value.v=value`';
   return { ...results, warnings: [{ kind: 'behaviour', sentence }] };
 }
-
-/**
- * Finds the first anomaly about a value that was never written, and appends a hint about where that
- * value may have come from.
- */
-function withOriginHint(
-  results: Results,
-  { initial, partial }: CheckerOptions,
-  history: readonly Operation[],
-): Results {
-  const first = results.anomalies.find(({ kind }) => unwrittenValueKinds.includes(kind));
-  if (first === undefined || initial !== undefined || partial === true) {
-    return results;
-  }
-
-  const origin = describeValueOrigin(history, first.operations);
-  const sentence = `${first.sentence} ${origin}`.trim();
-  return {
-    ...results,
-    anomalies: results.anomalies.map((anomaly) => (anomaly === first ? { ...anomaly, sentence } : anomaly)),
-  };
-}
-
-const unwrittenValueKinds: readonly string[] = ['thin-air-read', 'garbage-read', 'unexpected', 'out-of-bounds'];
 
 /**
  * Reads a history until a single operation reveals which checker applies, or else to its end.

@@ -18,8 +18,6 @@ export interface CheckerOptions
   /** The nodes' output, if the history belongs to a run, and the patterns to search for. */
   readonly logs?: readonly NodeLog[];
   readonly logPatterns?: readonly LogPattern[];
-  /** Whether the history may be missing its beginning. */
-  readonly partial?: boolean;
   /** Whether all keys share one sequence of versions or fencing tokens. */
   readonly globalVersions?: boolean;
 }
@@ -32,6 +30,7 @@ export const optionFlags = {
   failedCas: '--failed-cas',
   globalVersions: '--global-versions',
   partial: '--partial',
+  cleanCut: '--clean-cut',
   total: '--total-amount',
   negativeBalances: '--negative-balances',
   atLeastOnce: '--at-least-once',

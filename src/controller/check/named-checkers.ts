@@ -40,23 +40,44 @@ export const linearizability: NamedChecker = {
   name: 'linearizability',
   summary: 'each operation takes effect atomically, according to --model',
   functions: [],
-  options: ['model', 'initial', 'nilRead', 'failedCas', 'globalVersions', 'partial', 'memoryBytes', 'timeMs'],
+  options: [
+    'model',
+    'initial',
+    'nilRead',
+    'failedCas',
+    'globalVersions',
+    'partial',
+    'cleanCut',
+    'memoryBytes',
+    'timeMs',
+  ],
   checker: (request) => {
     const model = getModel(request.model!);
     const semantics = semanticsOf(request, model.semantics);
-    const { globalVersions } = request;
+    const { globalVersions, partial, cleanCut } = request;
+    if (partial && request.initial !== undefined) {
+      throw new UsageError('bad-option', '--partial says that the initial state is unknown, but --initial gives it', {
+        remedy: 'Remove one of them.',
+      });
+    }
     return (history) =>
-      checkLinearizability(history, model, { semantics, globalVersions, budget: createBudget(request) });
+      checkLinearizability(history, model, {
+        semantics,
+        globalVersions,
+        partial,
+        cleanCut,
+        budget: createBudget(request),
+      });
   },
 };
 
 /** For each model, the options of the linearizability checker that it does not support. */
 const unsupportedByModel: Readonly<Record<string, readonly OptionName[]>> = {
-  mutex: ['initial', 'partial'],
-  counter: ['partial', 'globalVersions'],
-  'kv-append': ['partial', 'globalVersions'],
+  mutex: ['initial'],
+  counter: ['globalVersions'],
+  'kv-append': ['globalVersions'],
   'multi-register': ['globalVersions'],
-  'fifo-queue': ['globalVersions'],
+  'fifo-queue': ['partial', 'globalVersions'],
   log: ['globalVersions'],
   set: ['globalVersions'],
 };
@@ -89,13 +110,13 @@ export const namedCheckers: readonly NamedChecker[] = [
   {
     name: 'list-append',
     summary: 'transactions that read and append to lists show no forbidden anomaly',
-    options: ['partial', 'consistencyModels', 'anomalies', 'timeMs'],
+    options: ['partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
     ...ofTransactions('checkListAppend'),
   },
   {
     name: 'rw-register',
     summary: 'transactions that read and write registers show no forbidden anomaly',
-    options: ['initial', 'partial', 'consistencyModels', 'anomalies', 'timeMs'],
+    options: ['initial', 'partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
     ...ofTransactions('checkRwRegister'),
   },
 ];
@@ -133,14 +154,21 @@ function findNamed<Entry extends NamedChecker | SequentialModel>(
   return entries.find((entry) => entry.name === name || entry.aliases?.includes(name));
 }
 
+/** Whether the checker, with the request's model, honours an option. */
+export function supportsOption(checker: NamedChecker, { model }: CheckerOptions, option: OptionName): boolean {
+  const excluded = checker === linearizability ? unsupportedByModel[getModel(model!).name] : undefined;
+  return checker.options.includes(option) && !excluded?.includes(option);
+}
+
 /** Throws a `bad-option` UsageError for an option that the checker or its model would ignore. */
 export function rejectUnsupportedOptions(checker: NamedChecker, request: CheckerOptions): void {
+  if (request.cleanCut && !request.partial) {
+    throw new UsageError('bad-option', '--clean-cut describes an excerpt', { remedy: 'Add --partial, or remove it.' });
+  }
   const subject = checker === linearizability ? getModel(request.model!).name : checker.name;
-  const excluded = checker === linearizability ? unsupportedByModel[subject] : undefined;
 
   for (const option of Object.keys(optionFlags) as OptionName[]) {
-    const isSupported = checker.options.includes(option) && !excluded?.includes(option);
-    if (request[option] !== undefined && !isSupported) {
+    if (request[option] !== undefined && !supportsOption(checker, request, option)) {
       const supporting = namedCheckers.filter(({ options }) => options.includes(option)).map(({ name }) => name);
       throw new UsageError('bad-option', `${subject} does not support ${optionFlags[option]}`, {
         remedy: `Remove it, or use --checker with one of: ${supporting.join(', ')}.`,

@@ -31,6 +31,7 @@ const options: Readonly<Record<string, Options>> = {
   failedCas: { failedCas: 'value-differed' },
   globalVersions: { globalVersions: true },
   partial: { partial: true },
+  cleanCut: { partial: true, cleanCut: true },
   total: { total: 5 },
   negativeBalances: { negativeBalances: true },
   atLeastOnce: { atLeastOnce: true },
@@ -351,96 +352,6 @@ describe('--initial also works if the checker is chosen automatically', () => {
   });
 });
 
-describe('a partial history', () => {
-  it.each<[string | undefined, readonly Call[]]>([
-    [
-      'register',
-      [
-        ['read', null, 7],
-        ['write', 1],
-        ['read', null, 1],
-      ],
-    ],
-    [
-      'cas-register',
-      [
-        ['cas', [7, 8]],
-        ['read', null, 8],
-        ['write', 1],
-        ['read', null, 1],
-      ],
-    ],
-    [
-      'key-value',
-      [
-        ['cas', [null, 8], false],
-        ['put', 1],
-        ['get', null, 1],
-      ],
-    ],
-    [
-      'sessions',
-      [
-        ['read', null, 7],
-        ['write', 1],
-        ['read', null, 1],
-      ],
-    ],
-    [
-      undefined,
-      [
-        ['read', null, [5]],
-        ['add', 1],
-        ['read', null, [5, 1]],
-      ],
-    ],
-    [
-      'fifo-queue',
-      [
-        ['dequeue', null, 7],
-        ['enqueue', 1],
-        ['dequeue', null, 1],
-      ],
-    ],
-    [
-      'list-append',
-      [
-        ['txn', [['append', 'x', 1]]],
-        ['txn', [['r', 'x', [7, 8, 1]]]],
-      ],
-    ],
-    [
-      'rw-register',
-      [
-        [
-          'txn',
-          [
-            ['r', 'x', 7],
-            ['w', 'x', 1],
-          ],
-        ],
-        ['txn', [['r', 'x', 1]]],
-      ],
-    ],
-  ])('is valid even if values predate it: %s', (name, calls) => {
-    const history = historyOf(...calls);
-    expect(verdict(name, history, {})).toBe(false);
-    const results = checkHistory(history, {
-      ...selectionOf(name),
-      format: 'jsonl',
-      partial: true,
-    });
-    expect(results.valid).toBe(true);
-    expect(results.summary).toMatch(/\d operations? returned values that were not written in this file/);
-  });
-
-  it('still shows anomalies', () => {
-    const stale = historyOf(['read', null, 7], ['write', 1], ['write', 2], ['read', null, 1]);
-    const results = checkHistory(stale, { format: 'jsonl', partial: true });
-    expect(results).toMatchObject({ valid: false, anomalies: [{ kind: 'stale-read' }] });
-  });
-});
-
 describe('a value that was never written gets a hint about its origin', () => {
   it.each<[string, readonly Call[], string]>([
     [
@@ -494,6 +405,62 @@ describe('a value that was never written gets a hint about its origin', () => {
   ])('%s: %j', (model, calls, hint) => {
     const { anomalies } = checkHistory(historyOf(...calls), { ...selectionOf(model), format: 'jsonl' });
     expect(anomalies.map(({ sentence }) => sentence).join(' ')).toContain(hint);
+  });
+});
+
+describe('a message does not deny a write that is in the history', () => {
+  const failed = (f: string, value: unknown): Operation[] =>
+    historyOf([f, value]).map((operation) => (operation.type === 'ok' ? { ...operation, type: 'fail' } : operation));
+  const sentenceOf = (name: string, ...parts: readonly Operation[][]): string => {
+    const history = parts.flat().map((operation, index) => ({ ...operation, index, time: index }));
+    return checkHistory(history, { ...selectionOf(name), format: 'jsonl' }).anomalies[0]!.sentence;
+  };
+  const denial = /never|no transaction (wrote|appended)/;
+
+  describe.each<[string, Call, Call, string]>([
+    ['register', ['read', null, 0], ['write', 0], '--initial'],
+    ['key-value', ['get', null, 0], ['put', 0], '--initial'],
+    ['counter', ['read', null, 5], ['add', 5], '--initial'],
+    ['kv-append', ['get', null, 'a'], ['put', 'a'], '--initial'],
+    ['set-full', ['read', null, [0]], ['add', 0], '--initial'],
+    ['unordered-queue', ['dequeue', null, 0], ['enqueue', 0], '--initial'],
+  ])('%s', (name, read, write, option) => {
+    it.each([
+      ['later', [historyOf(read), historyOf(write)]],
+      ['failed', [failed(write[0], write[1]), historyOf(read)]],
+      ['later and failed', [historyOf(read), failed(write[0], write[1])]],
+    ])('a write that is %s', (_, parts) => {
+      expect(sentenceOf(name, ...parts)).not.toMatch(denial);
+      expect(sentenceOf(name, ...parts)).toContain(option);
+    });
+  });
+
+  it.each<[string, Call, Call, string]>([
+    ['sessions', ['read', null, 0], ['write', 0], '--initial'],
+    ['rw-register', ['txn', [['r', 'x', 0]]], ['txn', [['w', 'x', 0]]], '--initial'],
+    ['list-append', ['txn', [['r', 'x', [0]]]], ['txn', [['append', 'x', 0]]], '--partial'],
+  ])('%s: a later write that failed', (name, read, [f, value], option) => {
+    const sentence = sentenceOf(name, historyOf(read), failed(f, value));
+    expect(sentence).not.toMatch(denial);
+    expect(sentence).toContain(option);
+  });
+
+  it('cites the later write', () => {
+    expect(sentenceOf('register', historyOf(['read', null, 0], ['write', 0]))).toMatchInlineSnapshot(
+      `"Read by process 0 returned 0 (operation #1), but a write of that value began only afterwards (operation #2). If the system held data before the history began, use --initial, or --partial if the file is an excerpt."`,
+    );
+  });
+
+  it('long-fork cites a failed write although another write of the key succeeded', () => {
+    const others = historyOf(['write', [['w', 'x', 2]]], ['read', [['r', 'x', 1]]]);
+    const sentence = sentenceOf('long-fork', failed('write', [['w', 'x', 1]]), others);
+    expect(sentence).toContain('had definitely failed (operation #1)');
+    expect(sentence, 'long-fork has no such option').not.toContain('--initial');
+  });
+
+  it('a value that was only read with another type is not said to be written', () => {
+    const reads = historyOf(['txn', [['r', 'x', 1]]], ['txn', [['r', 'x', '1']]]);
+    expect(sentenceOf('rw-register', reads)).not.toContain('was written as');
   });
 });
 

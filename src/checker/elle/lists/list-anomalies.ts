@@ -216,7 +216,10 @@ class ListScan {
     if (beganAfter(this.#transactions, writer, owners[mop]!)) {
       this.#reportRead('garbage-read', mop, () => {
         const element = versions.format(version);
-        return { detail: `, but no transaction had yet tried to append ${element}`, element };
+        return {
+          detail: `, but no transaction had yet tried to append ${element}${versions.originHint(version, '--partial')}`,
+          element,
+        };
       });
       return;
     }

@@ -42,6 +42,12 @@ class RegisterScan {
     this.#previous = linkMopsByKey(transactions);
   }
 
+  #reportGarbage(mop: number, problem: string): void {
+    const { owners, operands, versions } = this.#transactions;
+    const detail = () => `${problem}${versions.originHint(operands[mop]!, '--initial or --partial')}`;
+    this.#reportRead('garbage-read', mop, [owners[mop]!], detail);
+  }
+
   /** Checks where each value that was read came from. */
   checkReads(intermediate: Uint8Array): void {
     const transactions = this.#transactions;
@@ -55,12 +61,11 @@ class RegisterScan {
       const reader = owners[mop]!;
       const write = versions.writers.at(version);
       if (versions.isGarbage(version)) {
-        const detail = () => `which no transaction wrote${versions.originHint(version, '--initial or --partial')}`;
-        this.#reportRead('garbage-read', mop, [reader], detail);
+        this.#reportGarbage(mop, 'which no transaction wrote');
       } else if (versions.isAborted(version)) {
         const failed = owners[versions.failedWriters.at(version)]!;
         if (beganAfter(transactions, failed, reader)) {
-          this.#reportRead('garbage-read', mop, [reader], () => 'which no transaction had yet tried to write');
+          this.#reportGarbage(mop, 'which no transaction had yet tried to write');
           continue;
         }
         this.#reportRead(

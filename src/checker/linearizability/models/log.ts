@@ -17,7 +17,7 @@ import { isExact, type PartialText, textOf } from './partial-text.ts';
  * A log in which `append` adds one value and `read` returns all values in order. Its state has the
  * values, each prefixed with a comma.
  */
-export const log: SequentialModel<PartialText, LogAction> = {
+const exactLog: SequentialModel<PartialText, LogAction> = {
   name: 'log',
   summary: 'an append-only log per key: append, read (the whole list); initially empty',
   functions: ['append', 'read'],
@@ -55,6 +55,50 @@ export const log: SequentialModel<PartialText, LogAction> = {
     return { name: 'read', outcome: `returned ${result}`, brief: `read of ${result}` };
   },
 };
+
+/** The values that the last read returned, and those that are known to be appended since. */
+interface GappedLog {
+  readonly read: readonly string[];
+  readonly appended: readonly string[];
+}
+
+const emptyGappedLog: GappedLog = { read: [], appended: [] };
+
+/** A log in which unknown values may lie before, between and after the appended ones. */
+const gappedLog: SequentialModel<GappedLog, LogAction> = {
+  name: exactLog.name,
+  summary: exactLog.summary,
+  functions: exactLog.functions,
+  initial: () => emptyGappedLog,
+  anyState: emptyGappedLog,
+  action: logAction,
+  step: (state, action) => {
+    if (action.f === 'append') {
+      return [{ ...state, appended: [...state.appended, action.value] }];
+    }
+    return mayGrowInto(state, action.values) ? [{ read: action.values, appended: [] }] : [];
+  },
+  canReach: (state, action) => action.f === 'append' || mayGrowInto(state, action.values),
+  stateKey: ({ read, appended }) => `${read} ${appended}`,
+  actionKey: exactLog.actionKey,
+  effect: ({ f }) => (f === 'read' ? 'update' : 'blind'),
+  withoutResult: exactLog.withoutResult,
+  describeState: ({ read, appended }) =>
+    truncateMiddle(`[${[...read, ...appended.flatMap((value) => ['...', value]), '...'].join(', ')}]`),
+  describe: exactLog.describe,
+};
+
+export const log: SequentialModel<PartialText, LogAction> = { ...exactLog, amidUnseenCalls: gappedLog };
+
+function mayGrowInto({ read, appended }: GappedLog, values: readonly string[]): boolean {
+  let found = 0;
+  for (const value of values.slice(read.length)) {
+    if (value === appended[found]) {
+      found++;
+    }
+  }
+  return found === appended.length && read.every((value, index) => value === values[index]);
+}
 
 function logAction(pair: Pair, semantics: Semantics): LogAction | null {
   if (pair.completion?.type === 'fail') {

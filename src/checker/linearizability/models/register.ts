@@ -7,10 +7,13 @@ import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
 import {
   type ActionText,
+  type BudgetCheck,
   type Call,
   classifyCas,
+  type Decision,
   InvalidOpError,
   isAmbiguousWrite,
+  type Problem,
   parseCas,
   type Reduction,
   type RegisterAction,
@@ -44,7 +47,8 @@ export const register: SequentialModel<string, RegisterAction> = {
   withoutResult: (action) => (action.f === 'write' || action.f === 'cas' ? action : null),
   transition,
   reduce,
-  decide: (problem, checkBudget) => (problem.initial === anyState ? null : decideRegister(problem, checkBudget)),
+  decide: (problem, checkBudget) =>
+    (problem.initial === anyState ? decideFromAnyState : decideRegister)(problem, checkBudget),
   anyState,
   describeState: (state) => (state === anyState ? 'any value' : truncateMiddle(state)),
   describe,
@@ -57,6 +61,27 @@ export const casRegister: SequentialModel<string, RegisterAction> = {
   summary: 'a value per key: read, write, cas [from, to]',
   functions: ['read', 'write', 'cas'],
 };
+
+/**
+ * Applies the fast path to the likeliest case: the register starts with the first value that is
+ * read but not written, and each call that completed took effect. The caller verifies the result
+ * against the problem itself, so a wrong guess costs only time.
+ */
+function decideFromAnyState(
+  problem: Problem<string, RegisterAction>,
+  checkBudget: BudgetCheck,
+): Decision<RegisterAction> | null {
+  const transitions = problem.calls.map(({ action }) => transition(action));
+  const written = new Set(transitions.map(({ to }) => to));
+  const initial = transitions.find(({ from }) => from !== null && !written.has(from))?.from ?? unobserved;
+  const calls = problem.calls.map((call) => ({ ...call, required: Number.isFinite(call.completed) }));
+
+  const decision = decideRegister({ ...problem, initial, calls }, checkBudget);
+  if (decision?.kind !== 'contradiction') {
+    return decision;
+  }
+  return { ...decision, items: decision.items.map(({ id }) => ({ id, call: problem.calls[id]! })) };
+}
 
 function registerAction(pair: Pair, semantics: Semantics): RegisterAction | null {
   const { invocation, completion } = pair;
