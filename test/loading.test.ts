@@ -33,6 +33,14 @@ it('`check` loads no Docker client, compiler or simulator', async () => {
   });
 });
 
+it.each(['--help', 'run --backend sim --time-limit 1 --nemesis none'])('`%s` loads no Docker client', async (line) => {
+  await withDirectory(async (directory) => {
+    const args = [join(built, 'cli/main.js'), ...line.split(' '), `--runs-dir=${directory}`];
+    const files = await filesLoadedBy(args, directory);
+    expect(files.filter((url) => /\/node_modules\/(dockerode|testcontainers)\//.test(url))).toEqual([]);
+  });
+});
+
 it('importing the package to define a system loads no harness', async () => {
   await withDirectory(async (directory) => {
     const files = await filesLoadedBy([join(built, 'index.js')], directory);

@@ -1,5 +1,5 @@
-// Creates the network and the containers of a cluster. A pod's agent starts first, and is made
-// ready for faults before the node's own container joins its namespaces.
+// Has testcontainers create the network and the containers of a cluster. A pod's agent starts
+// first, and is made ready for faults before the node's own container joins its namespaces.
 //
 // The *plan* lists the names and addresses of all nodes and dependencies. Some faults, such as disk
 // errors, work by intercepting a node's system calls. For those, the launcher wraps the node's
@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
+import type { GenericContainer } from 'testcontainers';
 import { present } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { stubCertificate } from '../../base/real/stub-certificate.ts';
@@ -25,7 +26,7 @@ import { type PlannedContainer, plannedContainer } from '../containers/planned-c
 import type { Pod } from '../containers/pod.ts';
 import { attachAgent } from './attach-agent.ts';
 import { getDataArchive, hasDataDirectory } from './collect.ts';
-import { type Engine, engineMessage, type Labels, labelNames } from './engine.ts';
+import { connectTestcontainers, type Engine, engineMessage, engineStatus, type Labels, labelNames } from './engine.ts';
 import type { BaseImage } from './images/base-image.ts';
 import type { PodImages } from './images/images.ts';
 import { type InterceptedSyscalls, needsLauncher, withLauncher, withSchedule } from './launcher.ts';
@@ -33,7 +34,7 @@ import { type ClusterNetwork, createNetwork } from './network.ts';
 import { agentControl, NodeProcess } from './node-process.ts';
 import type { NodeWatch } from './node-watch.ts';
 import { trustingStubs } from './stubs.ts';
-import { type ContainerSettings, settingsOf } from './testcontainer.ts';
+import type { PodContainer } from './testcontainer.ts';
 
 /**
  * A running node: two containers that share network and PID namespaces. The agent's container owns
@@ -130,12 +131,14 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   const { images } = request;
   let image = { source: imageOf(program, plan.options), built: builtImageOf(images, node) };
   let descriptor = planned;
-  const nodeOptions = async (suffix: string): Promise<NodeOptions> => {
-    const settings = await containerSettings(plan, descriptor, image.source, image.built);
+  const addContainer = async (suffix: string, options: Pick<NodeOptions, 'until' | 'dataFrom'> = {}) => {
+    const container = await podContainer(engine.docker, definitionOf(plan, descriptor, image.source, image.built));
     // A program on the Raft library gets the probe preloaded through `NODE_OPTIONS`. The image's
     // variables are needed so that its own `NODE_OPTIONS` can be kept.
-    const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, settings);
-    return {
+    const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, container);
+    throwIfStopped();
+    return startNodeContainer(engine, container, {
+      ...options,
       intercepted: request.intercepted,
       node,
       labels,
@@ -143,12 +146,9 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
       ...trustingStubs(plannedContainer(program, descriptor, plan, inherited), system),
       intervalMs: program.intervalMs,
       containerName: resourceName(runId, `${node}${suffix}`),
-      settings,
-    };
+    });
   };
-  const firstOptions = await nodeOptions('');
-  throwIfStopped();
-  const container = await startNodeContainer(engine, firstOptions);
+  const container = await addContainer('');
   const lifecycle = request.watch.lifecycle(node);
   const control = agentControl(link, address, program.port);
   const process = new NodeProcess({ node, control, container, lifecycle, isHeldDown: () => request.isHeldDown(node) });
@@ -158,14 +158,13 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   let replacements = 0;
   const wipe = async (): Promise<void> => {
     descriptor = { ...planned, joins: true };
-    await process.replace(async () => createNodeContainer(engine, await nodeOptions(`-wipe-${++replacements}`)));
+    await process.replace(() => addContainer(`-wipe-${++replacements}`, { until: 'created' }));
   };
   const upgrade = async (): Promise<string> => {
     image = { source: upgradeImageOf(system, plan.options) ?? imageOf(system, plan.options), built: images.upgrade };
-    const upgraded = await process.replace(async (previous) => {
-      const options = await nodeOptions(`-upgrade-${++replacements}`);
-      return createNodeContainer(engine, { ...options, data: await getDataArchive(previous) });
-    });
+    const upgraded = await process.replace((previous) =>
+      addContainer(`-upgrade-${++replacements}`, { until: 'created', dataFrom: previous }),
+    );
     const { Config, Image } = await upgraded.inspect();
     const shortId = Image.slice(0, 'sha256:'.length + 12);
     return `${Config.Image} (${shortId})`;
@@ -186,7 +185,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
 }
 
 /** Returns the variables of the image, followed by those of the container's definition. */
-async function inheritedVariables({ docker }: Engine, { create }: ContainerSettings): Promise<string[]> {
+async function inheritedVariables({ docker }: Engine, { createOptions: create }: PodContainer): Promise<string[]> {
   const { Config } = await docker.getImage(present(create.Image, 'the settings name an image')).inspect();
   return [...(Config.Env ?? []), ...(create.Env ?? [])];
 }
@@ -233,21 +232,24 @@ function builtImageOf(images: PodImages, node: string): BaseImage | null {
   return dependencyImage === undefined ? images.node : dependencyImage;
 }
 
-/**
- * Returns the settings of the user's Testcontainers definition, if `image` has one. Otherwise the
- * settings only name the built image.
- */
-async function containerSettings(
+/** Returns the user's Testcontainers definition, if `image` has one, or the built image's name. */
+function definitionOf(
   plan: ClusterInfo,
   node: NodeDescriptor,
   image: ImageSource | undefined,
   builtImage: BaseImage | null,
-): Promise<ContainerSettings> {
+): GenericContainer | string {
   if (typeof image === 'object' && 'container' in image) {
-    return settingsOf(image.container(node, plan));
+    return image.container(node, plan);
   }
-  const { reference } = present(builtImage, 'every node must have an image');
-  return { create: { Image: reference }, host: {}, archives: [] };
+  return present(builtImage, 'every node must have an image').reference;
+}
+
+/** Returns a container that is not yet created, from a user's definition or an image's name. */
+export async function podContainer(docker: Docker, definition: GenericContainer | string): Promise<PodContainer> {
+  await connectTestcontainers(docker);
+  const { PodContainer } = await import('./testcontainer.ts');
+  return typeof definition === 'string' ? new PodContainer(definition) : PodContainer.from(definition);
 }
 
 function resourceName(runId: string, suffix: string): string {
@@ -263,11 +265,14 @@ interface StartedAgent {
 interface CommonOptions {
   readonly node: string;
   readonly containerName: string;
-  readonly image: string;
   readonly labels: Labels;
 }
 
 interface AgentOptions extends CommonOptions {
+  readonly image: string;
+}
+
+interface PodAgentOptions extends AgentOptions {
   readonly networkId: string;
   /** Whether the agent gets the DNS queries for unknown hosts. */
   readonly servesNames?: boolean;
@@ -276,22 +281,21 @@ interface AgentOptions extends CommonOptions {
   readonly nodes: readonly NodeDescriptor[];
 }
 
-export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): Promise<StartedAgent> {
-  return startAgentContainer(docker, options, {
-    Hostname: options.node,
-    HostConfig: {
-      ...cgroup,
-      // Run an init process, because Node.js reaps no orphans. A killed child of the node would
-      // otherwise stay a zombie, and its PID file would then keep the node from restarting.
-      Init: true,
-      NetworkMode: options.networkId,
-      // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
-      // used, because a fault could cut off the DNS server.
-      ExtraHosts: options.nodes.map(({ name, host }) => `${name}:${host}`),
-      ...(options.servesNames && { Dns: [nameServerAddress], DnsSearch: ['.'] }),
-    },
-    NetworkingConfig: { EndpointsConfig: { [options.networkId]: { IPAMConfig: { IPv4Address: options.address } } } },
-  });
+export async function startAgent({ docker, cgroup }: Engine, options: PodAgentOptions): Promise<StartedAgent> {
+  const { node, networkId, address, nodes, servesNames } = options;
+  const container = (await podContainer(docker, options.image))
+    .withHostname(node)
+    .withNetworkMode(networkId)
+    .withCreateOptions({
+      NetworkingConfig: { EndpointsConfig: { [networkId]: { IPAMConfig: { IPv4Address: address } } } },
+    })
+    // Node names are resolved through /etc/hosts, which the node's container shares. DNS is not
+    // used, because a fault could cut off the DNS server.
+    .withExtraHosts(nodes.map(({ name, host }) => ({ host: name, ipAddress: host })))
+    // Run an init process, because Node.js reaps no orphans. A killed child of the node would
+    // otherwise stay a zombie, and its PID file would then keep the node from restarting.
+    .withHostConfig({ ...cgroup, Init: true, ...(servesNames && { Dns: [nameServerAddress], DnsSearch: ['.'] }) });
+  return startAgentContainer(docker, container, options);
 }
 
 /**
@@ -301,139 +305,136 @@ export function startAgent({ docker, cgroup }: Engine, options: AgentOptions): P
  */
 export async function startAttachedAgent(
   docker: Docker,
-  options: CommonOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
+  options: AgentOptions & { readonly attachedTo: string; readonly usesSidecar: boolean },
 ): Promise<AgentLink> {
   const { attachedTo, usesSidecar } = options;
-  const { link } = await startAgentContainer(docker, options, {
-    Env: ['RAFT_CHAOS_ATTACHED=yes', ...(usesSidecar ? ['RAFT_CHAOS_SIDECAR=yes'] : [])],
-    Labels: { [labelNames.attachedTo]: attachedTo },
-    HostConfig: { NetworkMode: `container:${attachedTo}`, PidMode: `container:${attachedTo}` },
-  });
+  const container = (await podContainer(docker, options.image))
+    .withEnvironment({ RAFT_CHAOS_ATTACHED: 'yes', ...(usesSidecar && { RAFT_CHAOS_SIDECAR: 'yes' }) })
+    .withLabels({ [labelNames.attachedTo]: attachedTo })
+    .withNamespacesOf(attachedTo);
+  const { link } = await startAgentContainer(docker, container, options);
   return link;
 }
 
 /** Rejects with `no-launcher` if this machine cannot intercept system calls. */
-export async function requireInterception(
-  docker: Docker,
-  options: Omit<CommonOptions, 'containerName'>,
-): Promise<void> {
+export async function requireInterception(docker: Docker, options: Omit<AgentOptions, 'containerName'>): Promise<void> {
+  const container = (await podContainer(docker, options.image)).withNetworkMode('none');
   const containerName = resourceName(randomUUID(), 'probe');
-  const { link } = await startAgentContainer(
-    docker,
-    { ...options, containerName },
-    { HostConfig: { NetworkMode: 'none' } },
-  );
+  const { link } = await startAgentContainer(docker, container, { ...options, containerName });
   await link.request('disk', { impairments: [] }).finally(link.close);
 }
 
 async function startAgentContainer(
   docker: Docker,
-  { node, containerName, image, labels }: CommonOptions,
-  createOptions: Omit<Docker.ContainerCreateOptions, 'name' | 'Image'>,
+  container: PodContainer,
+  { node, containerName, labels }: CommonOptions,
 ): Promise<StartedAgent> {
-  try {
-    const container = await docker.createContainer({
-      ...createOptions,
-      name: containerName,
-      Image: image,
-      Labels: { ...createOptions.Labels, ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' },
-      OpenStdin: true,
-      StdinOnce: true,
-      // Grant the agent only the capabilities it needs. `Privileged` would be simpler, but an
-      // engine that itself runs in a container cannot grant it.
-      HostConfig: { ...createOptions.HostConfig, AutoRemove: true, CapAdd: ['NET_ADMIN', 'NET_RAW', 'SYS_PTRACE'] },
-    });
+  container
+    .withName(containerName)
+    .withLabels({ ...labels, [labelNames.node]: node, [labelNames.role]: 'agent' })
+    // Grant the agent only the capabilities it needs. `Privileged` would be simpler, but an engine
+    // that itself runs in a container cannot grant it.
+    .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SYS_PTRACE')
+    .withCreateOptions({ OpenStdin: true, StdinOnce: true })
+    .withHostConfig({ AutoRemove: true });
 
-    const link = await attachAgent(docker, container.id, node);
-    try {
-      await container.start();
-    } catch (thrown) {
-      await link.close();
-      throw thrown;
-    }
-    return { id: container.id, link };
+  let agent: StartedAgent | undefined;
+  try {
+    return await container.run('started', async (id) => {
+      agent = { id, link: await attachAgent(docker, id, node) };
+      return agent;
+    });
   } catch (thrown) {
+    // testcontainers inspects a container after its start. If the agent has exited and been removed
+    // by then, its link explains that at the first request.
+    if (agent !== undefined && engineStatus(thrown) === 404 && engineMessage(thrown).includes(agent.id)) {
+      return agent;
+    }
+    await agent?.link.close();
     throw startError(`the agent of ${node}`, thrown);
   }
 }
 
-interface NodeOptions extends PlannedContainer {
-  readonly node: string;
-  readonly containerName: string;
-  /** The container's settings. Must include the image. */
-  readonly settings: ContainerSettings;
+interface NodeOptions extends CommonOptions, PlannedContainer {
   readonly agentId: string;
-  readonly labels: Labels;
   readonly intercepted: InterceptedSyscalls;
   /** For a cron job, the interval at which its command is run. */
   readonly intervalMs?: number | undefined;
-  /** An archive of the initial data directory. Null or absent to start with an empty directory. */
-  readonly data?: NodeJS.ReadableStream | null;
+  /** The container whose data directory is copied. Absent to start with an empty directory. */
+  readonly dataFrom?: Docker.Container;
+  /** `created` leaves the start to the node's next restart, which a fault may hold back. */
+  readonly until?: 'created';
 }
 
 /**
  * Creates and starts the node's container. Resolves once the container is running, without waiting
  * for the node to respond.
  */
-export async function startNodeContainer(engine: Engine, options: NodeOptions): Promise<Docker.Container> {
-  const container = await createNodeContainer(engine, options);
-  await container.start().catch((thrown: unknown) => {
-    throw nodeStartError(options.node, thrown);
-  });
-  return container;
-}
-
-async function createNodeContainer({ docker, cgroup }: Engine, options: NodeOptions): Promise<Docker.Container> {
-  const { node, agentId, files, settings } = options;
-  const { host, archives } = settings;
+export async function startNodeContainer(
+  { docker, cgroup }: Engine,
+  container: PodContainer,
+  options: NodeOptions,
+): Promise<Docker.Container> {
+  const { node, files, dataFrom } = options;
   try {
-    const { create, files: launcherFiles } = await withCommand(docker, options);
-    const variables = Object.entries(options.environment).map(([name, value]) => `${name}=${value}`);
-    const container = await docker.createContainer({
-      ...create,
-      name: options.containerName,
-      Env: [...(create.Env ?? []), ...variables],
-      Labels: { ...options.labels, [labelNames.node]: node, [labelNames.role]: 'node' },
-      HostConfig: {
-        ...cgroup,
-        ...host,
-        NetworkMode: `container:${agentId}`,
-        PidMode: `container:${agentId}`,
-        // Force the `json-file` log driver. The harness reads the node's output through the engine,
-        // and the engine's default driver may not support that.
-        LogConfig: { Type: 'json-file', Config: {} },
-      },
+    const launcherFiles = await setCommand(docker, container, options);
+    container
+      .withName(options.containerName)
+      .withLabels({ ...options.labels, [labelNames.node]: node, [labelNames.role]: 'node' })
+      .withEnvironment(options.environment)
+      .withHostConfig(cgroup)
+      .withNamespacesOf(options.agentId)
+      // Force the `json-file` log driver. The harness reads the node's output through the engine,
+      // and the engine's default driver may not support that.
+      .withDefaultLogDriver();
+    return await container.run(options.until ?? 'started', async (id) => {
+      const created = docker.getContainer(id);
+      await copyFiles(created, { ...files, ...launcherFiles }, dataFrom);
+      return created;
     });
-
-    for (const { tar: archive, target } of archives) {
-      await container.putArchive(archive, { path: target });
-    }
-    const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
-    const allFiles = { ...files, ...launcherFiles };
-    // Skip an empty archive, because the engine starts a process for each upload.
-    if (missingDirectories.length > 0 || Object.keys(allFiles).length > 0) {
-      await container.putArchive(createArchive(allFiles, missingDirectories), { path: '/' });
-    }
-    if (options.data != null) {
-      await container.putArchive(options.data, { path: '/' });
-    }
-    return container;
   } catch (thrown) {
-    throw nodeStartError(node, thrown);
+    throw startError(`the container of ${node}`, thrown, 'Check `image`, `command` and `files` of the system.');
   }
 }
 
-function nodeStartError(node: string, cause: unknown): ChaosError {
-  return startError(`the container of ${node}`, cause, 'Check `image`, `command` and `files` of the system.');
+/**
+ * Sets the container's command, wrapped in a cron job's loop and in the launcher where needed.
+ * Returns the files that the command needs.
+ */
+async function setCommand(docker: Docker, container: PodContainer, { command, intercepted, intervalMs }: NodeOptions) {
+  if (intervalMs !== undefined) {
+    container.withCreateOptions(await withSchedule(docker, container.createOptions, intervalMs));
+  }
+  if (command !== undefined) {
+    container.withCommand([...command]);
+  }
+  if (!needsLauncher(intercepted)) {
+    return {};
+  }
+  const { create, files } = await withLauncher(docker, container.createOptions, intercepted);
+  container.withCreateOptions(create);
+  return files;
 }
 
-/** Sets the container's command, wrapped in a cron job's loop and in the launcher where needed. */
-async function withCommand(docker: Docker, { settings, command, intercepted, intervalMs }: NodeOptions) {
-  const create = intervalMs === undefined ? settings.create : await withSchedule(docker, settings.create, intervalMs);
-  if (needsLauncher(intercepted)) {
-    return withLauncher(docker, create, command, intercepted);
+/**
+ * Adds the data directory if the image lacks it, and then the files and the data. testcontainers
+ * cannot copy them: it has no hook between the creation and its copying, and a file in the data
+ * directory would create that directory for root only.
+ */
+async function copyFiles(
+  container: Docker.Container,
+  files: Readonly<Record<string, string | Buffer>>,
+  dataFrom: Docker.Container | undefined,
+): Promise<void> {
+  const missingDirectories = (await hasDataDirectory(container)) ? [] : [dataDirectory];
+  // Skip an empty archive, because the engine starts a process for each upload.
+  if (missingDirectories.length > 0 || Object.keys(files).length > 0) {
+    await container.putArchive(createArchive(files, missingDirectories), { path: '/' });
   }
-  return { create: command === undefined ? create : { ...create, Cmd: [...command] }, files: {} };
+  const data = dataFrom && (await getDataArchive(dataFrom));
+  if (data != null) {
+    await container.putArchive(data, { path: '/' });
+  }
 }
 
 function startError(subject: string, cause: unknown, remedy?: string): ChaosError {

@@ -14,7 +14,7 @@ import { type DoctorCheck, doctorChecks } from '../containers/doctor-checks.ts';
 import type { Feature } from '../features.ts';
 import { removeCluster } from './cleanup/removal.ts';
 import { lastOutput } from './collect.ts';
-import { startAgent, startNodeContainer } from './create-pods.ts';
+import { podContainer, startAgent, startNodeContainer } from './create-pods.ts';
 import type { DockerOptions } from './docker-cluster.ts';
 import { clusterLabels, connectEngine, type Engine, type Labels } from './engine.ts';
 import { podImages } from './images/images.ts';
@@ -101,7 +101,8 @@ async function checkPod(
     // agent handles. The agent starts that helper at its first `disk` request, so send an empty
     // one.
     await link.request('disk', { impairments: [] });
-    return startNodeContainer(engine, {
+    const container = (await podContainer(engine.docker, image)).withEntrypoint([]);
+    return startNodeContainer(engine, container, {
       node,
       containerName: name(kind),
       labels,
@@ -110,7 +111,6 @@ async function checkPod(
       files: {},
       intercepted: { disks: kind === 'disks', clocks: kind === 'clocks' },
       command,
-      settings: { create: { Image: image, Entrypoint: [] }, host: {}, archives: [] },
     });
   };
 

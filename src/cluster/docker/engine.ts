@@ -6,9 +6,11 @@ import { existsSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type Docker from 'dockerode';
+import type { ContainerRuntimeClient } from 'testcontainers';
 import { ChaosError, errorCode, messageOf } from '../../base/errors.ts';
 import { findDockerEngine } from '../../base/real/docker-address.ts';
 import { withLoadScaledTimeout } from '../../base/real/load-scaling.ts';
+import { loadTestcontainers } from '../../base/real/testcontainers.ts';
 import { tryParseJson } from '../../base/value-checks.ts';
 import { parseStat } from '../agent/process-stat.ts';
 import { readOrEmpty } from '../agent/processes.ts';
@@ -97,6 +99,53 @@ export async function connectEngine(): Promise<Engine> {
     }
     throw connectionError(address, thrown);
   }
+}
+
+const testcontainersClients = new WeakMap<Docker, Promise<ContainerRuntimeClient>>();
+
+/**
+ * Loads testcontainers, and returns its client. Rejects with `no-engine` unless that client leads
+ * to the same engine as `docker`. testcontainers chooses an engine once per process, prefers the
+ * one in its own settings, and falls back to the usual sockets.
+ */
+export function connectTestcontainers(docker: Docker): Promise<ContainerRuntimeClient> {
+  const connect = async () => {
+    const { getContainerRuntimeClient } = await loadTestcontainers();
+    const client = await getContainerRuntimeClient().catch((cause: unknown) => {
+      throw new ChaosError('no-engine', `testcontainers cannot connect to the Docker engine at ${addressOf(docker)}`, {
+        remedy: 'set DEBUG=testcontainers to see why',
+        cause,
+      });
+    });
+    await requireSameEngine(docker, client.container.dockerode);
+    return client;
+  };
+  const client = testcontainersClients.get(docker) ?? connect();
+  testcontainersClients.set(docker, client);
+  return client;
+}
+
+async function requireSameEngine(own: Docker, other: Docker): Promise<void> {
+  // The addresses are compared first, because Podman reports a new ID each time.
+  if (addressOf(own) === addressOf(other)) {
+    return;
+  }
+  const [ownInfo, otherInfo] = await Promise.all([own.info(), other.info()]);
+  if (ownInfo.ID !== otherInfo.ID) {
+    const message = `testcontainers uses the Docker engine at ${addressOf(other)}, not the one at ${addressOf(own)}`;
+    throw new ChaosError('no-engine', message, {
+      remedy: 'remove tc.host from ~/.testcontainers.properties, and set DOCKER_HOST before the process starts',
+    });
+  }
+}
+
+function addressOf({ modem }: Docker): string {
+  // The cast is needed because the type declarations lack these fields.
+  const { host, port, socketPath } = modem as { host?: string; port?: string; socketPath?: unknown };
+  if (host) {
+    return `${host}:${port}`;
+  }
+  return typeof socketPath === 'string' ? socketPath : 'its default socket';
 }
 
 /** The engine's error message, without the prefix `(HTTP code 403) unexpected - `. */

@@ -57,11 +57,10 @@ export function needsLauncher({ disks, clocks }: InterceptedSyscalls): boolean {
 export async function withLauncher(
   docker: Docker,
   create: Docker.ContainerCreateOptions,
-  command: readonly string[] | undefined,
   intercepted: InterceptedSyscalls,
 ): Promise<{ readonly create: Docker.ContainerCreateOptions; readonly files: Readonly<Record<string, Buffer>> }> {
   const { processor, Config } = await requireNativeImage(docker, create.Image ?? '');
-  const argv = [...entrypointOf(create, Config), ...toArgv(command ?? commandOf(create, Config))];
+  const argv = [...entrypointOf(create, Config), ...toArgv(commandOf(create, Config))];
   if (argv.length === 0) {
     throw new ChaosError('not-started', `${create.Image} has no entrypoint or command`, {
       remedy: 'Set `command` in the system definition.',

@@ -2,7 +2,7 @@ import { randomInt } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
 import type Docker from 'dockerode';
 import { ChaosError, UsageError } from '../../base/errors.ts';
-import { engineMessage, type Labels } from './engine.ts';
+import { connectTestcontainers, engineMessage, type Labels } from './engine.ts';
 
 /** A cluster's private network. The nodes can reach only each other and the host. */
 export interface ClusterNetwork {
@@ -69,8 +69,10 @@ async function tryCreate(docker: Docker, options: NetworkOptions, subnet: Subnet
   if (hostInterfaceIn(subnet) !== null) {
     return null;
   }
+  // The class `Network` of testcontainers has no settings and needs Ryuk, so its client is used.
+  const client = await connectTestcontainers(docker);
   try {
-    const { id } = await docker.createNetwork({
+    const { id } = await client.network.create({
       Name: options.name,
       Driver: 'bridge',
       Internal: true,

@@ -1,61 +1,119 @@
+// The subclass through which testcontainers creates and starts the containers of a pod. No other
+// file uses the protected members of `GenericContainer`. This one imports testcontainers, so it is
+// loaded only on demand, after `connectTestcontainers`.
+
 import type Docker from 'dockerode';
-import type { GenericContainer } from 'testcontainers';
+import { GenericContainer, Wait } from 'testcontainers';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
-import { loadTestcontainers } from '../../base/real/testcontainers.ts';
 import { noteContainer } from '../../base/secrets/secrets.ts';
 
-/** The container settings that the system's author controls. */
-export interface ContainerSettings {
-  readonly create: Docker.ContainerCreateOptions;
-  readonly host: Docker.HostConfig;
-  /** Tar archives to unpack into the container before it starts, with their target directories. */
-  readonly archives: readonly { readonly tar: NodeJS.ReadableStream; readonly target: string }[];
-}
+/** A hook throws this to end `start` early, because testcontainers has no separate steps. */
+const endOfStart = new Error('the start of a container was ended on purpose');
 
-/**
- * Extracts the settings from a `testcontainers` container object. The harness creates the container
- * itself, because testcontainers cannot share a PID namespace. Modules such as `RedisContainer`
- * finalize their settings only in `start`. So this calls `start`, which also pulls the image, and
- * aborts it in the lifecycle callback `beforeContainerCreated`.
- *
- * testcontainers has no getters for the settings, so this reads its non-public members with
- * bracket syntax, as in `container['createOpts']`. The compiler checks their names, and
- * `test/cluster/docker/testcontainer.docker.test.ts` checks their behavior.
- */
-export async function settingsOf(container: GenericContainer): Promise<ContainerSettings> {
-  if (typeof container['createArchiveToCopyToContainer'] !== 'function') {
-    throw new ChaosError('unknown-container', 'the system did not return a Testcontainers (v10 to v12) container', {
-      remedy: 'Return a GenericContainer that is not started, such as `new RedisContainer("redis:7")`.',
-    });
+export class PodContainer extends GenericContainer {
+  #onCreated: (id: string) => Promise<void> = async () => undefined;
+
+  /** The engine must have the image. */
+  constructor(image: string) {
+    super(image);
+    // testcontainers would prefix the name with a mirror, although the image may be a local build.
+    Object.assign(this.imageName, { string: image });
+    this.createOpts.Image = image;
+    // The watchdog replaces Ryuk, and the system's `ready` replaces the wait strategy.
+    this.withAutoCleanup(false).withWaitStrategy(Wait.forAll([]));
   }
 
-  await loadTestcontainers();
-  const abort = new Error('container start aborted on purpose, after its settings were captured');
-  const moduleCallback: (() => Promise<void>) | undefined = Object.getPrototypeOf(container).beforeContainerCreated;
-  container['beforeContainerCreated'] = async () => {
-    await moduleCallback?.call(container);
-    throw abort;
-  };
-  await container.start().catch((thrown: unknown) => {
-    if (thrown !== abort) {
-      throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+  /**
+   * Returns a container with the program, files and limits of the user's definition, but without
+   * its ports, names and networks. The definition cannot be started itself: a module's `start` goes
+   * on to use published ports, and an older testcontainers always runs Ryuk. Modules complete their
+   * settings only in `start`, though, so it runs until the image has been pulled.
+   */
+  static async from(definition: GenericContainer): Promise<PodContainer> {
+    if (!Array.isArray(definition['contentsToCopy'])) {
+      throw new ChaosError('unknown-container', 'the system did not return a Testcontainers (v10 to v12) container', {
+        remedy: 'Return a GenericContainer that is not started, such as `new RedisContainer("redis:7")`.',
+      });
     }
-  });
 
-  const files: NodeJS.ReadableStream & { finalize(): unknown } = await container['createArchiveToCopyToContainer']();
-  files.finalize();
-  const { Image, Cmd, Entrypoint, Env, User, WorkingDir } = container['createOpts'];
-  // Register any secrets in these settings, so that they are redacted from all output.
-  noteContainer({ Env, Cmd });
-  // Omit these settings, because the pod controls ports, names and addresses.
-  const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...host } = container['hostConfig'];
-  return {
-    create: withoutUndefined({ Image, Cmd, Entrypoint, Env, User, WorkingDir }),
-    host,
-    archives: [{ tar: files, target: '/' }, ...container['archivesToCopy']],
-  };
+    const moduleHook: (() => Promise<void>) | undefined = Object.getPrototypeOf(definition).beforeContainerCreated;
+    definition['beforeContainerCreated'] = async () => {
+      await moduleHook?.call(definition);
+      throw endOfStart;
+    };
+    await startUntilEnded(definition).catch((thrown: unknown) => {
+      throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+    });
+
+    const { Image = '', Cmd, Entrypoint, Env, User, WorkingDir } = definition['createOpts'];
+    const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...hostConfig } = definition['hostConfig'];
+    // Register any secrets in these settings, so that they are redacted from all output.
+    noteContainer({ Env, Cmd });
+    return new PodContainer(Image)
+      .withCreateOptions({ Cmd, Entrypoint, Env, User, WorkingDir })
+      .withHostConfig(hostConfig)
+      .withCopyFilesToContainer(definition['filesToCopy'])
+      .withCopyDirectoriesToContainer(definition['directoriesToCopy'])
+      .withCopyContentToContainer(definition['contentsToCopy'])
+      .withCopyArchivesToContainer(definition['archivesToCopy'] ?? []);
+  }
+
+  get createOptions(): Readonly<Docker.ContainerCreateOptions> {
+    return this.createOpts;
+  }
+
+  withCreateOptions(options: Docker.ContainerCreateOptions): this {
+    Object.assign(this.createOpts, options);
+    return this;
+  }
+
+  withHostConfig(hostConfig: Docker.HostConfig): this {
+    Object.assign(this.hostConfig, hostConfig);
+    return this;
+  }
+
+  /** Joins the network and PID namespaces of a running container. */
+  withNamespacesOf(id: string): this {
+    return this.withNetworkMode(`container:${id}`).withHostConfig({ PidMode: `container:${id}` });
+  }
+
+  /**
+   * Creates the container, and calls `prepare` with its ID. Then starts it, unless `until` is
+   * `created`. Resolves to what `prepare` did, without waiting for the program to be ready.
+   */
+  async run<T>(until: 'created' | 'started', prepare: (id: string) => Promise<T>): Promise<T> {
+    let prepared!: T;
+    this.#onCreated = async (id) => {
+      prepared = await prepare(id);
+      if (until === 'created') {
+        throw endOfStart;
+      }
+    };
+    await startUntilEnded(this);
+    return prepared;
+  }
+
+  /**
+   * Keeps the container off the network of `TestContainers.exposeHostPorts`, which a user may have
+   * called. testcontainers would add that network, which partitions do not cut, unless
+   * `networkMode` is `none`. It would also write a host into `hostConfig`, which the engine refuses
+   * for a container in another one's network namespace.
+   */
+  protected override async beforeContainerCreated(): Promise<void> {
+    const hostConfig = { ...this.hostConfig, NetworkMode: this.networkMode };
+    Object.defineProperty(this, 'hostConfig', { get: () => ({ ...hostConfig }) });
+    this.networkMode = 'none';
+  }
+
+  protected override containerCreated(id: string): Promise<void> {
+    return this.#onCreated(id);
+  }
 }
 
-function withoutUndefined(options: object): Docker.ContainerCreateOptions {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+async function startUntilEnded(container: GenericContainer): Promise<void> {
+  await container.start().catch((thrown: unknown) => {
+    if (thrown !== endOfStart) {
+      throw thrown;
+    }
+  });
 }

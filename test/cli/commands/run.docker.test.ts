@@ -1,7 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Results } from '../../../src/checker/verdict.ts';
+import { connectEngine, labelNames } from '../../../src/cluster/docker/engine.ts';
 import { eventsOf } from '../../../src/history/events.ts';
 import type { DeliveriesValue, Operation } from '../../../src/history/operation.ts';
 import { parseSummary } from '../../runner/many/records.ts';
@@ -29,9 +32,27 @@ function stopFollowerHalfway(file: string): string {
   return follower;
 }
 
+/** Returns a list that gets the labels of each container of testcontainers as it starts. */
+async function watchTestcontainers(): Promise<Record<string, string>[]> {
+  const { docker } = await connectEngine();
+  const events = (await docker.getEvents({ filters: { label: ['org.testcontainers=true'] } })) as Readable;
+  onTestFinished(() => void events.destroy());
+  const started: Record<string, string>[] = [];
+  createInterface({ input: events })
+    .on('error', () => undefined)
+    .on('line', (line) => {
+      const { Action, Actor } = JSON.parse(line);
+      if (Action === 'start') {
+        started.push(Actor.Attributes);
+      }
+    });
+  return started;
+}
+
 describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
   // The only Docker test of `npm test`, so it must pass on a machine of any speed.
-  it('does the main job: partitions nodes, checks the history and writes a report', async () => {
+  it('does the main job: starts nodes with testcontainers, partitions them, checks and reports', async () => {
+    const started = await watchTestcontainers();
     await withDirectory(async (runs) => {
       const args = ['run', '--backend', 'docker', '--nemesis', 'partition', '--nodes', '3', '--time-limit', '8'];
       const { status, stdout, stderr } = await run([...args, '--runs-dir', runs, '--json']);
@@ -43,6 +64,12 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       }
       expect(existsSync(join(results.folder, 'report.html'))).toBe(true);
       expect(await leftoversIn(results.folder)).toEqual([]);
+
+      const { runId } = JSON.parse(readFileSync(join(results.folder, 'test.json'), 'utf8'));
+      const containers = started
+        .filter((labels) => labels[labelNames.run] === runId)
+        .map((labels) => `${labels[labelNames.node]} ${labels[labelNames.role]}`);
+      expect(new Set(containers)).toEqual(new Set(['n1', 'n2', 'n3'].flatMap((n) => [`${n} agent`, `${n} node`])));
     });
   });
 

@@ -1,24 +1,40 @@
 // @module-tag integration
 
-// `settingsOf` reads members of GenericContainer that are not public. These tests fail if an
-// upgrade of testcontainers changes one of them.
+// `PodContainer` uses protected members of GenericContainer. These tests fail if an upgrade of
+// testcontainers changes one of them.
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
+import type Docker from 'dockerode';
+import tar from 'tar-stream';
 import { GenericContainer } from 'testcontainers';
-import { beforeAll, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { podContainer } from '../../../src/cluster/docker/create-pods.ts';
 import { connectEngine } from '../../../src/cluster/docker/engine.ts';
 import { baseImage } from '../../../src/cluster/docker/images/base-image.ts';
-import { settingsOf } from '../../../src/cluster/docker/testcontainer.ts';
+import { withDirectory, writeFiles } from '../../cli/command-line.ts';
 import { needsDocker } from '../../support/needs.ts';
 
-describe.skipIf(!(await needsDocker()))('the settings of a testcontainers container', () => {
+describe.skipIf(!(await needsDocker()))('a container that testcontainers creates', () => {
+  let docker: Docker;
   let image: string;
   beforeAll(async () => {
-    image = (await baseImage((await connectEngine()).docker, process.env, () => {})).reference;
+    ({ docker } = await connectEngine());
+    image = (await baseImage(docker, process.env, () => {})).reference;
   });
 
-  it('include createOpts and hostConfig, without ports and networks', async () => {
-    const container = new GenericContainer(image)
+  async function run(until: 'created' | 'started', definition: GenericContainer | string): Promise<Docker.Container> {
+    const pending = (await podContainer(docker, definition)).withNetworkMode('none');
+    if (pending.createOptions.Cmd === undefined) {
+      pending.withCommand(['true']);
+    }
+    const container = await pending.run(until, async (id) => docker.getContainer(id));
+    onTestFinished(() => container.remove({ force: true }));
+    return container;
+  }
+
+  it('has the settings of its definition, without ports and networks', async () => {
+    const definition = new GenericContainer(image)
       .withEntrypoint(['sh'])
       .withCommand(['-c', 'true'])
       .withEnvironment({ A: '1' })
@@ -27,30 +43,37 @@ describe.skipIf(!(await needsDocker()))('the settings of a testcontainers contai
       .withTmpFs({ '/scratch': 'rw' })
       .withExposedPorts(80)
       .withNetworkMode('host');
-    const { create, host } = await settingsOf(container);
-    expect(create).toEqual({
+    const { Config, HostConfig } = await (await run('started', definition)).inspect();
+    expect(Config).toMatchObject({
       Image: image,
       Entrypoint: ['sh'],
       Cmd: ['-c', 'true'],
-      Env: ['A=1'],
+      Env: expect.arrayContaining(['A=1']),
       User: 'nobody',
       WorkingDir: '/tmp',
     });
-    expect(host).toEqual({ Tmpfs: { '/scratch': 'rw' } });
+    expect(HostConfig).toMatchObject({ Tmpfs: { '/scratch': 'rw' }, NetworkMode: 'none' });
+    expect(HostConfig.PortBindings ?? {}).toEqual({});
   });
 
-  it('include createArchiveToCopyToContainer and archivesToCopy', async () => {
-    const archive = { tar: Readable.from([]), target: '/opt' };
-    const container = new GenericContainer(image)
-      .withCopyContentToContainer([{ content: 'copied content', target: '/etc/copied' }])
-      .withCopyArchivesToContainer([archive]);
-    const [files, ...others] = (await settingsOf(container)).archives;
-    expect(files?.target).toBe('/');
-    expect(files && (await text(files.tar))).toMatch(/^etc\/copied\0.*copied content/s);
-    expect(others).toEqual([archive]);
-  });
+  it('has the files of its definition', () =>
+    withDirectory(async (folder) => {
+      writeFiles(folder, { file: 'file ', 'folder/file': 'folder ' });
+      const archive = tar.pack();
+      archive.entry({ name: '4' }, 'archive');
+      archive.finalize();
+      const definition = new GenericContainer(image)
+        .withCommand(['cat', '/opt/1', '/opt/2/file', '/opt/3', '/opt/4'])
+        .withCopyFilesToContainer([{ source: join(folder, 'file'), target: '/opt/1' }])
+        .withCopyDirectoriesToContainer([{ source: join(folder, 'folder'), target: '/opt/2' }])
+        .withCopyContentToContainer([{ content: 'content ', target: '/opt/3' }])
+        .withCopyArchivesToContainer([{ tar: Readable.from(await buffer(archive)), target: '/opt' }]);
+      const container = await run('started', definition);
+      await container.wait();
+      expect(String(await container.logs({ stdout: true }))).toContain('file folder content archive');
+    }));
 
-  it("include what a module's beforeContainerCreated adds, and no container is created", async () => {
+  it("has what a module's beforeContainerCreated adds, and the module creates no container", async () => {
     const created: string[] = [];
     class Module extends GenericContainer {
       protected override async beforeContainerCreated(): Promise<void> {
@@ -60,13 +83,27 @@ describe.skipIf(!(await needsDocker()))('the settings of a testcontainers contai
         created.push(id);
       }
     }
-    const { create } = await settingsOf(new Module(image).withReuse());
-    expect(create.Env).toEqual(['LATE=1']);
+    const { Config } = await (await run('created', new Module(image).withReuse())).inspect();
+    expect(Config.Env).toContain('LATE=1');
     expect(created).toEqual([]);
   });
 
-  it('can be read twice from the same object', async () => {
-    const container = new GenericContainer(image).withCommand(['true']);
-    expect((await settingsOf(container)).create).toEqual((await settingsOf(container)).create);
+  it('does not change its definition, which may serve several nodes', async () => {
+    const definition = new GenericContainer(image).withEnvironment({ SHARED: '1' });
+    (await podContainer(docker, definition)).withEnvironment({ OWN: '1' });
+    expect((await podContainer(docker, definition)).createOptions.Env).toEqual(['SHARED=1']);
+  });
+
+  it('can be left unstarted, and belongs to no session of Ryuk', async () => {
+    const { State, Config } = await (await run('created', image)).inspect();
+    expect(State.Status).toBe('created');
+    expect(Config.Labels).toHaveProperty(['org.testcontainers']);
+    expect(Config.Labels).not.toHaveProperty(['org.testcontainers.session-id']);
+  });
+
+  it('uses a local image although testcontainers has a mirror', async () => {
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('TESTCONTAINERS_HUB_IMAGE_NAME_PREFIX', '127.0.0.1:1/mirror/');
+    expect((await (await run('created', image)).inspect()).Config.Image).toBe(image);
   });
 });

@@ -121,7 +121,7 @@ async function readLaunchConfig(docker: Docker, { id, labels }: ServiceContainer
   const { Image, Config } = await docker.getContainer(id).inspect();
   const entrypoint = [Config.Entrypoint ?? []].flat().filter((arg) => arg !== launcherPath);
   const settings = { Image, Entrypoint: entrypoint, Cmd: Config.Cmd };
-  const { files } = await withLauncher(docker, settings, undefined, { disks: true, clocks: false, output: true });
+  const { files } = await withLauncher(docker, settings, { disks: true, clocks: false, output: true });
   const { Cmd } = (await docker.getImage(Image).inspect()).Config;
   return {
     service: labels[serviceLabel] ?? '',

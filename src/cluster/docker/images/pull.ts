@@ -1,11 +1,11 @@
 // Pulls an image: first anonymously with dockerode, and if that fails, with testcontainers, which
-// knows `docker login` and credential helpers. It comes second because it has no timeout, drops the
-// errors that the engine reports during a download, and may be configured for another engine.
+// knows `docker login` and credential helpers. It comes second because it has no timeout, and drops
+// the errors that the engine reports during a download.
 
 import type Docker from 'dockerode';
 import type { ImageName } from 'testcontainers';
 import { loadTestcontainers } from '../../../base/real/testcontainers.ts';
-import { engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
+import { connectTestcontainers, engineMessage, followProgress, nullIfNotFound } from '../engine.ts';
 
 /**
  * How long to wait for an image registry's first response, in milliseconds. Without a timeout, a
@@ -54,8 +54,7 @@ async function pullAnonymously(docker: Docker, name: ImageName, platform?: strin
 }
 
 async function pullWithLogin(docker: Docker, name: ImageName, platform?: string): Promise<void> {
-  const { getContainerRuntimeClient } = await loadTestcontainers();
-  const client = await getContainerRuntimeClient();
+  const client = await connectTestcontainers(docker);
   await client.image.pull(name, { force: true, platform });
 
   // That also resolves if the download has failed.
