@@ -5,6 +5,7 @@
 // initializing a cluster. Therefore an attempt is never cut short, and the next one begins only
 // after it has rejected.
 
+import { shortenError } from '../base/error-text.ts';
 import { ChaosError, failure, messageOf } from '../base/errors.ts';
 import { type Timer, withTimeout } from '../base/ports/clock.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
@@ -47,7 +48,7 @@ export class Attempts {
     if (this.#firstMessages.size === 0) {
       return 'no response yet';
     }
-    const last = messageOf(this.lastError);
+    const last = shortenError(messageOf(this.lastError));
     const earlier = [...this.#firstMessages].filter((message) => message !== last);
     return earlier.length === 0 ? last : `${last} (at first: ${earlier.join('; then: ')})`;
   }
@@ -66,7 +67,7 @@ export class Attempts {
     } catch (thrown) {
       this.lastError = thrown;
       if (this.#firstMessages.size < maxEarlierErrors) {
-        this.#firstMessages.add(messageOf(thrown));
+        this.#firstMessages.add(shortenError(messageOf(thrown)));
       }
       this.state = 'idle';
     }

@@ -42,9 +42,9 @@ export interface ClusterInfo<Options extends string = string> {
 }
 
 /**
- * Passes values from a system's set-up to its clients and to later starts of its nodes. Each run has
- * its own store. The values are redacted from the run's output, unless they are shorter than ten
- * characters.
+ * Passes values from a system's set-up to its clients and to later starts of its nodes. Each run
+ * has its own store. The values are redacted from the run's output, unless they are shorter than
+ * ten characters.
  */
 export interface ClusterSecrets {
   /** Stores a value. Throws if it is not a string, as when a response lacks the expected field. */

@@ -18,6 +18,7 @@ export function fakeRun(changes: object = {}, clusterChanges: object = {}) {
     system: {},
     view: { hasStatus: false, statuses: async () => [] },
     startCount: () => 1,
+    readiness: { problemOf: () => null },
     onCrash: () => {},
     lastOutput: async () => '',
     ...clusterChanges,
