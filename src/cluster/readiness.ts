@@ -7,7 +7,7 @@
 
 import { shortenError } from '../base/error-text.ts';
 import { ChaosError, failure, messageOf } from '../base/errors.ts';
-import { type Timer, withTimeout } from '../base/ports/clock.ts';
+import { type Clock, nowMs, type Timer, withTimeout } from '../base/ports/clock.ts';
 import type { ClusterInfo } from '../system/cluster-info.ts';
 import { defaultReadyTimeoutMs } from '../system/define-system.ts';
 import type { SystemDefinition } from '../system/definition.ts';
@@ -18,6 +18,8 @@ import { type NodeAccess, Refused, TestedNode } from '../system/tested-node.ts';
 export const readyPollMs = 50;
 /** How many different errors are kept, besides the last one. */
 const maxEarlierErrors = 3;
+/** An attempt that has been pending this long is mentioned besides the errors, in milliseconds. */
+const longAttemptMs = 1000;
 
 /** The parts of a cluster that its system's hooks need. */
 interface HookAccess extends NodeAccess {
@@ -34,15 +36,19 @@ export class Attempts {
   state: 'idle' | 'pending' | 'ready' = 'idle';
   lastError: unknown;
   readonly #firstMessages = new Set<string>();
+  readonly #clock: Clock;
   readonly #attempt: () => Promise<unknown>;
+  #beganMs = 0;
 
-  constructor(attempt: () => Promise<unknown>) {
+  constructor(clock: Clock, attempt: () => Promise<unknown>) {
+    this.#clock = clock;
     this.#attempt = attempt;
   }
 
   /**
    * Says why no attempt has succeeded. The last error is often only a consequence of an earlier
-   * one, as "already initialized" is of a timeout, so the first errors follow it.
+   * one, as "already initialized" is of a timeout, so the first errors follow it. It may also be
+   * long past, if the node has since accepted a request that it does not answer.
    */
   get problem(): string {
     if (this.#firstMessages.size === 0) {
@@ -50,7 +56,12 @@ export class Attempts {
     }
     const last = shortenError(messageOf(this.lastError));
     const earlier = [...this.#firstMessages].filter((message) => message !== last);
-    return earlier.length === 0 ? last : `${last} (at first: ${earlier.join('; then: ')})`;
+    const errors = earlier.length === 0 ? last : `${last} (at first: ${earlier.join('; then: ')})`;
+
+    const pendingMs = this.state === 'pending' ? nowMs(this.#clock) - this.#beganMs : 0;
+    return pendingMs < longAttemptMs
+      ? errors
+      : `no response for ${Math.floor(pendingMs / 1000)} s; before that: ${errors}`;
   }
 
   startIfIdle(): void {
@@ -61,6 +72,7 @@ export class Attempts {
 
   async #run(): Promise<void> {
     this.state = 'pending';
+    this.#beganMs = nowMs(this.#clock);
     try {
       await this.#attempt();
       this.state = 'ready';
@@ -119,7 +131,7 @@ export class NodeReadiness {
     const { ready = {} } = programOf(this.#cluster.system, node);
     const timeoutMs = ready.nodeTimeoutMs ?? defaultReadyTimeoutMs;
     const tested = new TestedNode(node, this.#accessDuring(node, startCount), timeoutMs, undefined, true);
-    const attempts = new Attempts(async () => ready.node?.(tested, this.#cluster.plan));
+    const attempts = new Attempts(this.#cluster.clock, async () => ready.node?.(tested, this.#cluster.plan));
     this.#starts.set(node, { startCount, attempts });
     return attempts;
   }

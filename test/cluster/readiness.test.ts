@@ -80,6 +80,15 @@ describe('ready.node', () => {
     await advance(1000);
     expect(readiness.problemOf('n1')).toBe('already done (at first: refused; then: timed out)');
   });
+
+  it('does not blame a past error while an attempt hangs', async () => {
+    let calls = 0;
+    const { readiness, advance } = watch(() =>
+      calls++ === 0 ? Promise.reject(new Error('refused')) : new Promise(() => {}),
+    );
+    await advance(5500);
+    expect(readiness.problemOf('n1')).toBe('no response for 5 s; before that: refused');
+  });
 });
 
 it('a secret must be a string, and must be set before it is read', () => {

@@ -38,7 +38,7 @@ async function waitForNodes({ cluster, system, pods, throwIfStopped, log }: Read
   const { ready = {} } = system;
   const beginAttempts = (pod: Pod): ReadinessWait['attempts'] => {
     if (ready.node === undefined) {
-      const attempts = new Attempts(() => checkListening(pod, system.port));
+      const attempts = new Attempts(cluster.clock, () => checkListening(pod, system.port));
       return () => attempts;
     }
     cluster.readiness.watch(pod.node);
@@ -63,7 +63,7 @@ async function waitForCluster({ cluster, system, pods, throwIfStopped, log }: Re
     return;
   }
   const timeoutMs = clusterTimeoutMsOf(system);
-  const attempts = new Attempts(() => callClusterHook(cluster, timeoutMs));
+  const attempts = new Attempts(cluster.clock, () => callClusterHook(cluster, timeoutMs));
   await retryUntilReady({
     attempts: () => attempts,
     timeoutMs,

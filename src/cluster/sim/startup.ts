@@ -92,7 +92,7 @@ export async function waitForCluster(cluster: Cluster): Promise<void> {
     return;
   }
   const timeoutMs = clusterTimeoutMsOf(cluster.system);
-  const attempts = new Attempts(() => callClusterHook(cluster, timeoutMs));
+  const attempts = new Attempts(cluster.clock, () => callClusterHook(cluster, timeoutMs));
   await waitUntilReady(cluster.clock, 'the cluster', timeoutMs, () => attempts);
 }
 
