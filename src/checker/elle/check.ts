@@ -251,7 +251,10 @@ function unknownReason(analysis: Analysis, request: ResolvedOptions, searches: S
     const { name, impliedBy } = unconfirmed;
     return `no violation of ${name} found, but it can only be confirmed through ${impliedBy}, which is violated`;
   }
-  if (request.scopes.includes('realtime') && transactions.invocations.includes(none)) {
+  // An orphan of an excerpt has no invocation either, but is known to begin before all others.
+  const hasUnknownStart = (invoked: number, transaction: number): boolean =>
+    invoked === none && !(request.isExcerpt && transactions.outcomes[transaction] === outcomes.info);
+  if (request.scopes.includes('realtime') && transactions.invocations.some(hasUnknownStart)) {
     const obstacle = `${request.description} depends on real-time order, and some transactions have no invocation`;
     return `no anomaly found, but ${obstacle}`;
   }

@@ -242,6 +242,16 @@ describe('the verdict on an excerpt, without and with a clean cut', () => {
     expect(checkExcerpt([...linesOf('write 1'), silent, ...linesOf('read 7')], request).valid).toBe('unknown');
   });
 
+  it.each([
+    [lists, 'append', '[7,1]', '[7]'],
+    [registers, 'w', '1', 'null'],
+  ])('an orphan leaves the real-time order of transactions known: %o', (request, write, fresh, stale) => {
+    const orphan: NewOperation = { process: 1, type: 'ok', f: 'txn', value: [[write, 'x', 7]] };
+    const verdictOn = (read: string) =>
+      checkExcerpt([orphan, ...linesOf(`txn [[${write},x,1]]`, `txn [[r,x,${read}]]`)], request).valid;
+    expect([fresh, stale].map(verdictOn)).toEqual([true, false]);
+  });
+
   it("an orphan's key is taken from Jepsen's pairs", () => {
     const orphan: NewOperation = { process: 1, type: 'ok', f: 'write', value: ['x', 7] };
     const lines = [...linesOf('write [x,1]'), orphan, ...linesOf('cas [x,[7,8]]')];
