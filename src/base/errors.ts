@@ -183,7 +183,9 @@ function editDistance(from: string, to: string): number {
  */
 export function messageOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) {
-    return String(thrown);
+    // Some drivers reject with a plain object, and an error of another realm is no `Error` here.
+    const message = (thrown as { message?: unknown } | null)?.message;
+    return typeof message === 'string' ? message : String(thrown);
   }
   // A set also ends a chain that is a cycle.
   const chain = new Set([thrown]);

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { messageOf } from '../base/errors.ts';
+import { errorCode, messageOf } from '../base/errors.ts';
 import { addNodeLocator } from '../base/subprocess/watchdog.ts';
 import type { DriverErrorValue } from '../history/event-values.ts';
 import type { SystemDefinition } from './definition.ts';
@@ -107,9 +107,5 @@ function wrapClient<Client extends object>(client: Client, node: string, runForN
 }
 
 function codeAndMessage(error: unknown): Pick<DriverErrorValue, 'code' | 'message'> {
-  const { code, message } = (error ?? {}) as { readonly code?: unknown; readonly message?: unknown };
-  return {
-    code: typeof code === 'string' ? code : 'unknown',
-    message: error instanceof Error ? messageOf(error) : String(message ?? error),
-  };
+  return { code: errorCode(error) ?? 'unknown', message: messageOf(error) };
 }

@@ -37,3 +37,8 @@ it('adds the causes that a message does not quote', () => {
   );
   expect(messageOf(new ChaosError('down', 'n1 is down', { cause: root }))).toBe('n1 is down');
 });
+
+it('takes the message of a thrown value that is no Error', () => {
+  expect(messageOf({ code: 9, message: 'no quorum' })).toBe('no quorum');
+  expect([null, 'no quorum'].map(messageOf)).toEqual(['null', 'no quorum']);
+});
