@@ -5,6 +5,7 @@
 // before it leaves no trace, yet may take effect at any time. An anomaly counts only if none of
 // these can explain it. "Excerpts" in docs/reference/history-format.md is the specification.
 
+import { plural } from '../base/format.ts';
 import type { CheckerResult } from './verdict.ts';
 
 export interface ExcerptOptions {
@@ -40,4 +41,13 @@ export function asSuspicion({ anomalies, stats = {} }: CheckerResult, doubt: str
     anomalies: [],
     stats,
   };
+}
+
+/** Adds to a valid result that the origin of some values was assumed, because nothing shows it. */
+export function withAssumedOrigins(result: CheckerResult, count: number, noun: string): CheckerResult {
+  if (result.valid !== true || count === 0) {
+    return result;
+  }
+  const note = `not checked: the origin of ${plural(count, noun)}, which no write in the excerpt explains`;
+  return { ...result, reason: `${result.reason}; ${note}` };
 }

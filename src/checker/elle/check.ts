@@ -15,6 +15,7 @@
 import { plural } from '../../base/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { describeLimit } from '../budget.ts';
+import { withAssumedOrigins } from '../partial.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
 import {
   type Analysis,
@@ -65,6 +66,8 @@ export function checkRwRegister(history: Iterable<Operation>, options: RegisterO
 class FoundAnomalies {
   readonly violations = new AnomalyCollector();
   readonly unrequested = new AnomalyCollector();
+  /** The transactions of an excerpt that read a value without a writer. */
+  readonly unexplainedReaders = new Set<number>();
   readonly #forbidden: ReadonlySet<string>;
 
   constructor(forbidden: ReadonlySet<string>) {
@@ -122,12 +125,8 @@ function checkAnalysis(analysis: Analysis, request: ResolvedOptions): CheckerRes
   }
 
   const committed = plural(stats.ok, 'committed transaction');
-  return {
-    valid: true,
-    reason: `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`,
-    anomalies: [],
-    stats,
-  };
+  const reason = `no violation of ${request.description} found in ${committed}${durability?.summary ?? ''}${suffix}`;
+  return withAssumedOrigins({ valid: true, reason, anomalies: [], stats }, found.unexplainedReaders.size, 'result');
 }
 
 function scanForAnomalies(analysis: Analysis, request: ResolvedOptions): FoundAnomalies {
@@ -135,6 +134,7 @@ function scanForAnomalies(analysis: Analysis, request: ResolvedOptions): FoundAn
   const report: ReportAnomaly = (kind, transaction, describe) => {
     // In an excerpt, a value without a writer may have been written before its start.
     if (kind === 'garbage-read' && request.isExcerpt) {
+      found.unexplainedReaders.add(transaction);
       return;
     }
     // Skip G-cursor if G-single is also being checked, because the G-single cycle shows the same

@@ -3,7 +3,7 @@ import { addToList, getOrCreate } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
-import type { ExcerptOptions } from '../partial.ts';
+import { type ExcerptOptions, withAssumedOrigins } from '../partial.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
 import { displayValue, type Identity, identityOf, isOk, operationOutcome, recoveryIndex } from './values.ts';
@@ -74,6 +74,7 @@ export function checkSessions(
   const recoveredIndex = recoveryIndex(history);
 
   let ambiguous: Register | null = null;
+  const unexplained = partial ? new Set<number>() : null;
   let steps = 0;
   for (const register of registers.values()) {
     findings.acknowledgedWrites += [...register.writes.values()].filter(({ outcome }) => outcome === 'ok').length;
@@ -81,11 +82,11 @@ export function checkSessions(
       ambiguous ??= register;
       continue;
     }
-    steps += checkRegister(register, recoveredIndex, partial, findings);
+    steps += checkRegister(register, recoveredIndex, unexplained, findings);
   }
 
   const stats = { keys: registers.size, checked: steps, ...findings.counts() };
-  return findings.verdict(stats, () => {
+  const result = findings.verdict(stats, () => {
     if (ambiguous !== null) {
       const problem = `${displayValue(ambiguous.duplicateValue)} is written to it more than once`;
       return ['unknown', `${registerName(ambiguous)} cannot be checked: ${problem}`];
@@ -96,6 +97,7 @@ export function checkSessions(
     const summary = `${plural(steps, 'step')} on ${plural(registers.size, 'key')}`;
     return [true, `no session went back to an older version (${summary})`];
   });
+  return withAssumedOrigins(result, unexplained?.size ?? 0, 'result');
 }
 
 /** The version of a key that nobody has written yet. It is older than all others. */
@@ -200,12 +202,13 @@ interface VersionEdge {
 
 /**
  * Checks the session guarantees for one register. Returns how many pairs of consecutive operations
- * were compared.
+ * were compared. `unexplained` collects the reads of an excerpt whose value has no writer, and is
+ * null for a whole history.
  */
 function checkRegister(
   register: Register,
   recoveredIndex: number,
-  isExcerpt: boolean,
+  unexplained: Set<number> | null,
   findings: AnomalyCollector,
 ): number {
   const edges: VersionEdge[] = [];
@@ -214,7 +217,7 @@ function checkRegister(
     let lastCertain: Access | undefined;
     for (const access of accesses) {
       if (access.kind === 'read') {
-        checkRead(register, access, isExcerpt, findings);
+        checkRead(register, access, unexplained, findings);
       }
 
       // A write with an unknown outcome is ordered after the session's earlier operations, but not
@@ -282,7 +285,7 @@ function checkLostWrites(
 function checkRead(
   register: Register,
   { version, value, index }: Access,
-  isExcerpt: boolean,
+  unexplained: Set<number> | null,
   findings: AnomalyCollector,
 ): void {
   // Skip the check for never-written values in two cases: the read returned the initial state, or
@@ -296,7 +299,8 @@ function checkRead(
   }
 
   const failed = write !== undefined && write.invoked < index ? write : undefined;
-  if (failed === undefined && isExcerpt) {
+  if (failed === undefined && unexplained !== null) {
+    unexplained.add(index);
     return;
   }
   const missing = write === undefined ? 'which was never written to it' : 'which no client had yet tried to write';

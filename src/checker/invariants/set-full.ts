@@ -1,7 +1,7 @@
 import { abbreviate, capitalize, formatList, plural } from '../../base/format.ts';
 import { quantilesOf } from '../../base/numbers.ts';
 import type { Operation } from '../../history/operation.ts';
-import type { ExcerptOptions } from '../partial.ts';
+import { type ExcerptOptions, withAssumedOrigins } from '../partial.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
 import { Convergence, type ConvergenceOptions } from './convergence.ts';
@@ -112,7 +112,9 @@ export function checkSetFull(history: readonly Operation[], options: SetFullOpti
     ...findings.counts(),
   };
   const isComplete = (read: Success): boolean => missingFrom(read, knownBefore(read, required)).length === 0;
-  return convergence.verdict(stats, isComplete, () => verdictWithoutAnomalies(stats, labels));
+  const result = convergence.verdict(stats, isComplete, () => verdictWithoutAnomalies(stats, labels));
+  const assumed = [...attempts].filter(([id, attempt]) => attempt !== recorded.get(id));
+  return withAssumedOrigins(result, assumed.length, labels.noun);
 }
 
 function verdictWithoutAnomalies(

@@ -232,6 +232,17 @@ describe('the verdict on an excerpt, without and with a clean cut', () => {
     );
   });
 
+  it.each<[Request, string]>([
+    [lists, 'txn [[append,x,1]]; txn [[r,x,[1]]]; txn [[r,x,[1,99]]]'],
+    [registers, 'txn [[w,x,1]]; txn [[r,x,1]]; txn [[r,x,99]]'],
+    [set, 'add 1; read [1]; read [1,99]'],
+    [{ checker: 'sessions' }, 'write 1; read 1; read 99'],
+  ])('a valid verdict says that a value has no writer: %o', (request, calls) => {
+    const { valid, reason } = checkExcerpt(linesOf(...calls.split('; ')), request).checkers[request.checker!]!;
+    expect(valid).toBe(true);
+    expect(reason).toMatch(/not checked: the origin of 1 (result|element), which no write in the excerpt explains$/);
+  });
+
   it('an orphan may take effect until it completes', () => {
     const orphan: NewOperation = { process: 1, type: 'ok', f: 'write', value: 7 };
     const request = { ...register, cleanCut: true };
