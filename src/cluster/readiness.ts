@@ -88,6 +88,8 @@ export class Attempts {
 
 /** Calls `ready.node` for the current process of each watched node, until it resolves. */
 export class NodeReadiness {
+  /** Called whenever a node's hook rejects. */
+  onError: (node: string, thrown: unknown) => void = () => {};
   readonly #cluster: HookAccess;
   readonly #starts = new Map<string, { readonly startCount: number; readonly attempts: Attempts }>();
   #timer: Timer | null = null;
@@ -131,7 +133,14 @@ export class NodeReadiness {
     const { ready = {} } = programOf(this.#cluster.system, node);
     const timeoutMs = ready.nodeTimeoutMs ?? defaultReadyTimeoutMs;
     const tested = new TestedNode(node, this.#accessDuring(node, startCount), timeoutMs, undefined, true);
-    const attempts = new Attempts(this.#cluster.clock, async () => ready.node?.(tested, this.#cluster.plan));
+    const attempts = new Attempts(this.#cluster.clock, async () => {
+      try {
+        await ready.node?.(tested, this.#cluster.plan);
+      } catch (thrown) {
+        this.onError(node, thrown);
+        throw thrown;
+      }
+    });
     this.#starts.set(node, { startCount, attempts });
     return attempts;
   }

@@ -3,7 +3,7 @@
 // the history in the order in which it is written.
 
 import { present } from '../base/assert.ts';
-import type { ChaosError } from '../base/errors.ts';
+import { type ChaosError, UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Deadline } from '../base/ports/clock.ts';
 import { type SeekableRandom, seekableRandom } from '../base/random.ts';
@@ -12,7 +12,7 @@ import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { TraitTable } from '../history/operation-traits.ts';
 import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
-import { WorkingOperations } from '../workload/client-bugs.ts';
+import { clientBugCode, detectClientBug, WorkingOperations } from '../workload/client-bugs.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
 import type { Perform, Workload, WorkloadRun } from '../workload/workload.ts';
@@ -118,6 +118,7 @@ export class Run {
     });
     // Prevents an unhandled rejection if the workload fails before anything awaits this promise.
     this.workloadFailure.catch(() => {});
+    cluster.readiness.onError = (node, thrown) => this.#failIfHookBug(node, thrown);
 
     // A burst is a group of operations that start at the same instant, to provoke races.
     const bursts = new Bursts(this.random.fork('workload'));
@@ -230,10 +231,21 @@ export class Run {
       clientLacks: (method: string) =>
         [...this.#openedClients.values()].some((client) => Reflect.get(client, method) === undefined),
     };
-    return guardedRun(workloadDefinition, environment, (error) => {
-      this.#hasWorkloadFailed = true;
-      this.#rejectWorkload(error);
-    });
+    return guardedRun(workloadDefinition, environment, (error) => this.#failWorkload(error));
+  }
+
+  /** A ReferenceError ends the run as it does in a client, before the node is blamed for it. */
+  #failIfHookBug(node: string, thrown: unknown): void {
+    const bug = detectClientBug(thrown);
+    if (bug?.code === clientBugCode) {
+      const remedy = "Fix it in the system's module.";
+      this.#failWorkload(new UsageError(clientBugCode, `bug in \`ready.node\` on ${node}: ${bug.message}`, { remedy }));
+    }
+  }
+
+  #failWorkload(error: ChaosError): void {
+    this.#hasWorkloadFailed = true;
+    this.#rejectWorkload(error);
   }
 
   #createClients(bursts: Bursts): Clients {

@@ -67,6 +67,12 @@ it('names the node whose readiness check never settles', async () => {
   expect(stderr).toMatch(/n1 runs, but is not ready after 2 s: no response yet/);
 });
 
+it('does not blame the system for a bug that `ready.node` shows only after a restart', async () => {
+  const hook = "async (_, { secrets }) => (secrets.has('key') ? unsael() : secrets.set('key', ''))";
+  const { status, stderr } = await runSystem(`nodes: 1, ready: { node: ${hook} }`, '--nemesis kill:at=1:for=1');
+  expect([status, stderr]).toEqual([254, expect.stringContaining('bug in `ready.node` on n1: ReferenceError: unsael')]);
+});
+
 it('names an undefined environment variable', async () => {
   const { status, stderr } = await runSystem("environment: () => ({ A: 'a', B: undefined })");
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);
