@@ -326,13 +326,13 @@ function describeMissing(system: SystemDefinition, ...fields: readonly ('image' 
 }
 
 /**
- * In Docker, killed nodes have to restart, which may take as long as their first start. Simulated
- * nodes start instantly.
+ * Killed nodes have to restart, which may take as long as their first start. Simulated nodes start
+ * instantly, unless the system's module has a step that follows each start.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
-  const restartMs = capabilitiesOf({ backend }).startsInstantly
-    ? 0
-    : (system.definition.ready?.nodeTimeoutMs ?? defaultReadyTimeoutMs);
+  const { node, nodeTimeoutMs = defaultReadyTimeoutMs } = system.definition.ready ?? {};
+  const hasStep = system.module !== null && node !== undefined;
+  const restartMs = capabilitiesOf({ backend }).startsInstantly && !hasStep ? 0 : nodeTimeoutMs;
   return system.definition.tuning?.defaults?.recoveryTimeoutMs ?? Math.max(minDefaultRecoveryMs, restartMs);
 }
 

@@ -273,7 +273,7 @@ export const derivedOptions = {
     group: 'Faults and checks',
     type: durationType(1),
     description: 'how long the cluster may take to recover after the last fault',
-    defaultDescription: '30 s, or 60 s for a user-defined system in Docker',
+    defaultDescription: '30 s; `ready.nodeTimeoutMs` (60 s) for a user-defined system in Docker or with `ready.node`',
   },
   latencyUs: {
     name: 'latency',
