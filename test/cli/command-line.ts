@@ -112,10 +112,12 @@ export async function runInProcess(
   for (const [name, value] of Object.entries({ ...stableOutput, ...environment })) {
     vi.stubEnv(name, value);
   }
-  const handlers = process.listenerCount('SIGINT');
+  // Loading testcontainers adds a handler for good, which does nothing while there is another.
+  const countHandlers = () => process.listeners('SIGINT').filter(({ name }) => name !== 'listener').length;
+  const handlers = countHandlers();
   try {
     const status = await runCommandLine(args);
-    expect(process.listenerCount('SIGINT'), 'signal handlers are removed').toBe(handlers);
+    expect(countHandlers(), 'signal handlers are removed').toBe(handlers);
     return { status, ...output };
   } finally {
     vi.unstubAllEnvs();

@@ -73,12 +73,6 @@ it('does not blame the system for a bug that `ready.node` shows only after a res
   expect([status, stderr]).toEqual([254, expect.stringContaining('bug in `ready.node` on n1: ReferenceError: unsael')]);
 });
 
-it('gives a restarted node as long for `ready.node` as at its first start', async () => {
-  const wait = '() => new Promise((resolve) => setTimeout(resolve, 40_000))';
-  const { status, stdout } = await runSystem(`nodes: 1, ready: { node: ${wait} }`);
-  expect([status, stdout]).toEqual([0, expect.not.stringContaining('ready.node')]);
-});
-
 it('names an undefined environment variable', async () => {
   const { status, stderr } = await runSystem("environment: () => ({ A: 'a', B: undefined })");
   expect([status, stderr]).toEqual([254, expect.stringContaining('found undefined for B')]);

@@ -27,6 +27,13 @@ describe('a server that is initialized once, slowly, and unsealed after each sta
     expect(log).toBe('unsealed with [redacted]\n'.repeat(3));
   });
 
+  it('is valid if unsealing takes longer than a failover may, but fits `ready.nodeTimeoutMs`', async () => {
+    const { status, verdict } = await runSealed(
+      '--backend sim --option style=ok-slow --nemesis kill:at=1:for=1 --time-limit 90',
+    );
+    expect(status, verdict).toBe(0);
+  });
+
   it('is invalid if it cannot be unsealed again, and the verdict names the hook', async () => {
     const flags = '--backend sim --option style=bad-new-key --nemesis kill:at=1:for=1 --time-limit 5';
     const { status, verdict } = await runSealed(flags);

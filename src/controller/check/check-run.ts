@@ -197,9 +197,9 @@ function correctnessCheckers(spec: RunSpec, workload: Workload, limits: Resource
 
 /** The check `progress`, with the run's timeouts. */
 export function checkRunProgress(spec: RunSpec, history: readonly Operation[], machine: MachineLoad): CheckerResult {
-  // Simulated nodes start at once. A real process needs seconds on a busy machine, so it may take
-  // up to the recovery timeout to start.
-  const startMs = capabilitiesOf(spec).startsInstantly ? 0 : spec.recoveryTimeoutMs;
+  // Simulated nodes start at once. A real process needs seconds on a busy machine, and so may
+  // `ready.node`. Then a node may take up to the recovery timeout to start.
+  const startMs = capabilitiesOf(spec).startsInstantly && !spec.system.hasStartStep ? 0 : spec.recoveryTimeoutMs;
   const promises = { startMs, hasLinearizableReads: hasLinearizableReads(spec) };
   return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, promises), history);
 }

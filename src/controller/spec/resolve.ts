@@ -330,10 +330,14 @@ function describeMissing(system: SystemDefinition, ...fields: readonly ('image' 
  * instantly, unless the system's module has a step that follows each start.
  */
 function defaultRecoveryTimeoutMs({ backend, system }: RunRequest): number {
-  const { node, nodeTimeoutMs = defaultReadyTimeoutMs } = system.definition.ready ?? {};
-  const hasStep = system.module !== null && node !== undefined;
-  const restartMs = capabilitiesOf({ backend }).startsInstantly && !hasStep ? 0 : nodeTimeoutMs;
+  const { nodeTimeoutMs = defaultReadyTimeoutMs } = system.definition.ready ?? {};
+  const restartMs = capabilitiesOf({ backend }).startsInstantly && !hasStartStep(system) ? 0 : nodeTimeoutMs;
   return system.definition.tuning?.defaults?.recoveryTimeoutMs ?? Math.max(minDefaultRecoveryMs, restartMs);
+}
+
+/** The built-in node's `ready.node` only asks whether the node is up. */
+function hasStartStep({ module, definition }: LoadedSystem): boolean {
+  return module !== null && definition.ready?.node !== undefined;
 }
 
 function systemSpec(
@@ -372,6 +376,7 @@ function systemSpec(
     ...(optionalGuarantees.length > 0 && { optionalGuarantees }),
     failoverMs,
     ...(definition.convergenceMs !== undefined && { convergenceMs: definition.convergenceMs }),
+    ...(hasStartStep({ module, definition }) && { hasStartStep: true }),
     ...(Object.keys(definition.finalChecks ?? {}).length > 0 && { hasFinalChecks: true }),
     // Record which nemeses are absent from the system's `survives` list, so that the user can add
     // them. The built-in system, which has no module, is not the user's to edit.

@@ -127,6 +127,8 @@ const systemSpecSchema = v.object({
    * limit.
    */
   convergenceMs: v.exactOptional(positive),
+  /** Whether the system's module has `ready.node`, which a node may need before it can serve. */
+  hasStartStep: v.exactOptional(v.literal(true)),
   /**
    * Set if the system defines invariants of its final state (`finalChecks`). A run that ends before
    * they are checked cannot be valid.

@@ -86,6 +86,7 @@ const systems = [
   styled('shop', 'bad-double-submit', 'requests', { foundBy: 'races' }),
 
   styled('sealed', 'ok-plain', 'unique-ids', { docker: true }),
+  styled('sealed', 'ok-slow', 'unique-ids'),
   styled('sealed', 'bad-new-key', 'unique-ids', { foundBy: 'any' }),
 
   styled('payments', 'ok-plain', 'requests', { docker: true }),

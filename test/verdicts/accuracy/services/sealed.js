@@ -1,5 +1,6 @@
 // Hands out ids, but like Vault only after an operator has initialized it once, and has unsealed
-// it after each start. The style `bad-new-key` forgets its key when it restarts.
+// it after each start. The style `bad-new-key` forgets its key when it restarts, and
+// `ok-slow` takes 40 s to unseal.
 import { createHash, randomUUID } from 'node:crypto';
 import fs from 'node:fs';
 import { createServer } from 'node:http';
@@ -26,9 +27,9 @@ function handle(method, key) {
   }
   if (method === 'unseal') {
     console.log(`unsealed with ${key}`);
-    isSealed = false;
+    setTimeout(() => (isSealed = false), process.env.STYLE === 'ok-slow' ? 40_000 : 0);
   }
-  return isSealed ? [503, 'sealed'] : [200, randomUUID()];
+  return isSealed && method !== 'unseal' ? [503, 'sealed'] : [200, randomUUID()];
 }
 
 createServer((request, response) => {
