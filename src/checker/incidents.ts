@@ -39,7 +39,7 @@ export interface Incident {
   readonly kind: string;
   /** Such as `isolate the leader n5`. */
   readonly title: string;
-  /** Such as `n2 took over in 0.4 s; n5 caught up 0.3 s after the heal`. */
+  /** Such as `lasted 1.2 s; n2 took over in 0.4 s; n5 caught up 0.3 s after the heal`. */
   readonly outcome: string;
   /** Indices into the history's faults. */
   readonly faults: readonly number[];
@@ -113,17 +113,19 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
     const isUndisturbed = electedNs < Math.min(group.changeNs, nextStartNs(startNs));
     const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
 
-    const clients = clientsView(between(history, startNs, endNs), traits);
+    // A stall may outlast the fault, but requests after healing say nothing about the fault.
+    const { stallNs } = clientsView(between(history, startNs, endNs), traits);
+    const { counts } = clientsView(between(history, startNs, group.stopNs), traits);
     return {
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
       kind: hardCase === undefined ? kindOf(first) : hardCase.title + hardCase.outcome,
       title: titleOf(first, hardCase),
-      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, clients),
+      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, { counts, stallNs }),
       faults: group.indices,
       failoverNs: isFailover ? electedNs - startNs : null,
-      stallNs: clients.stallNs,
+      stallNs,
     };
   });
   return [...episodes, ...others].sort((a, b) => a.index - b.index);
@@ -257,7 +259,7 @@ function describeOutcome(
   during: readonly Reaction[],
   { counts, stallNs }: ClientsView,
 ): string {
-  const { hardCase, first } = group;
+  const { hardCase, first, stopNs } = group;
   // A hard case stalls clients on purpose, and its `outcome` already describes the elections, so
   // neither is added. `reached` says whether it produced the situation that it aims at.
   if (hardCase !== undefined) {
@@ -270,6 +272,7 @@ function describeOutcome(
   const reactions = [...elections, ...describeRepairs(group, during)];
   const isUnchanged = typeof first.leader === 'string' && during.every(({ value }) => value.kind !== 'elected');
   const parts = [
+    stopNs !== never && `lasted ${formatWait(stopNs - first.startTime)}`,
     describeAction(first) ?? (!first.effective && describeEffect(first)),
     ...describeDiscarded(first),
     first.effective && !first.action && isUnchanged && 'the leader did not change',

@@ -60,7 +60,7 @@ it('reports each fault in the words of the report, and then gives a short verdic
 
     const lines = [...stderr.matchAll(/^ +[\d.]+ s {2}isolate the leader (n\d)\n +→ (.*)$/gm)];
     expect(lines.map(([, node]) => node)).toEqual(faults.map(({ leader }) => leader));
-    expect(lines[0]?.[2]).toMatch(new RegExp(`^${faults[1]?.leader} took over in .*${faults[0]?.leader}`));
+    expect(lines[0]?.[2]).toMatch(new RegExp(`^lasted .* s; ${faults[1]?.leader} took over in .*${faults[0]?.leader}`));
     for (const [, , outcome] of lines) {
       expect(report).toContain(`>${outcome}</td>`);
     }

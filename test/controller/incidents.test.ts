@@ -46,11 +46,12 @@ const history = [
 
 it('reports overlapping faults, hard cases, and faults of systems without a leader', () => {
   expect(findIncidents(history).map(({ title, outcome, failoverNs }) => [title, outcome, failoverNs])).toEqual([
-    ['kill n4', 'no request ended meanwhile', null],
-    ['kill the leader n1', 'n2 took over in 0.5 s; n1 caught up 0.3 s after the heal', 0.5e9],
+    ['kill n4', 'lasted 3.5 s; no request ended meanwhile', null],
+    ['kill the leader n1', 'lasted 1.0 s; n2 took over in 0.5 s; n1 caught up 0.3 s after the heal', 0.5e9],
     ['hard case: n3 lags', 'not reached, because no leader', null],
-    ['kill db', 'nothing succeeded for 2.0 s', null],
-    ['kill the leader n1', 'no effect seen; requests meanwhile: 2 ok, 0 failed, 0 unknown', null],
+    ['kill db', 'lasted 7.5 s; nothing succeeded for 2.0 s', null],
+    // The write at 33 s came after the heal.
+    ['kill the leader n1', 'lasted 1.0 s; no effect seen; requests meanwhile: 1 ok, 0 failed, 0 unknown', null],
   ]);
 });
 
@@ -59,7 +60,7 @@ it('reports the writes that a power cut has lost', () => {
   const discarded = { n1: [{ operation: 'write', path: '/data/wal', count: 12 }], n2: [] };
   const cut = [...span(1, 1, 'start-power', { ...value, discarded }), ...span(2, 2, 'stop-power', value)];
   const [incident] = findIncidents(cut.map((operation, index) => ({ ...operation, index })));
-  expect(incident?.outcome).toMatch(/^n1 lost 12 writes to \/data\/wal; no request/);
+  expect(incident?.outcome).toMatch(/; n1 lost 12 writes to \/data\/wal; no request/);
 });
 
 it('reports the same while the history grows, each incident once and in the order of time', () => {
