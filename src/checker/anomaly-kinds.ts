@@ -298,7 +298,7 @@ const rows: Rows = {
   'no-recovery': {
     family: 'liveness',
     category: 'stall',
-    title: () => 'The system did not recover after the faults were healed',
+    title: () => 'The system failed, and did not recover in time',
   },
   'no-progress': {
     family: 'liveness',

@@ -20,6 +20,7 @@ export class FaultMonitor {
   /** The nodes of each fault that `disturbs` the cluster. They stay if the healing fails. */
   readonly #disturbed = new Map<string, readonly string[]>();
   #disturbanceCount = 0;
+  #hasSeenFault = false;
   readonly #damaged = new Set<string>();
 
   /**
@@ -29,6 +30,10 @@ export class FaultMonitor {
   get damagedNodes(): ReadonlySet<string> {
     const atRisk = [...this.active.values()].flatMap((fault) => nodesWith(fault, 'faulty-disk'));
     return new Set([...this.#damaged, ...atRisk]);
+  }
+
+  get hasSeenFault(): boolean {
+    return this.#hasSeenFault;
   }
 
   /** Whether a fault disturbs the node now, or may have damaged its data. */
@@ -48,6 +53,7 @@ export class FaultMonitor {
     if (event?.phase === 'injecting') {
       const fault = { ...declarationOf(operation), nemesis: event.nemesis };
       this.active.set(event.fault, fault);
+      this.#hasSeenFault = true;
       this.#noteDamage(fault);
       if (disturbs(fault)) {
         const slowed = nodesWith(fault, 'slow-disk', 'degraded', 'paused', 'custom');

@@ -160,6 +160,9 @@ class Recovery {
     if (this.#after === 'restart') {
       return 'all nodes were restarted';
     }
+    if (!this.#run.faults.hasSeenFault) {
+      return 'the load ended';
+    }
     // Healing can fail because of the system, for example if it refuses to readmit a member.
     const isAnyFaultActive = this.#run.faults.track();
     return isAnyFaultActive() ? 'the last attempt to heal the faults' : 'all faults were healed';

@@ -62,8 +62,12 @@ describe('after the faults', () => {
     });
   });
 
+  it('does not speak of healing in a run without faults', async () => {
+    expect((await recover(failure('EIO'))).text).toContain('after the load ended');
+  });
+
   it('does not claim that all faults were healed if one was not', async () => {
-    const { text } = await recover(failure('EIO'), { faults: { track: () => () => true } });
+    const { text } = await recover(failure('EIO'), { faults: { hasSeenFault: true, track: () => () => true } });
     expect(text).toContain('after the last attempt to heal the faults');
   });
 
