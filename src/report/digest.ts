@@ -130,10 +130,13 @@ function countHardCases({ hardCases = [] }: Results): string | null {
   const planned = new Set(hardCases.map(({ name }) => name)).size;
   const unreached = unreachedCases(hardCases);
   const tried = unreached.filter(({ isTried }) => isTried).length;
+  const missed = unreached.filter(({ isTried }) => !isTried);
+  // Different reasons do not fit on one line, so only the report lists them.
+  const [reason, ...others] = new Set(missed.map(({ outcome }) => outcome));
   const parts = [
     `${planned - unreached.length} of ${planned} reached`,
     tried > 0 && `${tried} only tried`,
-    unreached.length > tried && `${unreached.length - tried} not tested`,
+    missed.length > 0 && `${missed.length} not tested${others.length === 0 ? `, because ${reason}` : ''}`,
   ];
   return planned === 0 ? null : parts.filter(Boolean).join(', ');
 }

@@ -43,7 +43,7 @@ const minStandardMs = 20_000;
 
 export const standard: Scenario = {
   name: 'standard',
-  summary: "each kind of fault in turn; with 3 or more replicas also Raft's hard cases",
+  summary: "each kind of fault in turn; Raft's hard cases if 3 or more replicas seem to elect a leader",
   weights: { real: 1 },
   keepsDefaults: true,
   plan: (run) => {

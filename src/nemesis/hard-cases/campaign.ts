@@ -16,7 +16,7 @@ import {
   type CaseResult,
   guessedLeader,
   missed,
-  noSuccessor,
+  noWrites,
   raced,
   reached,
   unobservable,
@@ -96,7 +96,7 @@ export class Campaign {
       return this.#resultOf(sighting);
     }
     if (winner === null) {
-      return noSuccessor;
+      return noWrites;
     }
     if (!this.#showsCandidates) {
       return raced(unseenCampaign);

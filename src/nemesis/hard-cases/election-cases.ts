@@ -106,7 +106,7 @@ const outdatedCandidate: HardCase = {
     load.restrict(watch.hasStatus ? { nodes: writers } : { nodes: followers, maxWrites: 1 });
     const successor = await watch.forSuccessor(followers);
     if (successor === null) {
-      return noSuccessor;
+      return noSuccessor(watch);
     }
 
     // `lead` is how many more entries the old leader has than the successor. If the status has no
@@ -125,7 +125,9 @@ const outdatedCandidate: HardCase = {
       lead = (await indexLead(context, 'lastIndex', leader, successor.node)) ?? lead - 1;
     }
     if (lead <= 0) {
-      return missed(`the log of ${leader} was not longer than the new leader's`);
+      return initial.lastIndex === undefined
+        ? missed(`${leader} left too few writes unanswered`)
+        : missed(`the log of ${leader} was not longer than the new leader's`);
     }
     if (!hasWritten && ((await indexLead(context, 'commitIndex', successor.node, leader)) ?? 0) <= 0) {
       return missed(`${successor.node} was not seen to commit an entry of its term`);
@@ -168,7 +170,7 @@ const deposedLeader: HardCase = {
     await context.disable(leader, ...loyal);
     const successor = await watch.forSuccessor(majority);
     if (successor === null) {
-      return noSuccessor;
+      return noSuccessor(watch);
     }
     if (!(await watch.forWrites(fewWrites, majority))) {
       return noWrites;

@@ -41,7 +41,10 @@ export interface HardCase {
  */
 export interface CaseResult {
   readonly kind: 'reached' | 'tried' | 'missed' | 'unreachable';
-  /** The cluster's reaction, or else the reason why the situation was not reached. */
+  /**
+   * The cluster's reaction, or else the reason why the situation was not reached. It states only
+   * what the harness has observed.
+   */
   readonly outcome: string;
   /** Set if chance played a part, so that another attempt may test something else. */
   readonly isRaced?: true;
@@ -95,6 +98,10 @@ export function unobservable(field: keyof ReportedStatus, subject: string): Case
   return { kind: 'tried', outcome: `\`status\` has no ${field} to show ${subject}` };
 }
 
+export function noSuccessor({ hasStatus }: Watch): CaseResult {
+  return missed(hasStatus ? 'no new leader was elected' : 'the writes showed no change of leader');
+}
+
 export function tookNoSnapshot(node: string): CaseResult {
   return { kind: 'unreachable', outcome: `${node} took no snapshot; lower the system's snapshot threshold` };
 }
@@ -105,5 +112,4 @@ export const unmatchedSnapshot: CaseResult = {
   kind: 'tried',
   outcome: 'the old leader may have caught up by entries, and taken its snapshot itself',
 };
-export const noSuccessor = missed('no new leader was elected');
 export const noWrites = missed('no write was acknowledged');

@@ -61,7 +61,7 @@ const bareMajority: HardCase = {
     if (nemesis === 'pause') {
       return {
         kind: 'tried',
-        outcome: 'paused nodes may catch up from their socket buffers; add the nemesis partition or kill',
+        outcome: 'paused nodes may catch up from their socket buffers; only partitions and kills reach this case',
       };
     }
     return watch.knowsLeader
@@ -93,7 +93,7 @@ const rivalLogs: HardCase = {
     const isolation = await context.disable(...minority);
     const [second, sharedEnd] = await Promise.all([watch.forElected(majority), watch.longestLog(majority)]);
     if (second === null) {
-      return noSuccessor;
+      return noSuccessor(watch);
     }
 
     // Figure 8 needs a partition at the instant of the election. If elections are only detected by
@@ -108,11 +108,11 @@ const rivalLogs: HardCase = {
     await isolation.heal();
     const third = await watch.forLeaderThatCommits(watch.except(second));
     if (third === null) {
-      return missed('no third leader committed a write');
+      return noWrites;
     }
 
     if (!hasFirstDiverged || !(await hasUncommitted(context, second, secondCutNs))) {
-      return missed(`${hasFirstDiverged ? second : leader} had no uncommitted entries`);
+      return noUncommitted(context, hasFirstDiverged ? second : leader);
     }
     const situation = `${leader} was cut off, then ${second}`;
     return (
@@ -140,11 +140,19 @@ function explainUnseenEntries({ watch, initial }: CaseContext): CaseResult | nul
  * status reports no log indexes, it may have some if it has left a write unanswered.
  */
 async function hasUncommitted({ watch, initial }: CaseContext, node: string, sinceNs: number, sharedEnd = 0) {
-  if (initial.lastIndex === undefined || initial.commitIndex === undefined) {
+  if (!showsUncommitted(initial)) {
     return watch.openWrites(node, sinceNs) > 0;
   }
   const { lastIndex = 0, commitIndex = 0 } = (await watch.status(node)) ?? {};
   return lastIndex > Math.max(commitIndex, sharedEnd);
+}
+
+function showsUncommitted({ lastIndex, commitIndex }: ReportedStatus): boolean {
+  return lastIndex !== undefined && commitIndex !== undefined;
+}
+
+function noUncommitted({ initial }: CaseContext, node: string): CaseResult {
+  return missed(`${node} ${showsUncommitted(initial) ? 'had no uncommitted entries' : 'left no write unanswered'}`);
 }
 
 /**
@@ -169,7 +177,7 @@ const inheritedEntries: HardCase = {
     // A leader that does not step down now should do so once it sees the followers' higher terms.
     const steppedDown = await watch.forStatus([leader], ({ isLeader }) => !isLeader, 2.5 * watch.electionMs);
     if (!(await hasUncommitted(context, leader, cutNs))) {
-      return missed(`${leader} had no uncommitted entries`);
+      return noUncommitted(context, leader);
     }
 
     await isolation.heal();
@@ -206,7 +214,7 @@ const interruptedCatchUp: HardCase = {
     const outage = await context.disable(leader);
     const successor = await watch.forSuccessor(followers);
     if (successor === null) {
-      return noSuccessor;
+      return noSuccessor(watch);
     }
 
     if (successor.snapshotIndex === undefined) {

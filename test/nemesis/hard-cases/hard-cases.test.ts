@@ -125,9 +125,20 @@ describe('without a time limit, on three nodes', () => {
     expect(new Set(attempts.filter(({ isTried }) => isTried).map(({ name }) => name)).size).toBe(7 - seen.length);
     expect(attempts.findLast(({ name }) => name === 'interrupted-catch-up')?.outcome).toContain('no snapshotIndex');
     expect(attempts.filter(({ name, isTried }) => name === 'lagging-candidate' && isTried)).toHaveLength(3);
+    const reasons = attempts.filter(({ reached }) => !reached).map(({ outcome }) => outcome);
+    expect(reasons.join('; ')).not.toMatch(/had no uncommitted|was not longer/);
     expect(results.faults.at(-1)!.startTime).toBeGreaterThan(30e9);
     expect(commandOf(spec)).not.toContain('timeLimit');
   });
+});
+
+it('claims nothing about elections or logs that it cannot see without `status`', async () => {
+  const { status: _status, ...blind } = opaque;
+  const request = { system: systemOf(blind), nodeCount: 3, timeLimitMs: 40_000 };
+  const { hardCases: attempts = [] } = await run('partition', request);
+  const outcomes = attempts.map(({ outcome }) => outcome);
+  expect(outcomes).toContain('the writes showed no change of leader');
+  expect(outcomes.join('; ')).not.toMatch(/no new leader|had no uncommitted|was not longer/);
 });
 
 it('keeps to a time limit, and names the cases for which it left no time', async () => {
@@ -142,7 +153,7 @@ it('counts each case once in the verdict, and says why one was missed or only tr
     --nemesis partition:case=deposed-leader+interrupted-catch-up+lagging-candidate --runs-dir`;
   await withDirectory(async (directory) => {
     const { stdout } = await runInProcess([...args.split(/\s+/), directory]);
-    expect(stdout).toMatch(/^VALID.*hard cases: 1 of 3 reached, 1 only tried, 1 not tested/s);
+    expect(stdout).toMatch(/^VALID.*hard cases: 1 of 3 reached, 1 only tried, 1 not tested, because n\d took/s);
     const report = readFileSync(`${directory}/latest/report.html`, 'utf8');
     expect(report).toMatch(/only tried: the hard case [^<]* campaigns[^<]*, because [^<]* --nodes 5/);
     expect(report).toMatch(/<li>the hard case [^<]* snapshot[^<]*, because n\d took no snapshot/);
