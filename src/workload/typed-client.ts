@@ -67,7 +67,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       return { code: notSentCode, message: `the client program for ${node} has not started yet` };
     }
     connection.countTimeout();
-    return { code: 'timeout', message: `${node} did not accept a connection within ${timeoutMs} ms` };
+    return { code: 'timeout', message: `creating the client for ${node} took more than ${timeoutMs} ms` };
   };
 
   return {

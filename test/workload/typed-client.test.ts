@@ -66,7 +66,10 @@ describe('an operation of a typed client', () => {
       attempts++;
       return sleep(clock, 1500).then(() => workingClient);
     }, clock);
-    expect(await invoke(read)).toMatchObject({ type: 'fail', error: { code: 'timeout' } });
+    expect(await invoke(read)).toMatchObject({
+      type: 'fail',
+      error: { code: 'timeout', message: 'creating the client for n1 took more than 1000 ms' },
+    });
     expect(await invoke(read)).toEqual({ type: 'ok', value: 7 });
     expect(attempts).toBe(1);
   });
