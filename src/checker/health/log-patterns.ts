@@ -105,21 +105,21 @@ export function searchLogs(
 }
 
 /** Checks logs on their own, without a history. The verdict is `unknown` if the logs are empty. */
-export function checkLogs(
-  logs: Iterable<NodeLog>,
-  patterns: readonly LogPattern[] = [...reportFormats, ...suspiciousPatterns],
-): CheckerResult {
-  const found = searchLogs(logs, patterns);
-  const result = checkLogMatches(found);
+export function checkLogs(logs: Iterable<NodeLog>, patterns?: readonly LogPattern[]): CheckerResult {
+  const found = searchLogs(logs, patterns ?? [...reportFormats, ...suspiciousPatterns]);
+  const result = checkLogMatches(found, patterns === undefined ? 'crash report' : 'match of the given patterns');
   const remarks = (found.suspicious ?? []).map((match) => `; suspicious: ${toAnomaly(match).sentence}`);
   return { ...result, valid: found.lines > 0 ? result.valid : 'unknown', reason: result.reason + remarks.join('') };
 }
 
 /**
  * Checks the node logs from a run. Empty logs leave the check untested but valid, because the run
- * is also covered by other checkers.
+ * is also covered by other checkers. `sought` names the lines that would have failed the check.
  */
-export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValue): CheckerResult {
+export function checkLogMatches(
+  { logs, lines, failing, unlisted }: NodeLogsValue,
+  sought = 'crash report or match of failurePatterns',
+): CheckerResult {
   const findings = new AnomalyCollector();
   findings.addAll({ anomalies: failing.map(toAnomaly), unlisted });
   const stats = { logs, lines, ...findings.counts() };
@@ -127,9 +127,7 @@ export function checkLogMatches({ logs, lines, failing, unlisted }: NodeLogsValu
     return { valid: false, reason: `log lines: ${findings.formatCounts()}`, ...findings.result(), stats };
   }
   const reason =
-    lines === 0
-      ? 'no node has logged anything'
-      : `no error patterns in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
+    lines === 0 ? 'no node has logged anything' : `no ${sought} in ${plural(lines, 'line')} of ${plural(logs, 'log')}`;
   return { valid: true, untested: lines === 0 || undefined, reason, anomalies: [], stats };
 }
 

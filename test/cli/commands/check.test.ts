@@ -544,7 +544,7 @@ it('checks the node logs of a run', { tags: 'slow' }, async () => {
   await withDirectory(async (directory) => {
     await runInSubprocess(['run', '--backend', 'sim', '--seed', '1', '--time-limit', '2', '--runs-dir', directory]);
     const folder = join(directory, 'latest');
-    expect((await run(['check', folder, '--checker', 'logs'])).stdout).toContain('no error patterns in');
+    expect((await run(['check', folder, '--checker', 'logs'])).stdout).toContain('no crash report in');
     writeFileSync(join(folder, 'nodes', 'n1', 'stderr.log'), 'all is well\npanic: no leader\n');
     const patterns = join(directory, 'patterns.json');
     writeFileSync(patterns, '[{"kind": "boast", "pattern": "well$"}]');

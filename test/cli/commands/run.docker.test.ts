@@ -151,7 +151,7 @@ describe.skipIf(!(await needsDocker()))('raft-chaos run on Docker', () => {
       for (const fault of results.faults) {
         expect(fault.effective, fault.evidence.join('; ')).toBe(true);
       }
-      expect(results.checkers['logs']?.reason).toMatch(/^no error patterns in \d+ lines of 10 logs$/);
+      expect(results.checkers['logs']?.reason).toMatch(/^no crash report .* in \d+ lines of 10 logs$/);
       const history = readFileSync(join(runs, 'latest', 'history.jsonl'), 'utf8');
       for (const f of ['read', 'write', 'cas']) {
         expect(history).toMatch(new RegExp(`"type":"ok".*"f":"${f}"`));
