@@ -105,16 +105,16 @@ function announcePhase(terminal: Terminal, { phase, detail, backend, runsDirecto
 }
 
 /**
- * Formats the status line, such as `running 12 of 30 s: 950 ok, 3 failed, 1 unknown`, followed by
- * the active fault.
+ * Formats the status line, such as `running 12 of at most 30 s: 950 ok, 3 failed, 1 unknown`,
+ * followed by the active fault.
  */
 export function describeStatus(event: PhaseEvent): string {
   const { phase, counts, fault, lastError, waitingFor, episode } = event;
   const elapsedS = Math.round(event.elapsedMs / 1000);
   const limitS = event.timeLimitMs / 1000;
   // Omit the time limit once it is exceeded. That can happen because the clock starts before the
-  // load, and because a scenario may extend the run.
-  const share = elapsedS <= limitS ? `${elapsedS} of ${limitS} s` : `${elapsedS} s`;
+  // load, and because a simulation may extend its load.
+  const share = elapsedS <= limitS ? `${elapsedS} of at most ${limitS} s` : `${elapsedS} s`;
   const progress = episode === undefined ? share : `${elapsedS} s, episode ${episode.number} of ${episode.total}`;
   const time = phase === 'running' ? progress : `${elapsedS} s`;
   if (waitingFor !== '') {

@@ -17,6 +17,7 @@ export type ProgressEvent =
   | ({
       readonly type: 'phase';
       readonly backend: 'docker' | 'sim';
+      /** The longest that the load is planned to last, including a scenario's overtime. */
       readonly timeLimitMs: number;
       readonly runsDirectory: string;
     } & RunProgress)

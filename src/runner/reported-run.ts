@@ -6,7 +6,7 @@ import { asChaosError, type ChaosError } from '../base/errors.ts';
 import type { Fields } from '../base/value-checks.ts';
 import { signaturesOf } from '../controller/signature.ts';
 import { commandHere } from '../controller/spec/command.ts';
-import type { RunSpec } from '../controller/spec/run-spec.ts';
+import { maxLoadMs, type RunSpec } from '../controller/spec/run-spec.ts';
 import { startupSignaturesOf } from '../controller/startup-crash.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import {
@@ -59,7 +59,8 @@ export interface ReportedRun {
 export async function runAndReport(request: ReportedRunRequest, context: Context): Promise<ReportedRun> {
   const { options, runsDirectory, configured } = request;
   const command = request.command ?? commandHere(options, request, configured);
-  const { backend, timeLimitMs, seed } = options;
+  const { backend, seed } = options;
+  const timeLimitMs = maxLoadMs(options);
 
   let reported: ReportedRun;
   try {

@@ -221,3 +221,19 @@ it('executes a nightly run', { tags: 'slow' }, async () => {
     expect(summary.tests.map(({ counts }) => counts.valid)).toEqual([2, 2]);
   });
 });
+
+it('includes the overtime of a scenario in the time limit of progress events', { tags: 'integration' }, async () => {
+  await withDirectory(async (runsDir) => {
+    const limitsMs = new Set<number>();
+    await runChaos({
+      backend: 'sim',
+      seed: 1,
+      nodes: 3,
+      rate: 10,
+      nemesis: 'pause',
+      runsDir,
+      onProgress: (each) => void (each.type === 'phase' && limitsMs.add(each.timeLimitMs)),
+    });
+    expect([...limitsMs]).toEqual([240_000]);
+  });
+});

@@ -20,7 +20,7 @@ const event = {
 } as const;
 
 it('shows the time limit only until it has passed', () => {
-  expect(describeStatus(event)).toBe('running 2 of 3 s');
+  expect(describeStatus(event)).toBe('running 2 of at most 3 s');
   expect(describeStatus({ ...event, elapsedMs: 4000 })).toBe('running 4 s');
 });
 
