@@ -50,6 +50,8 @@ export interface Incident {
   readonly failoverNs: number | null;
   /** The longest time in which clients waited and no operation succeeded. */
   readonly stallNs: number;
+  /** Whether that time was not over when the incident ended, which makes it a lower bound. */
+  readonly isStillStalled: boolean;
 }
 
 /**
@@ -114,18 +116,20 @@ export function findIncidents(history: readonly Operation[], traits = traitsOf(h
     const isFailover = hitsLeader(first) && first.leavesQuorum === true && isUndisturbed;
 
     // A stall may outlast the fault, but requests after healing say nothing about the fault.
-    const { stallNs } = clientsView(between(history, startNs, endNs), traits);
+    const { stallNs, isStillStalled } = clientsView(between(history, startNs, endNs), traits);
     const { counts } = clientsView(between(history, startNs, group.stopNs), traits);
+    const clients = { counts, stallNs, isStillStalled };
     return {
       index: first.operations[0] ?? 0,
       startNs,
       endNs,
       kind: hardCase === undefined ? kindOf(first) : hardCase.title + hardCase.outcome,
       title: titleOf(first, hardCase),
-      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, { counts, stallNs }),
+      outcome: describeOutcome(group, describeElections(group, elections, isFailover), during, clients),
       faults: group.indices,
       failoverNs: isFailover ? electedNs - startNs : null,
       stallNs,
+      isStillStalled,
     };
   });
   return [...episodes, ...others].sort((a, b) => a.index - b.index);
@@ -144,7 +148,7 @@ function episodeIncident(
   const kinds = formatList([...new Set(faults.map((i) => allFaults[i]!.nemesis))]) || 'no fault';
   const during = between(history, startNs, endNs).filter((operation) => operation.index > index);
   const elections = eventsOf(during, 'reaction').filter(({ value }) => value.kind === 'elected').length;
-  const { counts, stallNs } = clientsView(during, traits);
+  const { counts, stallNs, isStillStalled } = clientsView(during, traits);
   return {
     index,
     startNs,
@@ -157,6 +161,7 @@ function episodeIncident(
     faults,
     failoverNs: null,
     stallNs,
+    isStillStalled,
   };
 }
 
@@ -219,7 +224,8 @@ export function nameIncidents(
   const names = indices.flatMap((index) => {
     const hardCase = hardCaseOf.get(index);
     const first = faults[Math.min(index, ...(hardCase?.faults ?? []))];
-    return first === undefined ? [] : `at ${formatElapsed(first.startTime)}, ${titleOf(first, hardCase)}`;
+    const caveat = hardCase?.reached === false ? ` (${hardCase.isTried ? 'only tried' : 'not reached'})` : '';
+    return first === undefined ? [] : `at ${formatElapsed(first.startTime)}, ${titleOf(first, hardCase)}${caveat}`;
   });
   return [...new Set(names)];
 }
@@ -227,11 +233,13 @@ export function nameIncidents(
 interface ClientsView {
   readonly counts: { ok: number; fail: number; info: number };
   readonly stallNs: number;
+  readonly isStillStalled: boolean;
 }
 
 function clientsView(operations: readonly Operation[], traits: TraitTable): ClientsView {
   const counts = { ok: 0, fail: 0, info: 0 };
   let stallNs = 0;
+  let isStillStalled = false;
   let waitingSinceNs: number | null = null;
   for (const operation of operations) {
     const { process, type, time = 0 } = operation;
@@ -240,7 +248,10 @@ function clientsView(operations: readonly Operation[], traits: TraitTable): Clie
     if (process === 'nemesis' || traits.isLocal(operation) || isUnsent(operation)) {
       continue;
     }
-    stallNs = Math.max(stallNs, time - (waitingSinceNs ?? time));
+    if (waitingSinceNs !== null && time - waitingSinceNs > stallNs) {
+      stallNs = time - waitingSinceNs;
+      isStillStalled = true;
+    }
     if (type === 'invoke') {
       waitingSinceNs ??= time;
       continue;
@@ -248,16 +259,17 @@ function clientsView(operations: readonly Operation[], traits: TraitTable): Clie
     counts[type]++;
     if (isServed(traits.outcomeOf(operation))) {
       waitingSinceNs = null;
+      isStillStalled = false;
     }
   }
-  return { counts, stallNs };
+  return { counts, stallNs, isStillStalled };
 }
 
 function describeOutcome(
   group: Group,
   elections: readonly string[],
   during: readonly Reaction[],
-  { counts, stallNs }: ClientsView,
+  { counts, stallNs, isStillStalled }: ClientsView,
 ): string {
   const { hardCase, first, stopNs } = group;
   // A hard case stalls clients on purpose, and its `outcome` already describes the elections, so
@@ -277,7 +289,8 @@ function describeOutcome(
     ...describeDiscarded(first),
     first.effective && !first.action && isUnchanged && 'the leader did not change',
     ...reactions,
-    stallNs >= minReportedStallNs && `nothing succeeded for ${formatElapsed(stallNs)}`,
+    stallNs >= minReportedStallNs &&
+      `nothing succeeded for ${isStillStalled ? 'at least ' : ''}${formatElapsed(stallNs)}`,
     reactions.length === 0 && stallNs < minReportedStallNs && describeRequests(counts),
   ];
   return parts.filter((part) => part !== false).join('; ');

@@ -90,9 +90,10 @@ export class IncidentPrinter {
 
 function summarize(repeats: readonly EndedIncident[]): EndedIncident {
   const stallNs = repeats.reduce((max, incident) => Math.max(max, incident.stallNs), 0);
+  const bound = repeats.some(({ isStillStalled }) => isStillStalled) ? 'at least ' : '';
   return {
     ...repeats[0]!,
     title: `the same kind of fault ${plural(repeats.length, 'more time')}, until ${formatElapsed(repeats.at(-1)!.startNs)}`,
-    outcome: `the longest time without a successful request was ${formatWait(stallNs)}`,
+    outcome: `the longest time without a successful request was ${bound}${formatWait(stallNs)}`,
   };
 }

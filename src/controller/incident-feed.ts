@@ -4,7 +4,10 @@ import type { Operation } from '../history/operation.ts';
 import { traitsOf } from '../history/operation-traits.ts';
 
 /** A fault, a hard case or an episode, and what the cluster did. Times are in nanoseconds. */
-export type EndedIncident = Pick<Incident, 'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs' | 'steps'>;
+export type EndedIncident = Pick<
+  Incident,
+  'startNs' | 'kind' | 'title' | 'outcome' | 'stallNs' | 'isStillStalled' | 'steps'
+>;
 
 /**
  * Live output holds back an incident for at most this long, either to print incidents in the order
@@ -59,12 +62,13 @@ export class IncidentFeed {
     const nextIndex = Math.min(pending?.index ?? openIndex, openIndex);
     const enclosing = spans.findLast(({ index }) => index < nextIndex);
     this.#fromIndex = enclosing?.type === 'invoke' ? enclosing.index : nextIndex;
-    return fresh.map(({ startNs, kind, title, outcome, stallNs, steps }) => ({
+    return fresh.map(({ startNs, kind, title, outcome, stallNs, isStillStalled, steps }) => ({
       startNs,
       kind,
       title,
       outcome,
       stallNs,
+      isStillStalled,
       ...(steps && { steps }),
     }));
   }

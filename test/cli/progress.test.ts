@@ -52,7 +52,10 @@ it('lets the repeats of a fault share a line, before the next kind of fault', ()
   const texts: string[] = [];
   const printer = new IncidentPrinter({ logClauses: (_, text) => void texts.push(text) });
   for (const [index, kind] of [...Array<string>(9).fill('kill'), 'pause'].entries()) {
-    printer.add([{ startNs: index * 1e9, kind, title: kind, outcome: '', stallNs: 0 }], index * 1e9);
+    printer.add(
+      [{ startNs: index * 1e9, kind, title: kind, outcome: '', stallNs: 0, isStillStalled: false }],
+      index * 1e9,
+    );
   }
   const titles = texts.filter((_, index) => index % 2 === 0);
   expect(titles).toEqual(['kill', 'kill', 'kill', expect.stringContaining('6 more times, until 8.0 s'), 'pause']);
@@ -70,7 +73,7 @@ it('prints the repeats of a fault every 30 s', () => {
   const texts: string[] = [];
   const printer = new IncidentPrinter({ logClauses: (_, text) => void texts.push(text) });
   for (let startNs = 0; startNs <= 100e9; startNs += 10e9) {
-    printer.add([{ startNs, kind: 'kill', title: 'kill', outcome: '', stallNs: 0 }], startNs);
+    printer.add([{ startNs, kind: 'kill', title: 'kill', outcome: '', stallNs: 0, isStillStalled: false }], startNs);
   }
   expect(texts.join()).toMatch(/4 more times, until 60.0 s.*4 more times, until 100.0 s/);
 });

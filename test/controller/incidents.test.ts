@@ -71,7 +71,15 @@ it('reports the same while the history grows, each incident once and in the orde
 });
 
 it('names a fault within a hard case by that case', () => {
-  expect(nameIncidents(analyzeHistory(history, {}), [4])).toEqual(['at 11.0 s, hard case: n3 lags']);
+  expect(nameIncidents(analyzeHistory(history, {}), [4])).toEqual(['at 11.0 s, hard case: n3 lags (not reached)']);
+});
+
+it('gives a stall that outlasts its incident as a lower bound', () => {
+  const operations = [kill(1, 2, 'db', {}), write(1.1, 9), write(4, 9)]
+    .flat()
+    .sort((a, b) => a.time! - b.time!)
+    .map((operation, index) => ({ ...operation, index }));
+  expect(findIncidents(operations)).toMatchObject([{ outcome: 'lasted 1.0 s; nothing succeeded for at least 2.9 s' }]);
 });
 
 it("counts an operator's action as a fault only if a fault interrupts it", () => {
