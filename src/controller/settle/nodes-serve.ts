@@ -165,7 +165,8 @@ class Recovery {
     }
     // Healing can fail because of the system, for example if it refuses to readmit a member.
     const isAnyFaultActive = this.#run.faults.track();
-    return isAnyFaultActive() ? 'the last attempt to heal the faults' : 'all faults were healed';
+    // The wait begins only when the load has ended too, which may be long after the last heal.
+    return `the end of the load and ${isAnyFaultActive() ? 'the last attempt to heal the faults' : 'the faults'}`;
   }
 
   #describeSuccess(): Poll {
@@ -180,7 +181,7 @@ class Recovery {
     const hasCaveat = this.#redirecting.length > 0;
     const caveat = hasCaveat ? `, but ${formatList(this.#redirecting.sort())} only with NotLeader` : '';
     const subject = this.#silent.length === 0 ? 'node' : 'undamaged node';
-    const summary = `every ${subject} responded within ${slowestMs} ms of the last heal${caveat}`;
+    const summary = `every ${subject} responded within ${slowestMs} ms after ${this.#describeStart()}${caveat}`;
     return { gaps: [], summary, hasCaveat };
   }
 

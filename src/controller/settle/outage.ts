@@ -22,7 +22,7 @@ export interface SilentNode {
 }
 
 export interface Outage {
-  /** When the wait began, as in `all faults were healed`. */
+  /** When the wait began, as in `all nodes were restarted`. */
   readonly since: string;
   readonly timeoutMs: number;
   readonly silent: readonly SilentNode[];

@@ -68,7 +68,7 @@ describe('after the faults', () => {
 
   it('does not claim that all faults were healed if one was not', async () => {
     const { text } = await recover(failure('EIO'), { faults: { hasSeenFault: true, track: () => () => true } });
-    expect(text).toContain('after the last attempt to heal the faults');
+    expect(text).toContain('after the end of the load and the last attempt to heal the faults');
   });
 
   it.each([
