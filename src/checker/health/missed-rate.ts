@@ -1,6 +1,7 @@
 import { formatCount } from '../../base/format.ts';
 import { episodesOf, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
+import { isServed, traitsOf } from '../../history/operation-traits.ts';
 import type { MachineLoad } from './machine.ts';
 import { between, healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
 
@@ -25,7 +26,7 @@ export function missedRateWarnings(
   const restricted = [...loadPauses(history), ...hardCasePeriods(history)];
   const rateIn = (whole: readonly Period[]): number | null => {
     const periods = withoutPeriods(whole, restricted);
-    const seconds = periods.reduce((sum, { beginNs, endNs }) => sum + endNs - beginNs, 0) / 1e9;
+    const seconds = totalNs(periods) / 1e9;
     const count = periods.reduce((sum, { beginNs, endNs }) => sum + between(starts, beginNs, endNs - 1).length, 0);
     return seconds * rate < minExpectedOperations ? null : count / seconds;
   };
@@ -36,15 +37,45 @@ export function missedRateWarnings(
     return [];
   }
   // Faults are meant to block clients, so it is enough to reach the rate between them.
-  const betweenFaults = rateIn(healthyWindows(history, 0).filter(({ faults }) => faults.length === 0));
+  const faultless = healthyWindows(history, 0).filter(({ faults }) => faults.length === 0);
+  const betweenFaults = rateIn(faultless);
   if (betweenFaults !== null && betweenFaults >= rate / 2) {
     return [];
   }
   const wasBusy = machine.stalledNs(load.beginNs, load.endNs) > maxOverloadedShare * (load.endNs - load.beginNs);
   const remedy = wasBusy ? ' on a busy machine: reduce its load' : ': raise --concurrency';
-  const advice = betweenFaults === null ? ', with little time between faults' : `${remedy}, or lower --rate`;
+  // Clients back off from a node that fails, so no option raises the rate while requests fail.
+  const measured = withoutPeriods(faultless, restricted);
+  const wasFailing = totalNs(withoutPeriods(measured, failingPeriods(history))) < totalNs(measured) / 2;
+  const cause = wasFailing ? ', and requests failed or timed out most of the time' : `${remedy}, or lower --rate`;
+  const advice = betweenFaults === null ? ', with little time between faults' : cause;
   const made = actual < 10 ? actual.toFixed(1) : formatCount(Math.round(actual));
   return [`clients made only ${made} of ${formatCount(rate)} operations per second${advice}`];
+}
+
+function totalNs(periods: readonly Period[]): number {
+  return periods.reduce((sum, { beginNs, endNs }) => sum + endNs - beginNs, 0);
+}
+
+/** Returns the gaps between served requests in which some request ended without being served. */
+function failingPeriods(history: readonly Operation[]): Period[] {
+  const traits = traitsOf(history);
+  const periods: Period[] = [];
+  let beginNs = 0;
+  let hasFailed = false;
+  for (const operation of history.filter(({ type, process }) => type !== 'invoke' && process !== 'nemesis')) {
+    const { time = 0 } = operation;
+    if (!isServed(traits.outcomeOf(operation))) {
+      hasFailed = true;
+      continue;
+    }
+    if (hasFailed) {
+      periods.push({ beginNs, endNs: time });
+    }
+    beginNs = time;
+    hasFailed = false;
+  }
+  return hasFailed ? [...periods, { beginNs, endNs: Number.POSITIVE_INFINITY }] : periods;
 }
 
 /**

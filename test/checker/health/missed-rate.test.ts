@@ -34,6 +34,20 @@ it('does not advise more clients on a busy machine', () => {
   expect(missedRateWarnings(tenPerSecond(10).history, 21, busy)).toEqual([expect.stringContaining('reduce its load')]);
 });
 
+it('advises no option if failures held the clients back, even if most requests succeeded', () => {
+  const failingUntil = (endS: number) => {
+    const script = tenPerSecond(10);
+    for (let second = 11; second <= endS; second++) {
+      script.at(second).client('broadcast', 'info');
+    }
+    return missedRateWarnings(script.history, 21, idle);
+  };
+  expect(failingUntil(12)).toEqual([expect.stringContaining('raise --concurrency')]);
+  expect(failingUntil(40)).toEqual([
+    expect.stringMatching(/second, and requests failed or timed out most of the time$/),
+  ]);
+});
+
 it('does not count the time in which the harness paused the load', () => {
   const script = tenPerSecond(10).at(40);
   recordEvent((operation) => script.record(operation), 'load-pause', { durationNs: 30e9 });
