@@ -15,6 +15,7 @@ import { extractHardCases } from './health/hard-cases.ts';
 import type { MachineLoad } from './health/machine.ts';
 import { requireMinSuccessesInHistory } from './health/min-successes.ts';
 import { findOutages, withPauses } from './health/outages.ts';
+import { loadPauses } from './health/timeline.ts';
 import { buildOverview, type Overview, OverviewBuilder } from './overview.ts';
 import { isProtocolRule, sortRootCausesFirst } from './protocol.ts';
 import {
@@ -78,7 +79,8 @@ function buildResults(
   const { calls } = overview;
   const events = [...overview.nemesis.values()];
   // Add to each fault the longest time for which no request was served during it.
-  const faults = withPauses(extractFaults(events), calls.requests);
+  const pauses = loadPauses(events);
+  const faults = withPauses(extractFaults(events), calls.requests, pauses);
   const hardCases = extractHardCases(events, faults);
   const baseResult = checkSafely(() => evaluateSanity(overview, faults, checked['progress']));
   // Require a minimum number of successful operations, unless the `progress` checker ran, which
@@ -110,7 +112,7 @@ function buildResults(
     findings,
     faults,
     hardCases: hardCases.length > 0 ? hardCases : undefined,
-    outages: findOutages(calls.requests, faults),
+    outages: findOutages(calls.requests, faults, pauses),
     stats: { ...calls.summarize(), machineTooBusyNs: machine?.stalledNs() },
   };
 }

@@ -12,7 +12,7 @@ import { isPlainAction } from '../checker/health/actions.ts';
 import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
 import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
-import { describeOutage } from '../checker/health/outages.ts';
+import { describeOutage, faultsNear } from '../checker/health/outages.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
 import {
   type CheckerResult,
@@ -99,10 +99,16 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
   };
 }
 
-export function faultlessOutages({ outages }: Results): string[] {
+export function faultlessOutages({ outages, faults }: Results): string[] {
   return outages
-    .filter(({ faults }) => faults.length === 0)
-    .map((outage) => `an outage without a fault: ${describeOutage(outage)}`);
+    .filter((outage) => outage.faults.length === 0)
+    .map((outage) => {
+      // An earlier fault may still be the cause, as when its healing leads to an election.
+      const [last] = faultsNear(faults, [outage.fromNs])?.faults ?? [];
+      const endNs = last === undefined ? undefined : faults[last]!.endTime;
+      const when = endNs === undefined ? 'without a fault' : `${formatWait(outage.fromNs - endNs)} after a fault ended`;
+      return `an outage ${when}: ${describeOutage(outage)}`;
+    });
 }
 
 /**

@@ -31,7 +31,7 @@ export function renderSummary(run: RunData, explanations: readonly Explanation[]
     ...findings(run, explanations),
     ...list('### Checks', checks(run)),
     ...faults(results),
-    ...list('### Outages without a fault', outages(results)),
+    ...list('### Outages while no fault was active', outages(results)),
     ...list('### Errors', describeErrors(results.errors).map(escapeMarkdown)),
     ...list(
       '### Warnings',

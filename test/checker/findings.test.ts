@@ -8,6 +8,7 @@ import { checkSetFull } from '../../src/checker/invariants/set-full.ts';
 import { checkRegister } from '../../src/checker/linearizability/register.ts';
 import { checkProtocol } from '../../src/checker/protocol.ts';
 import type { NewOperation, Operation } from '../../src/history/operation.ts';
+import { faultlessOutages } from '../../src/report/digest.ts';
 
 type Timed = readonly [seconds: number, operation: NewOperation];
 
@@ -268,6 +269,34 @@ describe('outages', () => {
     const probes = range(50).flatMap((index) => asked.flatMap((node) => call(3 + index / 10, { node, type: 'fail' })));
     const { outages } = analyzeHistory(historyOf(...load, ...probes), {});
     expect(outages.map(describeOutage)).toEqual([expect.stringContaining(subject)]);
+  });
+
+  it('are not cut into pieces by the backoff of the clients', () => {
+    const retry = (index: number) => (index % 105 === 0 ? 'fail' : null);
+    const outcomeAt = (at: number, index: number) => (at < 5 || at >= 15 ? 'ok' : retry(index));
+    expect(resultsOf(outcomeAt).outages.map(describeOutage)).toEqual([expect.stringContaining('from 5.0 s to 15.0 s')]);
+  });
+
+  it.each([1.5, 8])('and gaps leave out a pause of the load of %d s', (seconds) => {
+    const pause = call(
+      5 + seconds,
+      { process: 'nemesis', f: 'load-pause', type: 'info', value: { durationNs: seconds * 1e9 } },
+      0,
+    );
+    const results = resultsOf(
+      (at) => (at > 5 && at < 5 + seconds ? null : 'ok'),
+      ...pause,
+      ...fault('kill', 4, 15, ['n1']),
+    );
+    expect(describeImpact(results, 0)).toMatch(/the longest gap in service was 10 ms/);
+  });
+
+  it('are said to be without a fault only if none came before', () => {
+    const outcomeAt = (at: number) => ((at >= 2 && at < 4) || (at >= 12 && at < 15) ? 'fail' : 'ok');
+    expect(faultlessOutages(resultsOf(outcomeAt, ...fault('kill', 6, 8, ['n1'])))).toEqual([
+      expect.stringMatching(/^an outage without a fault: .* from 2.0 s/),
+      expect.stringMatching(/^an outage 4.0 s after a fault ended: .* from 12.0 s/),
+    ]);
   });
 
   it('do not claim a recovery that was not seen', () => {

@@ -18,7 +18,7 @@ import { nameIncidents } from '../incidents.ts';
 import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, indexFaults, preserveQuorum } from './timeline.ts';
+import { affectedNodes, indexFaults, preserveQuorum, type Period as Span } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {
@@ -38,6 +38,11 @@ export interface RequestTimes {
 const minOutageNs = 1e9;
 /** A wait for a result that is long enough to be part of an outage. */
 export const longWaitNs = minOutageNs / 2;
+/**
+ * Clients count as busy unless no request is pending for longer than this. It exceeds their longest
+ * backoff from a failing node, which would otherwise cut an outage into pieces.
+ */
+const maxIdleNs = 2e9;
 /** A slow period has at most this share of the usual throughput. */
 const maxServedShare = 0.1;
 /** If requests are served for longer than this between two gaps, the gaps are not joined. */
@@ -126,10 +131,10 @@ export function describeNoFault(results: Results, { nearby }: Finding): string {
  * Finds the periods of a second or more in which clients sent requests in vain and throughput was
  * below a tenth of the usual. They decide no verdict.
  */
-export function findOutages(requests: RequestTimes, faults: readonly FaultRecord[]): Outage[] {
+export function findOutages(requests: RequestTimes, faults: readonly FaultRecord[], pauses: readonly Span[]): Outage[] {
   const servedNs = requests.served.sort();
   const unservedNs = requests.unserved.sort();
-  const periods = slowPeriods(requests, servedNs).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
+  const periods = slowPeriods(requests, servedNs, pauses).filter(({ fromNs, toNs }) => toNs - fromNs >= minOutageNs);
   const byTime = indexFaults(faults);
   const byNode = [...requests.unservedByNode].map(([node, { began, ended }]) => ({
     node,
@@ -171,11 +176,12 @@ type Period = Omit<Outage, 'faults'>;
  * results per second. Results at 5.0, 7.0, 7.01 and 9.0 s then give one period from 5 to 9 s, in
  * which two requests were served.
  */
-function slowPeriods(requests: RequestTimes, servedNs: Float64Array): Period[] {
+function slowPeriods(requests: RequestTimes, servedNs: Float64Array, pauses: readonly Span[]): Period[] {
   const longGapNs = 1e9 / (maxServedShare * usualThroughput(servedNs));
+  const busy = busyPeriods(requests, Math.max(maxIdleNs, longGapNs), pauses);
   const periods: Period[] = [];
 
-  for (const { fromNs, toNs, hasEnded, servedBefore } of longGaps(requests, servedNs, longGapNs)) {
+  for (const { fromNs, toNs, hasEnded, servedBefore } of longGaps(busy, servedNs, longGapNs)) {
     const last = periods.at(-1);
     if (last?.hasEnded && fromNs - last.toNs <= maxReliefNs) {
       // Extend the last period over this gap if its throughput then stays at or below a tenth of
@@ -197,10 +203,10 @@ interface Gap extends Omit<Period, 'served'> {
 }
 
 /** Returns the gaps of at least `longGapNs`, in order. */
-function longGaps(requests: RequestTimes, servedNs: Float64Array, longGapNs: number): Gap[] {
+function longGaps(busy: readonly Span[], servedNs: Float64Array, longGapNs: number): Gap[] {
   const gaps: Gap[] = [];
   let nextResult = 0;
-  for (const { beginNs, endNs } of busyPeriods(requests, Math.max(minOutageNs, longGapNs))) {
+  for (const { beginNs, endNs } of busy) {
     let fromNs = beginNs;
     let servedBefore = 0;
     for (; nextResult < servedNs.length && servedNs[nextResult]! <= endNs; nextResult++) {
@@ -224,14 +230,22 @@ function longGaps(requests: RequestTimes, servedNs: Float64Array, longGapNs: num
  * Adds to each fault the longest gap between served requests during it. This shows how long a
  * failover took, even if it was too short to count as an outage.
  */
-export function withPauses(faults: readonly FaultRecord[], requests: RequestTimes): FaultRecord[] {
+export function withPauses(
+  faults: readonly FaultRecord[],
+  requests: RequestTimes,
+  pauses: readonly Span[],
+): FaultRecord[] {
   const servedNs = requests.served.sort();
+  const busy = new IntervalIndex(busyPeriods(requests, maxIdleNs, pauses), ({ beginNs, endNs }) => [beginNs, endNs]);
   return faults.map((fault) => {
-    // The results during the fault, plus the last one before it and the first one after it.
-    const lastBefore = Math.max(0, countUpTo(servedNs, fault.startTime) - 1);
-    const firstAfter = countUpTo(servedNs, endOf(fault));
-    const around = servedNs.subarray(lastBefore, firstAfter + 1);
-    return around.length < 2 ? fault : { ...fault, longestPauseNs: longestGapNs(around) };
+    const gapsNs = busy.overlapping(fault.startTime, endOf(fault)).flatMap((period) => {
+      // The results during the fault, plus the last one before it and the first one after it.
+      const lastBefore = Math.max(0, countUpTo(servedNs, Math.max(fault.startTime, period.beginNs)) - 1);
+      const firstAfter = countUpTo(servedNs, Math.min(endOf(fault), period.endNs));
+      const around = servedNs.subarray(lastBefore, firstAfter + 1);
+      return around.length < 2 ? [] : longestGapNs(around, period);
+    });
+    return gapsNs.length === 0 ? fault : { ...fault, longestPauseNs: Math.max(...gapsNs) };
   });
 }
 
@@ -239,10 +253,11 @@ function countUpTo(sortedNs: Float64Array, timeNs: number): number {
   return binarySearch(0, sortedNs.length, (index) => sortedNs[index]! > timeNs);
 }
 
-function longestGapNs(sortedNs: Float64Array): number {
+/** Counts only the part of each gap that lies within the period. */
+function longestGapNs(sortedNs: Float64Array, { beginNs, endNs }: Span): number {
   let longestNs = 0;
   for (let i = 1; i < sortedNs.length; i++) {
-    longestNs = Math.max(longestNs, sortedNs[i]! - sortedNs[i - 1]!);
+    longestNs = Math.max(longestNs, Math.min(sortedNs[i]!, endNs) - Math.max(sortedNs[i - 1]!, beginNs));
   }
   return longestNs;
 }
@@ -267,10 +282,14 @@ interface BusyPeriod {
 }
 
 /**
- * Splits the run wherever no request was pending for longer than `idleNs`, because a pause of the
- * clients is no outage.
+ * Splits the run wherever no request was pending for longer than `idleNs`, or during one of the
+ * harness's `pauses` of the load, because a pause of the clients is no outage.
  */
-function busyPeriods({ began, ended }: RequestTimes, idleNs: number): BusyPeriod[] {
+function busyPeriods({ began, ended }: RequestTimes, idleNs: number, pauses: readonly Span[]): BusyPeriod[] {
+  const paused = new IntervalIndex(pauses, ({ beginNs, endNs }) => [beginNs, endNs]);
+  const isIdle = (fromNs: number, toNs: number) =>
+    toNs - fromNs > idleNs || (toNs - fromNs > longWaitNs && paused.indices(fromNs, toNs).length > 0);
+
   // Start and end times are sorted separately, so the nth of each may belong to different requests.
   // That does not matter: if the nth end precedes start n + 1, then n requests have started and n
   // have ended, so none is pending.
@@ -278,7 +297,7 @@ function busyPeriods({ began, ended }: RequestTimes, idleNs: number): BusyPeriod
   const periods: BusyPeriod[] = [];
   for (const [index, beginNs] of began.sort().entries()) {
     const last = periods.at(-1);
-    if (last !== undefined && beginNs - last.endNs <= idleNs) {
+    if (last !== undefined && !isIdle(last.endNs, beginNs)) {
       last.endNs = ends[index]!;
     } else {
       periods.push({ beginNs, endNs: ends[index]! });
@@ -320,7 +339,7 @@ export function describeImpact({ faults, outages }: Pick<Results, 'faults' | 'ou
     if (longestPauseNs === undefined) {
       return 'No outage was seen.';
     }
-    return `The longest gap between two served requests was ${formatDuration(longestPauseNs)}.`;
+    return `While clients were sending requests, the longest gap in service was ${formatDuration(longestPauseNs)}.`;
   }
 
   const sentences = ofFault.map((outage) => {

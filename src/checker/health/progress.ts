@@ -386,7 +386,7 @@ function nodesOf(attempts: readonly Attempt[]): string[] {
 function describeOutage({ window: { faults }, f, beginNs, endNs, denied }: Outage): string {
   const activeFaults = faults.map(({ nemesis, description }) => `${nemesis} (${description})`);
   const faultContext =
-    faults.length === 0 ? 'without any fault' : `while ${formatList(activeFaults)} left a majority healthy`;
+    faults.length === 0 ? 'while no fault was active' : `while ${formatList(activeFaults)} left a majority healthy`;
   const period = `${formatElapsed(endNs - beginNs)}, from ${formatElapsed(beginNs)} to ${formatElapsed(endNs)}`;
   const failures = `${plural(denied.length, 'operation')} at ${formatList(nodesOf(denied))} ${describeFates(denied)}`;
   return `No ${f} succeeded for ${period}, ${faultContext}: ${failures}`;

@@ -143,7 +143,7 @@ function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeli
 
   const phase = phases.find((period) => period.fromNs <= middleNs && middleNs < period.toNs);
   const kind = phase !== undefined && phase.fromNs - fromNs <= aftermathNs ? phase.kind : 'load';
-  const inLoad = faults.length > 0 ? 'around a fault' : 'without a fault';
+  const inLoad = faults.length > 0 ? 'around a fault' : 'while no fault was active';
   return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
 }
 

@@ -68,7 +68,7 @@ it.each([
   [3, 20, [0], 'beginning before the faults'],
   [10, 28, [0], 'outlasting the faults'],
   [30, 35, [], 'during the recovery'],
-  [24, 60, [], 'without a fault'],
+  [24, 60, [], 'while no fault was active'],
 ])('says of an outage from %i to %i s only what explains all of it', (from, to, faults, expected) => {
   const run = validRun();
   const reach = { hit: ['n1', 'n2'], nodeCount: 3, leavesQuorum: false };
