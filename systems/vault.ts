@@ -1,14 +1,13 @@
-import { type ClusterInfo, defineSystem, NotLeader, Refused, type TestedNode } from 'raft-chaos';
+import { type ClusterInfo, defineSystem, Refused, type TestedNode } from 'raft-chaos';
 
 /** Sends a request with the root token. Resolves to the response's data, or null if there is none. */
 async function call<Data>(node: TestedNode, { secrets }: ClusterInfo, method: string, path: string, data?: object) {
   const headers = { 'x-vault-token': secrets.get('token') };
   const { status, body } = await node.request<{ data?: Data; errors?: string[] }>(method, `/v1/${path}`, data, headers);
-  if (status === 307 || body?.errors?.[0] === 'Vault is sealed') {
-    throw status === 307 ? new NotLeader() : new Refused('sealed');
-  }
+  // A 307 is not `NotLeader`: a standby also redirects a request that it has forwarded in vain.
   if (status >= 300 && !(status === 404 && body.errors?.length === 0)) {
-    throw new Error(`status ${status}: ${body?.errors}`);
+    const error = `status ${status}: ${body?.errors ?? 'no message'}`;
+    throw error.endsWith('Vault is sealed') ? new Refused(error) : new Error(error);
   }
   return body?.data ?? null;
 }

@@ -244,8 +244,11 @@ export const rows = [
     system: 'Vault 2.0.1',
     anomaly:
       'A node that was sent its unseal key twice while it joined stays active beside its successor, and serves stale secrets.',
-    kinds: ['stale-read'],
+    // The control has stale reads too, but only for a moment.
+    kinds: ['no-recovery'],
     draft: 'vault.md',
+    unsafe:
+      '**Vault with `unseal=once`** can serve a stale read just after its active node resumes from a pause, before that node learns of its successor.',
     module: 'systems/vault.ts',
     workload: 'register',
     options: { unseal: 'repeat' },
