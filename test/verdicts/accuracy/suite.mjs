@@ -86,7 +86,9 @@ const systems = [
   styled('shop', 'bad-double-submit', 'requests', { foundBy: 'races' }),
 
   styled('sealed', 'ok-plain', 'unique-ids', { docker: true }),
-  styled('sealed', 'ok-slow', 'unique-ids'),
+  styled('sealed', 'ok-slow', 'unique-ids', {
+    accepts: { unknown: 'after a kill, the node is sealed for the rest of a short run' },
+  }),
   styled('sealed', 'bad-new-key', 'unique-ids', { foundBy: 'any' }),
 
   styled('payments', 'ok-plain', 'requests', { docker: true }),
