@@ -14,8 +14,8 @@ export class RaftError extends ChaosError {
    */
   readonly definite: boolean;
   /**
-   * If the code is `result-unknown`, the message was committed, and this is its position in the
-   * delivery order. Otherwise null.
+   * The message's position in the delivery order, if it is known to be committed, as it always is
+   * with `result-unknown`. Otherwise null.
    */
   readonly position: number | null;
 
@@ -131,7 +131,6 @@ const replyMessages: Record<RequestErrorCode, string> = {
   'not-leader': 'the node that received the request is no longer the leader',
   'leadership-lost': 'leadership was lost before the request was committed; it may still commit',
   overloaded: 'too many pending requests; retry later',
-  'slow-apply': "this node's or the leader's state machine is too far behind to apply the message in time",
   'change-replaced': 'another membership change removed a member while this one waited for a new voter',
   transferring: 'a leadership transfer is in progress; retry shortly',
   'transfer-failed': 'the transfer target is silent, or did not catch up and become leader within an election timeout',

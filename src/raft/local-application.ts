@@ -12,6 +12,7 @@ import { decodePlainData } from './codec/plain-data.ts';
 import { setDeadline } from './deadline.ts';
 import { Deliveries } from './deliveries.ts';
 import type { Application, SnapshotData } from './driver/application-queue.ts';
+import { BatchSize } from './driver/batch-size.ts';
 import { GuardedStateMachine } from './driver/guarded-state-machine.ts';
 import { StateLock } from './driver/state-lock.ts';
 import { RaftError, throwIfAborted } from './errors.ts';
@@ -41,6 +42,9 @@ export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly sessionResults = new SessionResults();
   readonly lock: StateLock;
+  /** Called when the position has advanced. Skipped and restored messages are not `applied`. */
+  onProgress: (applied: number) => void = () => {};
+  readonly #batchSize = new BatchSize();
   readonly #stopping = new AbortController();
   readonly #context: CallContext = { signal: this.#stopping.signal };
   readonly #clock: Clock;
@@ -94,6 +98,7 @@ export class LocalApplication<Result> implements Application {
     const publish = (count: number): number => {
       this.deliveries.add(count === deliveries.length ? deliveries : deliveries.slice(0, count));
       this.#waiters.check();
+      this.onProgress(Math.max(0, Math.min(count, this.position - this.#stored.position)));
       return count;
     };
     if (machine === null) {
@@ -119,7 +124,8 @@ export class LocalApplication<Result> implements Application {
       const delivery = deliveries[offset]!;
       const isStored = delivery.position <= this.#stored.position;
       if (machine.appliesBatches && !isStored) {
-        return andThen(this.#applyBatch(machine, deliveries.slice(offset)), () => deliveries.length);
+        const batch = deliveries.slice(offset, offset + this.#batchSize.next);
+        return andThen(this.#applyBatch(machine, batch), () => offset + batch.length);
       }
       const applying = isStored
         ? this.#recallResult(machine, delivery)
@@ -133,7 +139,11 @@ export class LocalApplication<Result> implements Application {
   }
 
   #applyBatch(machine: GuardedStateMachine<Result>, batch: readonly Delivery[]): Awaitable<void> {
-    return andThen(machine.applyBatch(batch), (results) => {
+    const startMs = nowMs(this.#clock);
+    const applying = machine.applyBatch(batch);
+    const blockedMs = nowMs(this.#clock) - startMs;
+    return andThen(applying, (results) => {
+      this.#batchSize.record(batch.length, blockedMs, nowMs(this.#clock) - startMs);
       for (const [offset, delivery] of batch.entries()) {
         this.#keepResult(delivery, results[offset] as Result);
       }
@@ -212,6 +222,7 @@ export class LocalApplication<Result> implements Application {
       }
       this.deliveries.skipTo(position);
       this.#waiters.check();
+      this.onProgress(0);
     });
   }
 
@@ -289,9 +300,11 @@ export class LocalApplication<Result> implements Application {
     try {
       const position = await broadcast(timeoutMs);
       await this.waitUntilApplied(position, deadlineMs - nowMs(this.#clock), signal).catch((error) => {
-        // The message is committed, but this node has not applied it. In a session, a retry can
-        // still get the result, so report an ordinary error with an unknown outcome.
-        throw isInSession ? error.toIndefinite() : unknownResultError(position, error.message, error);
+        // In a session, a retry can still get the result, so the error keeps its code.
+        const message = `the message at position ${position} is committed, but ${error.message}`;
+        throw isInSession
+          ? new RaftError(error.code, message, false, { remedy: error.remedy, cause: error.cause, position })
+          : unknownResultError(position, error.message, error);
       });
       return { position, result: this.#resultAt(position) };
     } finally {

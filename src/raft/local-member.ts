@@ -23,11 +23,16 @@ import type { RaftDriver } from './driver/driver.ts';
 import type { DriverEvents, DriverTrace } from './driver/driver-ports.ts';
 import { LeaderTaskRunner } from './driver/leadership.ts';
 import type { LogPosition } from './driver/pending-calls.ts';
-import type { RequestLimiter } from './driver/request-limiter.ts';
 import type { Environment } from './environment.ts';
 import { type ExclusionReason, RaftError, stillRunningError, stoppedError, throwIfAborted } from './errors.ts';
 import type { LocalApplication } from './local-application.ts';
-import { assembleMember, configuredMembers, describePeersMismatch, type RaftPorts } from './member.ts';
+import {
+  assembleMember,
+  configuredMembers,
+  defaultMemoryLimitBytes,
+  describePeersMismatch,
+  type RaftPorts,
+} from './member.ts';
 import { MetricsCollector, type RaftMetrics } from './metrics.ts';
 import { latestConfiguration } from './protocol/configuration.ts';
 import type { Event } from './protocol/events.ts';
@@ -36,6 +41,7 @@ import { canServe } from './protocol/replication.ts';
 import { detectedRollbacks } from './protocol/rollback.ts';
 import { leaderOf, type State } from './protocol/state.ts';
 import { backUpState, type Recovery } from './recovery.ts';
+import { Admission } from './requests/admission.ts';
 import { type ClusterCondition, leaderCondition } from './requests/goals.ts';
 import { changeMembers, type MembershipPlan } from './requests/membership.ts';
 import { RequestRunner } from './requests/requests.ts';
@@ -69,6 +75,7 @@ export class LocalMember {
   /** Resolves once `start` has succeeded, if ever. */
   readonly started: Promise<void>;
   readonly leaderTasks: LeaderTaskRunner;
+  readonly admission: Admission;
   #onStarted = (): void => {};
   readonly #settings: ResolvedRaftConfig;
   readonly #ports: RaftPorts;
@@ -151,10 +158,19 @@ export class LocalMember {
     this.#isExposed = environment.isExposed;
     this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, onNotice);
 
+    const committed = () => Math.max(this.#driver?.state?.applied.position ?? 0, this.#requests.committedPosition);
+    this.admission = new Admission({
+      clock,
+      requestTimeoutMs: settings.requestTimeoutMs,
+      maxPendingBytes: defaultMemoryLimitBytes,
+      backlog: () => (config.stateMachine ? committed() - application.position : null),
+    });
+    application.onProgress = (applied) => this.admission.update(applied);
     this.#requests = new RequestRunner({
       clock,
+      admission: this.admission,
       timeScale: timeScaleOf(settings.timing.electionTimeoutMs[0]),
-      driver: (isAdmitted) => (isAdmitted ? this.#runningDriver() : this.#driverForRequest()),
+      driver: (precedesStop) => (precedesStop ? this.#runningDriver() : this.#driverForRequest()),
       state: () => this.#driver?.state ?? null,
       exclusion: () => this.#exclusion,
       connectionProblems: () => this.#transport?.connectionProblems ?? [],
@@ -265,7 +281,7 @@ export class LocalMember {
    * Makes a graceful stop wait for a call that is more than one request to the leader, until the
    * returned function is called. Returns null if the node is already draining.
    */
-  admit(): (() => void) | null {
+  delayStop(): (() => void) | null {
     return this.#isDraining ? null : this.#requests.delayDrain();
   }
 
@@ -373,7 +389,7 @@ export class LocalMember {
     });
   }
 
-  metrics(pending: RequestLimiter): RaftMetrics {
+  metrics(): RaftMetrics {
     const driver = this.#driver;
     const state = driver?.state ?? null;
     return this.#metrics.collect({
@@ -383,7 +399,8 @@ export class LocalMember {
       disk: this.#diskWatchdog,
       snapshots: driver?.snapshotTimes ?? null,
       position: this.#application.position,
-      pending,
+      applyWaitMs: driver?.applyWaitMs ?? 0,
+      pending: this.admission.pending,
     });
   }
 
@@ -400,7 +417,7 @@ export class LocalMember {
       const hasNoJob = () => this.leaderTasks.running === 0;
       // Without a job, nothing is awaited, so that a request right after this call is refused.
       if (hasNoJob() || (await waitUntil(hasNoJob))) {
-        void this.#drain();
+        void this.#drain(deadlineMs - nowMs(clock));
         await waitUntil(() => this.#stopped || (this.#isDrained && this.#runningBackups === 0));
       }
     }
@@ -438,13 +455,12 @@ export class LocalMember {
     }
   }
 
-  async #drain(): Promise<void> {
+  async #drain(timeoutMs: number): Promise<void> {
     if (this.#isDraining) {
       return;
     }
     this.#isDraining = true;
-    const [, maxElectionMs] = this.#settings.timing.electionTimeoutMs;
-    await this.#requests.drain(maxElectionMs);
+    await this.#requests.drain(timeoutMs);
     await this.#stepDown({ acceptsLag: true });
     this.#isDrained = true;
     this.#stopWaiters.check();
@@ -510,6 +526,7 @@ export class LocalMember {
     this.#snapshotWaiters.check();
     this.#certificates?.stopReloading();
     this.#application.end(stoppedError(this.#failure, true));
+    this.admission.refuseAll(stoppedError(this.#failure, true));
     this.leaderTasks.end();
     this.#stopWaiters.check();
     // The error is not marked as `definite`, because a requested change may still happen.
@@ -614,8 +631,7 @@ export class LocalMember {
   /**
    * Transfers leadership if this leader has been stuck for `maxStuckMs`. A leader is *stuck* while
    * no new entry becomes durable on it, and either its disk lacks committed entries, or it refuses
-   * new entries because its application is too far behind (`applyLag.isFull`). It is also stuck
-   * while it sheds every message, which keeps its backlog from ever becoming full.
+   * new entries because its application is too far behind (`applyLag.isFull`).
    *
    * The transfer is tried whenever the election timer fires, which on a leader triggers
    * CheckQuorum. The successor must have stored all committed entries, and its application must not
@@ -627,7 +643,7 @@ export class LocalMember {
     events: readonly Event[],
   ): void {
     const isStuck = durableIndex === before.durableIndex && (applyLag?.isFull || durableIndex < commitIndex);
-    if (role.name !== 'leader' || !(isStuck || this.#driver?.shedsAll)) {
+    if (role.name !== 'leader' || !isStuck) {
       this.#stuckSinceMs = null;
       return;
     }

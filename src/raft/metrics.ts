@@ -33,6 +33,8 @@ export interface RaftMetrics {
   readonly position: number;
   /** The number of committed messages that this node has yet to apply. */
   readonly unappliedMessages: number;
+  /** How long the oldest of them has waited, or 0 if there is none. */
+  readonly applyWaitSeconds: number;
   /** 1 if the follower has responded within roughly the last election timeout, otherwise 0. */
   readonly followerIsActive: Readonly<Record<NodeId, number>>;
   /** The entries that the follower has yet to store, plus the messages that it has yet to apply. */
@@ -73,6 +75,7 @@ export interface MetricsInput {
   readonly disk: Pick<DiskWatchdog, 'writes' | 'writesMs' | 'oldestCallAgeMs'>;
   readonly snapshots: SnapshotStats | null;
   readonly position: number;
+  readonly applyWaitMs: number;
   readonly pending: { readonly requests: number; readonly bytes: number };
 }
 
@@ -128,7 +131,7 @@ export class MetricsCollector {
     this.#messages[event]++;
   }
 
-  collect({ isUp, state, followers, disk, snapshots, position, pending }: MetricsInput): RaftMetrics {
+  collect({ isUp, state, followers, disk, snapshots, position, applyWaitMs, pending }: MetricsInput): RaftMetrics {
     const byFollower = (gauge: (follower: FollowerStatus) => number) =>
       Object.fromEntries(followers.map((follower) => [follower.id, gauge(follower)]));
     return {
@@ -153,6 +156,7 @@ export class MetricsCollector {
       diskWaitSeconds: disk.oldestCallAgeMs / 1000,
       position,
       unappliedMessages: state?.applyLag?.messages ?? 0,
+      applyWaitSeconds: applyWaitMs / 1000,
       followerIsActive: byFollower(({ isActive }) => Number(isActive)),
       followerLag: byFollower(({ lag }) => lag),
       followerLastContactSeconds: byFollower(({ id }) => (nowMs(this.#clock) - this.#contactsMs.get(id)!) / 1000),

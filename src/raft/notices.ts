@@ -58,7 +58,10 @@ export type NoticeCode =
   | 'reachable'
   /** For 5 seconds, this node has had more data for a member than the connection carries. */
   | 'slow-link'
-  /** The state machine is half a timeout or 16 MiB behind. Reported at most once a minute. */
+  /**
+   * The state machine hangs, or is half of `requestTimeoutMs` or 16 MiB behind. Overload of the
+   * whole cluster does not cause that. Reported at most once a minute.
+   */
   | 'slow-apply'
   /**
    * The leader has stopped keeping old log entries for a lagging follower, because they are too
@@ -102,7 +105,6 @@ export const routineCodes: readonly NoticeCode[] = [
   'unreachable',
   'reachable',
   'slow-link',
-  'slow-apply',
   'slow-disk',
   'catch-up-abandoned',
   'file-descriptors-free',

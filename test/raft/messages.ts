@@ -81,7 +81,6 @@ const codes: Record<RequestErrorCode, true> = {
   'change-in-progress': true,
   'leader-too-new': true,
   overloaded: true,
-  'slow-apply': true,
   'change-replaced': true,
   'bad-membership': true,
   'not-caught-up': true,

@@ -2,10 +2,13 @@
 
 // Open-loop load on three nodes, on the simulated clock.
 
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Clock, nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftError, type StateMachine } from '../../src/raft/index.ts';
+import { routineCodes } from '../../src/raft/notices.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
+import { scaled, testSeed } from '../support/scale.ts';
 import { bytes } from './rafts.ts';
 
 const requestTimeoutMs = 4000;
@@ -20,6 +23,8 @@ interface Cluster {
   /** The first one leads. */
   readonly rafts: readonly [Raft, Raft, Raft];
   readonly notices: readonly string[];
+  /** Stops a node, and resolves to a new one on its directory. */
+  restart(raft: Raft): Promise<Raft>;
 }
 
 /** `costMs` gives the time that a node's state machine takes for a call with `count` messages. */
@@ -27,8 +32,9 @@ function withCluster(
   kind: (typeof kinds)[number],
   costMs: (count: number, node: string) => number,
   work: (cluster: Cluster) => Promise<void>,
+  worldOptions: Parameters<typeof memoryWorld>[1] = {},
 ): Promise<void> {
-  const world = memoryWorld(1);
+  const world = memoryWorld(1, worldOptions);
   const peers = { n1: 'n1:7000', n2: 'n2:7000', n3: 'n3:7000' };
   const notices: string[] = [];
   const create = (self: string) => {
@@ -49,27 +55,33 @@ function withCluster(
     return new Raft({ ...config, onNotice: (_, { code }) => notices.push(code) }, ports);
   };
   const rafts = [create('n1'), create('n2'), create('n3')] as const;
+  const restart = async (raft: Raft) => {
+    const self = `n${rafts.indexOf(raft) + 1}`;
+    await raft.stop();
+    world.host(self).crash();
+    const successor = create(self);
+    await successor.start();
+    return successor;
+  };
   const run = async () => {
     await Promise.all(rafts.map((raft) => raft.start()));
     await rafts[0].transferLeadership('n1');
     await rafts[0].apply(bytes('first'));
-    await work({ clock: world.clock, rafts, notices });
+    await work({ clock: world.clock, rafts, notices, restart });
   };
   return world.clock.drive(run());
 }
 
 /** Makes `count` writes, evenly spread over the time and the writers, and counts their outcomes. */
 async function offer(clock: Clock, writers: readonly Writer[], count: number, durationMs = loadMs) {
-  const tally = { ok: 0, refused: 0, other: 0, slowestRefusalMs: 0 };
+  const tally = { ok: 0, refused: 0, other: 0 };
   const write = async (writer: Writer) => {
-    const startMs = nowMs(clock);
     try {
       await writer.apply(bytes('x'));
       tally.ok++;
     } catch (error) {
       const { code, definite } = error as RaftError;
-      tally[code === 'overloaded' && definite ? 'refused' : 'other']++;
-      tally.slowestRefusalMs = Math.max(tally.slowestRefusalMs, nowMs(clock) - startMs);
+      tally[['overloaded', 'stopped'].includes(code) && definite ? 'refused' : 'other']++;
     }
   };
   const calls = [];
@@ -97,12 +109,11 @@ const slowOn = (nodes: readonly string[]) => (count: number, node: string) =>
 const allSlow = slowOn(['n1', 'n2', 'n3']);
 
 it.each([[2, 'blocking apply'] as const, ...kinds.map((kind) => [10, kind] as const)])(
-  'sheds %i times the capacity of %s early',
+  'sheds %i times the capacity of %s, and needs no operator',
   (factor, kind) =>
     withCluster(kind, allSlow, async (cluster) => {
-      const { slowestRefusalMs } = await expectShedding(cluster, cluster.rafts, factor);
-      expect(slowestRefusalMs).toBeLessThan(requestTimeoutMs / 4);
-      expect(cluster.notices).toContain('slow-apply');
+      await expectShedding(cluster, cluster.rafts, factor);
+      expect(cluster.notices).not.toContain('slow-apply');
     }),
 );
 
@@ -116,32 +127,80 @@ it.each([
   }),
 );
 
-it.each(['n1', 'n2'])('sheds the writes through n2 if only %s is slow', (node) =>
-  withCluster('async apply', slowOn([node]), async (cluster) => {
-    const { slowestRefusalMs } = await expectShedding(cluster, [cluster.rafts[1]], 3);
-    expect(slowestRefusalMs).toBeLessThan(100);
-  }),
-);
-
-it('refuses a call whose own timeout is too short for the backlog', () =>
-  withCluster('async apply', allSlow, async ({ clock, rafts }) => {
-    void offer(clock, rafts, 60, 0);
-    await sleep(clock, 500);
-    await expect(rafts[1].apply(bytes('x'), { timeoutMs: 500 })).rejects.toMatchObject({ code: 'overloaded' });
-    await rafts[1].apply(bytes('x'));
+it('sheds the writes through a follower if only it is slow', () =>
+  withCluster('async apply', slowOn(['n2']), async (cluster) => {
+    await expectShedding(cluster, [cluster.rafts[1]], 3);
   }));
 
-it('refuses writes while `apply` hangs', () => {
+it('replaces a leader that faster followers have outrun', () =>
+  withCluster('async apply', slowOn(['n1']), async ({ clock, rafts: [n1, n2], notices }) => {
+    const { other } = await offer(clock, [n2], 2000, 3 * requestTimeoutMs);
+    expect([other, n1.metrics().isLeader, notices.includes('slow-apply')]).toEqual([0, 0, true]);
+  }));
+
+it('keeps the backlog short for callers with a short timeout', () =>
+  withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
+    const hurried = { apply: (payload: Uint8Array) => n1.apply(payload, { timeoutMs: 800 }) };
+    expect(await offer(clock, [hurried], 3 * capacity)).toMatchObject({ other: 0 });
+  }));
+
+it('refuses writes, warns and shows the wait in a metric while `apply` hangs', () => {
   let costMs = 0;
   return withCluster(
     'async apply',
     () => costMs,
-    async ({ clock, rafts }) => {
+    async ({ clock, rafts, notices }) => {
       costMs = 1e6;
       await offer(clock, rafts, 1);
       expect(await offer(clock, rafts, 3, 0)).toMatchObject({ refused: 3 });
+      expect(routineCodes).not.toContain('slow-apply');
+      expect(notices.filter((code) => code === 'slow-apply')).toHaveLength(3);
+      expect(rafts[1].metrics().applyWaitSeconds).toBeGreaterThan(5);
     },
   );
+});
+
+it('reports a committed message as committed, although it is not applied in time', () => {
+  let costMs = 0;
+  return withCluster(
+    'async apply',
+    () => costMs,
+    async ({ rafts: [n1] }) => {
+      const session = await n1.openSession();
+      const options = { timeoutMs: 500 };
+      costMs = 3000;
+      expect(await n1.broadcast(bytes('x'), options)).toBe(2);
+      await expect(n1.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'result-unknown', position: 3 });
+      await expect(session.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'timeout', position: 4 });
+    },
+  );
+});
+
+it.each([
+  [20_000, { ok: 90, refused: 0 }],
+  [2800, { refused: expect.toSatisfy((count) => count > 0) }],
+])('a stop with a timeout of %i ms leaves no outcome unknown', (timeoutMs, expected) =>
+  withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
+    const tally = offer(clock, [n1], 90, 0);
+    await sleep(clock, 50);
+    await n1.stop({ timeoutMs });
+    expect(await tally).toMatchObject({ ...expected, other: 0 });
+  }),
+);
+
+it('keeps the first batch after a start short', () => {
+  const sizes: number[] = [];
+  const costMs = (count: number, node: string) => {
+    sizes.push(node === 'n3' ? count : 0);
+    return 3 * count;
+  };
+  return withCluster('blocking applyBatch', costMs, async ({ clock, rafts: [n1, , n3], restart }) => {
+    await offer(clock, [n1], 500, 0);
+    await n3.read();
+    await (await restart(n3)).read();
+    expect(sizes.reduce((sum, size) => sum + size)).toBe(2 * 501);
+    expect(3 * Math.max(...sizes)).toBeLessThan(30);
+  });
 });
 
 it('replaces a leader that refuses all writes because its `apply` hangs', () => {
@@ -152,10 +211,7 @@ it('replaces a leader that refuses all writes because its `apply` hangs', () => 
     async ({ clock, rafts: [, n2] }) => {
       costMs = 1e6;
       await n2.apply(bytes('x'));
-      // New sessions are still stored, but they are no sign of recovery.
-      for (let second = 0; second < 9; second++) {
-        await Promise.all([n2.openSession(), sleep(clock, 1000)]);
-      }
+      await sleep(clock, 9000);
       expect(await offer(clock, [n2], 3, 0)).toMatchObject({ ok: 3 });
     },
   );
@@ -178,10 +234,11 @@ it.each([
   );
 });
 
-it('lets only the end of a sudden burst time out', () =>
+it('refuses the end of a sudden burst', () =>
   withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
-    const { ok } = await offer(clock, [n1], 300, 0);
-    expect(ok).toBeGreaterThan((0.9 * requestTimeoutMs) / applyMs);
+    const { ok, other } = await offer(clock, [n1], 1500, 0);
+    expect(other).toBe(0);
+    expect(ok).toBeGreaterThan(requestTimeoutMs / 2 / applyMs);
   }));
 
 describe('refuses nothing', () => {
@@ -198,6 +255,29 @@ describe('refuses nothing', () => {
         await offer(clock, rafts, 50, 1000);
         expect(await offer(clock, rafts, 3000, 300)).toMatchObject({ ok: 3000 });
       },
+    ));
+
+  it('of a burst after light, uneven traffic', () =>
+    withCluster(
+      'async applyBatch',
+      () => 30,
+      async ({ clock, rafts: [n1] }) => {
+        for (let round = 0; round < 20; round++) {
+          await offer(clock, [n1], round % 2 === 0 ? 1 : 7, 0);
+        }
+        expect(await offer(clock, [n1], 3000, 0)).toMatchObject({ ok: 3000 });
+      },
+    ));
+
+  it('because commits take longer than the time that counts as recent', () =>
+    withCluster(
+      'async apply',
+      () => 0,
+      async ({ clock, rafts: [n1] }) => {
+        const hurried = { apply: (payload: Uint8Array) => n1.apply(payload, { timeoutMs: 1200 }) };
+        expect(await offer(clock, [hurried], 1000, 10_000)).toMatchObject({ ok: 1000 });
+      },
+      { disk: { syncLatency: { kind: 'uniform', minNs: 100e6, maxNs: 100e6 } } },
     ));
 
   it('after a pause in the middle of a backlog', () => {
@@ -224,12 +304,85 @@ describe('refuses nothing', () => {
   });
 });
 
-// A blocked node answers late, so a session resends. No refusal is definite after that.
-it('leaves few outcomes unknown for 3 sessions with blocking applyBatch', () =>
-  withCluster('blocking applyBatch', allSlow, async ({ clock, rafts }) => {
+it('leaves no outcome unknown in sessions if the leader answers late', () => {
+  let calls = 0;
+  const costMs = (count: number, node: string) => (node === 'n1' && ++calls === 60 ? 280 : count * applyMs);
+  return withCluster('blocking applyBatch', costMs, async ({ clock, rafts }) => {
     const sessions = await Promise.all(rafts.map((raft) => raft.openSession()));
     const { ok, other } = await offer(clock, sessions, 5 * capacity);
     expect(ok).toBeGreaterThan(0.8 * capacity);
-    expect(other / (5 * capacity)).toBeLessThan(0.03);
-    expect(await rafts[0].read()).toBeLessThanOrEqual(1 + ok + other);
-  }));
+    expect(other).toBe(0);
+    expect(await rafts[0].read()).toBe(1 + ok);
+  });
+});
+
+describe('whatever the costs, the bursts, and the times of snapshots and stops', () => {
+  const timeMs = fc.integer({ min: 0, max: requestTimeoutMs });
+  const node = fc.integer({ min: 0, max: 2 });
+  const setting = fc.record({
+    kind: fc.constantFrom(...kinds),
+    messageMs: fc.constantFrom(0.5, 2, 10, 25),
+    batchMs: fc.constantFrom(0, 1, 10, 30),
+    inSessions: fc.boolean(),
+    bursts: fc.array(fc.record({ atMs: timeMs, node, durationMs: fc.constantFrom(0, 100, 2000) }), {
+      minLength: 1,
+      maxLength: 4,
+    }),
+    snapshots: fc.array(fc.record({ atMs: timeMs, node }), { maxLength: 2 }),
+    stop: fc.option(fc.record({ atMs: timeMs, node })),
+  });
+  type Setting = typeof setting extends fc.Arbitrary<infer Value> ? Value : never;
+
+  /** Offers messages that take the state machine `workMs` in all, if each is applied alone. */
+  async function tallyOf({ kind, messageMs, batchMs, inSessions, bursts, snapshots, stop }: Setting, workMs: number) {
+    const total = { ok: 0, refused: 0, other: 0 };
+    const callMs = kind.endsWith('Batch') ? batchMs : 0;
+    const count = Math.ceil(workMs / (messageMs + callMs) / bursts.length);
+    await withCluster(
+      kind,
+      (size) => callMs + size * messageMs,
+      async ({ clock, rafts }) => {
+        const writers = inSessions ? await Promise.all(rafts.map((raft) => raft.openSession())) : rafts;
+        const at = <Value>(atMs: number, task: () => Promise<Value>) => sleep(clock, atMs).then(task);
+        const operations = [
+          ...snapshots.map(({ atMs, node }) => at(atMs, () => rafts[node]!.snapshot().catch(() => {}))),
+          stop && at(stop.atMs, () => rafts[stop.node]!.stop()),
+        ];
+        const offers = bursts.map(({ atMs, node, durationMs }) =>
+          at(atMs, () => offer(clock, [writers[node]!], count, durationMs)),
+        );
+        for (const { ok, refused, other } of await Promise.all(offers)) {
+          Object.assign(total, { ok: total.ok + ok, refused: total.refused + refused, other: total.other + other });
+        }
+        await Promise.all(operations);
+
+        const applied = await rafts.find((_, index) => index !== stop?.node)!.read();
+        expect(applied - 1).toBeGreaterThanOrEqual(total.ok);
+        expect(applied - 1).toBeLessThanOrEqual(total.ok + total.other);
+      },
+    );
+    return total;
+  }
+
+  it('a load that fits well within the timeout is never refused', () =>
+    fc.assert(
+      fc.asyncProperty(setting, async (drawn) => {
+        // A stopping node refuses new calls, so the load avoids it.
+        const bursts = drawn.bursts.map((burst) => ({
+          ...burst,
+          node: (1 + (burst.node % 2) + (drawn.stop?.node ?? 0)) % 3,
+        }));
+        expect(await tallyOf({ ...drawn, bursts }, requestTimeoutMs / 4)).toMatchObject({ refused: 0, other: 0 });
+      }),
+      { seed: testSeed, numRuns: scaled(30), endOnFailure: true },
+    ));
+
+  it('under 1 % of the outcomes are unknown at any load', () =>
+    fc.assert(
+      fc.asyncProperty(setting, fc.constantFrom(0.5, 1, 3), async (drawn, timeouts) => {
+        const { ok, refused, other } = await tallyOf(drawn, timeouts * requestTimeoutMs);
+        expect(other / (ok + refused + other)).toBeLessThan(0.01);
+      }),
+      { seed: testSeed, numRuns: scaled(15), endOnFailure: true },
+    ));
+});

@@ -270,5 +270,6 @@ it("a stop that cannot wait for a session's committed message gives no definite 
       await cluster.start(cluster.names.map((name) => cluster.create(name, { apply: cluster.work })))
     )[1]!;
     const applying = (await follower.openSession()).apply(bytes('x'));
-    await Promise.all([expect(applying).rejects.toMatchObject({ code: 'stopped', definite: false }), follower.stop()]);
+    const rejected = expect(applying).rejects.toMatchObject({ code: 'stopped', definite: false, position: 1 });
+    await Promise.all([rejected, follower.stop({ timeoutMs: 100 }).catch(() => follower.stop())]);
   }));

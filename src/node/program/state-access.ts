@@ -42,8 +42,8 @@ async function observeResult(call: Promise<AppliedMessage<ChangeResult>>, observ
     observer?.onResult(applied);
     return applied;
   } catch (error) {
-    if (error instanceof RaftError && error.position !== null) {
-      observer?.onResultUnknown(error.position);
+    if (error instanceof RaftError && error.code === 'result-unknown') {
+      observer?.onResultUnknown(error.position!);
     }
     throw error;
   }

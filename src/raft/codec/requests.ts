@@ -48,7 +48,6 @@ const errorCode = enumOf<RequestErrorCode>([
   'deposed',
   'out-of-order',
   'overtaken',
-  'slow-apply',
 ]);
 
 const success = record<RequestReply & { ok: true }>((field) => ({ ok: true, index: field(u53), position: field(u53) }));

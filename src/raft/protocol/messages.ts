@@ -119,7 +119,7 @@ export interface ApplyLag {
   readonly messages: number;
   /**
    * Whether the node wants no further entries, because its unapplied messages or its uncompacted
-   * log have reached their size limit.
+   * log have reached their size limit, or because it leads and its application is far behind.
    */
   readonly isFull: boolean;
   /** Whether some of the unapplied messages are in a snapshot that has yet to be restored. */
@@ -192,7 +192,6 @@ export type RequestErrorCode =
    */
   | 'overloaded'
   /** The message would wait too long to be applied. Its caller gets `overloaded` at once. */
-  | 'slow-apply'
   /** A leadership transfer is in progress (`transferring`) or has failed (`transfer-failed`). */
   | 'transferring'
   | 'transfer-failed'

@@ -10,9 +10,13 @@ import { RaftError, throwIfAborted } from '../errors.ts';
 import type { AppliedMessage } from '../local-application.ts';
 import type { SessionStamp } from '../protocol/messages.ts';
 import { copyPayload } from './message-bytes.ts';
-import { maxQueuedShare } from './retry.ts';
+import { maxQueuedShare, type RequestOptions } from './retry.ts';
 import { SendOrder } from './send-order.ts';
 import { Waiters } from './waiters.ts';
+
+export type SessionRequestOptions = Omit<RequestOptions, 'isIdempotent'> & { readonly restamp: () => SessionStamp };
+/** The limits of one call for a message that has a sequence number. */
+type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs'>;
 
 /** The methods of the Raft node that a client session calls. */
 export interface SessionDeps<Result> {
@@ -23,7 +27,7 @@ export interface SessionDeps<Result> {
    * Makes a graceful stop wait until the returned function is called. Returns null if the stop has
    * already begun.
    */
-  admit(): (() => void) | null;
+  delayStop(): (() => void) | null;
   /**
    * Counts a pending message's memory toward the node's limit until `wait` settles. Rejects with
    * `overloaded` if the limit would be exceeded.
@@ -31,18 +35,10 @@ export interface SessionDeps<Result> {
   trackPending<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
   /**
    * Sends a message with its stamp (session and sequence number), retrying until it is answered.
-   * Resolves to the message's position.
-   *
-   * `mayBeDelivered` says that an earlier attempt may have taken effect, so that no error is
-   * definite. `isAdmitted` says that `admit` succeeded, so that a graceful stop lets the send pass.
+   * Resolves to the message's position. `mayBeDelivered` says that an earlier attempt may have taken
+   * effect, so that no error is definite.
    */
-  send(
-    payload: Uint8Array,
-    stamp: SessionStamp,
-    timeoutMs: number,
-    earlier: { readonly mayBeDelivered: boolean; readonly isAdmitted: boolean },
-    signal?: AbortSignal,
-  ): Promise<number>;
+  send(payload: Uint8Array, options: SessionRequestOptions, mayBeDelivered: boolean): Promise<number>;
   /**
    * Broadcasts a message by calling `broadcast`, then waits for the state machine's result for that
    * message.
@@ -81,8 +77,8 @@ export class Session<Result = unknown> {
    * position. Rejects with:
    * - `timeout`: the message may still be delivered, but at most once. To resend without a
    *   duplicate, use the method `message()`.
-   * - `overloaded`: the state machine is too far behind, or the message has waited half its timeout
-   *   for a place among the session's `maxPendingMessages`.
+   * - `overloaded`: the message has waited half its timeout for a place among the session's
+   *   `maxPendingMessages`, and for its admission to the log.
    * - `session-expired`: the session was idle for too long and was evicted to make room for others.
    *   The message may or may not have been delivered.
    */
@@ -117,8 +113,7 @@ export class Session<Result = unknown> {
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
       takeSequence: () => this.#takeSequence(),
       reserveSequence: (timeoutMs, signal) => this.#reserveSequence(copy.length, timeoutMs, signal),
-      send: (sequence, timeoutMs, mayBeDelivered, signal) =>
-        this.#sendInOrder(copy, sequence, { timeoutMs, signal }, mayBeDelivered),
+      send: (sequence, limits, mayBeDelivered) => this.#sendInOrder(copy, sequence, limits, mayBeDelivered),
       broadcastAndApply: (broadcast, timeoutMs, signal) => this.#ports.broadcastAndApply(broadcast, timeoutMs, signal),
       release: (sequence) => this.#release(sequence),
     });
@@ -133,14 +128,18 @@ export class Session<Result = unknown> {
   async #sendInOrder(
     payload: Uint8Array,
     sequence: number,
-    { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
+    { timeoutMs, signal, queuedMs = 0 }: SendLimits,
     wasUncertain: boolean,
   ): Promise<number> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + timeoutMs;
     let mayBeDelivered = wasUncertain;
-    const release = this.#ports.admit();
-    const isAdmitted = release !== null;
+    const release = this.#ports.delayStop();
+    const precedesStop = release !== null;
+    const restamp = () => {
+      const after = this.#order.predecessorOf(sequence);
+      return { session: this.id, sequence, after, acknowledged: this.#oldestPending() - 1 };
+    };
     this.#order.begin(sequence);
     try {
       for (let mustHold = this.#order.isHolding; ; mustHold = true) {
@@ -149,16 +148,9 @@ export class Session<Result = unknown> {
             throw mayBeDelivered ? error.toIndefinite() : error;
           });
         }
-        const after = this.#order.predecessorOf(sequence);
-        const stamp = { session: this.id, sequence, after, acknowledged: this.#oldestPending() - 1 };
         try {
-          return await this.#ports.send(
-            payload,
-            stamp,
-            deadlineMs - nowMs(clock),
-            { mayBeDelivered, isAdmitted },
-            signal,
-          );
+          const options = { timeoutMs: deadlineMs - nowMs(clock), signal, queuedMs, precedesStop, restamp };
+          return await this.#ports.send(payload, options, mayBeDelivered);
         } catch (error) {
           if (!(error instanceof RaftError) || error.code !== 'out-of-order') {
             throw error;
@@ -191,15 +183,15 @@ export class Session<Result = unknown> {
 
   /**
    * Waits until the session may send another message. Resolves to that message's sequence number
-   * and the time remaining from `timeoutMs`.
+   * and the time that it has waited.
    */
   async #reserveSequence(
     bytes: number,
     timeoutMs: number,
     signal?: AbortSignal,
-  ): Promise<{ readonly sequence: number; readonly remainingMs: number }> {
+  ): Promise<{ readonly sequence: number; readonly queuedMs: number }> {
     const { clock } = this.#ports;
-    const deadlineMs = nowMs(clock) + timeoutMs;
+    const startMs = nowMs(clock);
     const maxWaitMs = maxQueuedShare * timeoutMs;
 
     const poll = () => this.#takeSequence();
@@ -209,7 +201,7 @@ export class Session<Result = unknown> {
     };
     const wait = () => this.#waiters.until(poll, { timeoutMs: maxWaitMs, signal, onTimeout });
     const sequence = await this.#ports.trackPending(bytes, wait);
-    return { sequence, remainingMs: deadlineMs - nowMs(clock) };
+    return { sequence, queuedMs: nowMs(clock) - startMs };
   }
 
   /** Returns the next sequence number, or null if the session is full. */
@@ -254,8 +246,8 @@ interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndA
   reserveSequence(
     timeoutMs: number,
     signal?: AbortSignal,
-  ): Promise<{ readonly sequence: number; readonly remainingMs: number }>;
-  send(sequence: number, timeoutMs: number, mayBeDelivered: boolean, signal?: AbortSignal): Promise<number>;
+  ): Promise<{ readonly sequence: number; readonly queuedMs: number }>;
+  send(sequence: number, limits: SendLimits, mayBeDelivered: boolean): Promise<number>;
   release(sequence: number): void;
 }
 
@@ -352,11 +344,11 @@ export class SessionMessage<Result = unknown> {
     // Take the sequence number synchronously if possible, so that a graceful `stop` right after
     // this call still waits for the message.
     this.#sequence ??= this.#session.takeSequence();
-    let remainingMs = timeoutMs;
+    let queuedMs = 0;
     if (this.#sequence === null) {
       const reservation = await this.#session.reserveSequence(timeoutMs, signal);
       this.#sequence = reservation.sequence;
-      remainingMs = reservation.remainingMs;
+      queuedMs = reservation.queuedMs;
       if (this.#isAbandoned) {
         // The message was abandoned during the wait, so release its new sequence number.
         this.abandon();
@@ -365,7 +357,8 @@ export class SessionMessage<Result = unknown> {
     }
 
     try {
-      this.#position = await this.#session.send(this.#sequence, remainingMs, this.#mayBeDelivered, signal);
+      const limits = { timeoutMs: timeoutMs - queuedMs, signal, queuedMs };
+      this.#position = await this.#session.send(this.#sequence, limits, this.#mayBeDelivered);
     } catch (error) {
       this.#mayBeDelivered = !(error instanceof RaftError && error.definite);
       // Abandon the message if every retry would fail in the same way.

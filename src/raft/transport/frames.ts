@@ -16,7 +16,7 @@ import type { AdvertisedAddress, Hello } from './roster.ts';
  * The version of the peer protocol. Any change to a frame or message requires a new version. Other
  * versions are refused.
  */
-export const protocolVersion = 7;
+export const protocolVersion = 8;
 
 /**
  * A frame exchanged between peers:

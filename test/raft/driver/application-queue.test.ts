@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { ApplicationQueue } from '../../../src/raft/driver/application-queue.ts';
-import { ApplyPace } from '../../../src/raft/driver/apply-pace.ts';
 import type { Delivery } from '../../../src/raft/protocol/events.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
@@ -20,7 +19,7 @@ it('delivers many messages in slices, in order, and lets other work run between 
     snapshot: () => new Uint8Array(),
     restore: async (_: unknown, position: number) => void done.push(`restored ${position}`),
   };
-  const queue = new ApplicationQueue(application, clock, new ApplyPace(clock, 10_000), (action) => action());
+  const queue = new ApplicationQueue(application, clock, (action) => action());
   queue.deliver(deliveries(1, 2500));
   queue.whenApplied(() => done.push('answered'));
   queue.deliver(deliveries(2501, 4000));
@@ -56,7 +55,7 @@ it('lets other work run after 10 ms, however few messages the application has ta
     snapshot: () => new Uint8Array(),
     restore: async () => {},
   };
-  const queue = new ApplicationQueue(application, slow, new ApplyPace(slow, 10_000), (action) => action());
+  const queue = new ApplicationQueue(application, slow, (action) => action());
   const turn = () => {
     turns.push([]);
     if (queue.paused) {
@@ -89,7 +88,7 @@ it('delivers nothing after the node has stopped', async () => {
     snapshot: () => new Uint8Array(),
     restore: async () => {},
   };
-  const queue = new ApplicationQueue(application, clock, new ApplyPace(clock, 10_000), (action) => {
+  const queue = new ApplicationQueue(application, clock, (action) => {
     if (!stopped) {
       action();
     }
@@ -98,26 +97,4 @@ it('delivers nothing after the node has stopped', async () => {
   stopped = true;
   await clock.run();
   expect(count).toBe(1000);
-});
-
-it('forgets a slow pace, even if snapshots keep cutting fast batches short', () => {
-  let nowMs = 0;
-  const requestTimeoutMs = 1000;
-  const pace = new ApplyPace({ ...virtualClock(), nowNs: () => nowMs * 1e6 }, requestTimeoutMs);
-  const applyOne = (durationMs: number, { isSaturated }: { isSaturated: boolean }) => {
-    const startMs = nowMs;
-    nowMs += durationMs;
-    pace.record(1, startMs, startMs, nowMs, isSaturated);
-  };
-
-  for (let call = 0; call < 20; call++) {
-    applyOne(40, { isSaturated: true });
-  }
-  const estimatesMs = [0, 1, 2].map(() => {
-    applyOne(0.1, { isSaturated: true });
-    applyOne(0.1, { isSaturated: false });
-    nowMs += 0.4 * requestTimeoutMs;
-    return pace.estimateMs(10);
-  });
-  expect(estimatesMs).toEqual([400, 400, 0]);
 });

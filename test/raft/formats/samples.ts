@@ -113,7 +113,6 @@ const codes = allOf<RequestErrorCode>({
   deposed: true,
   'out-of-order': true,
   overtaken: true,
-  'slow-apply': true,
 });
 const replies: RequestReply[] = [
   { ok: true, index: 9, position: 8 },

@@ -35,10 +35,10 @@ function scene() {
     clock,
     defaultTimeoutMs: 10_000,
     maxPendingMessages: 100,
-    admit: () => () => {},
+    delayStop: () => () => {},
     trackPending: (_, wait) => wait(),
-    send: (_, stamp, timeoutMs) =>
-      withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (remainingMs) => attempt(stamp, remainingMs)),
+    send: (_, { restamp, timeoutMs }) =>
+      withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (remainingMs) => attempt(restamp(), remainingMs)),
     broadcastAndApply: async (broadcast, timeoutMs) => ({ position: await broadcast(timeoutMs), result: 'result' }),
   });
   return { clock, cluster, sent, delivered, session };
