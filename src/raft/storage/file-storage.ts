@@ -96,10 +96,21 @@ export class FileStorage implements Storage {
     random: Pick<Random, 'integer'>,
     done: Callback<BootInfo>,
   ): void {
+    const record = () => recordBoot(this.#directory, owner, initialMembers, random);
     const lockAndRecordBoot = async (): Promise<BootInfo> => {
       await assertNotBackup(this.#directory);
       await this.#lock();
-      const boot = await recordBoot(this.#directory, owner, initialMembers, random);
+      const boot = await record().catch(async (error: unknown) => {
+        if (errorCode(error) !== 'ENOSPC' && errorCode(error) !== 'EDQUOT') {
+          throw error;
+        }
+        // Files that recovery deletes may fill the disk: unfinished ones, and those that were kept
+        // for followers. The owner has been checked, because that comes before the first write.
+        await this.#recover({ onDurable: () => {}, onFailure: () => {} });
+        await this.#closeFiles();
+        await this.#lock();
+        return await record();
+      });
       this.#claimed = { owner, boot };
       return boot;
     };

@@ -316,6 +316,66 @@ describe('temporary files', () => {
   });
 });
 
+describe('a disk that is full', () => {
+  const owner = { id: 'n', clusterId: 'cluster' };
+
+  /** Leaves four snapshots and the log that they cover for a follower, and one unfinished snapshot. */
+  async function fill(host: MemoryHost): Promise<void> {
+    const { clock, disk } = host.start();
+    const storage = new FileStorage(clock, disk, 'data', { segmentBytes });
+    await toPromise(clock, (done) => storage.claim(owner, [], seededRandom(1), done));
+    let onDurable = () => {};
+    const needs = { catchUpIndexes: () => [0], pinnedSnapshots: () => [5, 10] };
+    const events = { ...needs, onDurable: () => onDurable(), onFailure: () => expect.unreachable() };
+    await toPromise(clock, (done) => storage.open(events, done));
+    for (let index = 1; index <= 25; index++) {
+      await clock.promise<void>((resolve) => {
+        onDurable = resolve;
+        storage.append(appending(index, message(1, 'x'.repeat(1000))));
+      });
+      if (index % 5 === 0) {
+        const chunk = { snapshot: snapshotOf(index, 1), offset: 0, data: bytes(10), last: index < 25 };
+        await toPromise<void>(clock, (done) => storage.saveSnapshot(chunk, done));
+      }
+    }
+  }
+
+  /** Restarts on a disk that is full until `file` is deleted. */
+  async function restart(file: string, claimant = owner) {
+    const world = memoryWorld(1);
+    const host = world.host('n');
+    await world.clock.drive(fill(host));
+    host.crash();
+    host.disk.impair('full', { kind: 'full' });
+    host.disk.onCall((when, { kind, path }) => {
+      if (when === 'after' && kind === 'remove' && path.endsWith(file)) {
+        host.disk.heal('full');
+      }
+    });
+
+    const { clock, disk } = host.start();
+    const storage = new FileStorage(clock, disk, 'data');
+    const claim = toPromise(clock, (done) => storage.claim(claimant, [], seededRandom(2), done));
+    const opening = world.clock.drive(claim.then(() => new StorageIncarnation(clock, storage).open()));
+    return { result: await opening.catch(({ code }: ChaosError) => code), files: host.disk.names('data') };
+  }
+
+  it.each(['snapshot-taken.tmp', 'snapshot-5.snap', 'log-00000001.wal'])('starts by deleting its %s', async (file) => {
+    const { result } = await restart(file);
+    expect(result).toMatchObject({ durable: { snapshot: { index: 20 }, entries: { length: 5 } } });
+  });
+
+  it('fails to start if the space is taken by a file that it needs', async () => {
+    expect((await restart('snapshot-20.snap')).result).toBe('ENOSPC');
+  });
+
+  it("deletes nothing in another node's directory", async () => {
+    const { result, files } = await restart('snapshot-taken.tmp', { ...owner, id: 'other' });
+    expect(result).toBe('wrong-directory');
+    expect(files).toContain('snapshot-taken.tmp');
+  });
+});
+
 describe('a disk that fails', () => {
   it.each([
     ['write', 'ENOSPC'],
