@@ -8,7 +8,6 @@
 //   length of the results (u32) | results | the state machine's bytes
 
 import { ByteReader, ByteWriter, concatBytes, readU32 } from '../base/bytes.ts';
-import { ChaosError } from '../base/errors.ts';
 import { encodePlainData } from './codec/plain-data.ts';
 import { list, optional, record, text, u53 } from './codec/values.ts';
 import type { SnapshotData } from './driver/application-queue.ts';
@@ -78,16 +77,6 @@ export class SessionResults {
         break;
       }
       start = concatBytes([start, next.value]);
-    }
-    if (start.length === 0) {
-      throw new ChaosError(
-        'wrong-version',
-        'the snapshot has no state, because an earlier version took it for `trim`',
-        {
-          remedy:
-            'Keep all data directories, and your database, which has the only copy of the trimmed messages. Go back to that version, or import the database into a new cluster with a `stateMachine`.',
-        },
-      );
     }
     const reader = new ByteReader(start);
     const results = resultsCodec.read(new ByteReader(reader.bytes()));

@@ -1,7 +1,6 @@
 import { expect } from 'vitest';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { sleep, toPromise } from '../../../src/base/ports/clock.ts';
-import type { ChaosError } from '../../../src/raft/index.ts';
 import type { Entry } from '../../../src/raft/protocol/messages.ts';
 import { backUp, type RecoveryDeps, recoverCluster } from '../../../src/raft/recovery.ts';
 import { SessionResults } from '../../../src/raft/session-results.ts';
@@ -155,18 +154,4 @@ scenario('leaves a directory of another version as it is', async (nodes) => {
   await expect(nodes.start('n1', at('n1'))).rejects.toMatchObject(refusal);
   await nodes.stop('n1');
   expect(await onDisk(nodes, 'data', readFiles)).toEqual(files);
-});
-
-scenario('refuses a snapshot without state, and touches neither the log nor the state machine', async (nodes) => {
-  await writeDirectory(nodes, new Uint8Array());
-  const { boot: _boot, identity: _identity, ...data } = await onDisk(nodes, 'data', readFiles);
-  const untouched = { ...recorder().machine, restore: () => expect.unreachable() };
-  for (const stateMachine of [undefined, untouched]) {
-    const failures: ChaosError[] = [];
-    await nodes.start('n1', at('n1'), { stateMachine, onFailure: (error) => void failures.push(error) });
-    await sleep(nodes.clock, 3000);
-    expect(failures).toMatchObject([{ ...refusal, message: expect.stringContaining('`trim`') }]);
-    await nodes.stop('n1');
-  }
-  expect(await onDisk(nodes, 'data', readFiles)).toMatchObject(data);
 });
