@@ -867,10 +867,17 @@ export const mistakes = [
   },
   {
     name: 'half-restored-store-trusted',
-    what: "a store that has the snapshot's position is not restored again, although its restore may have been interrupted",
-    file: 'local-application',
-    from: 'position >= this.#stored.position',
-    to: 'position > this.#stored.position',
+    what: 'a store gets its position before its data, so only the snapshot in the directory shows an unfinished restore',
+    file: 'driver/guarded-state-machine',
+    from: 'setStoredPosition?.(null, this.#context));',
+    to: `setStoredPosition?.(position, this.#context));
+      await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
+      return void (await this.#guard(action, () => this.#machine.setStoredPosition?.(position, this.#context)));`,
+    also: {
+      file: 'local-application',
+      from: 'position > this.#stored.position ||',
+      to: 'position >= this.#stored.position ||',
+    },
   },
   {
     name: 'stop-leaves-user-code',

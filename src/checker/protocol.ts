@@ -48,7 +48,7 @@ import type { Anomaly, CheckerResult } from './verdict.ts';
  *   failed is not.
  * - `application`: a node only discards messages that its application has saved, and stops if
  *   saving fails. Its calls of the application overlap only as documented, and end before `stop`
- *   resolves.
+ *   resolves. A store that reports a position has the state at that position.
  * - `stuck-request`: no caller waits for a response that will never arrive.
  * - `late-request`: a node never sends a request that has already failed or timed out.
  * - `membership-change`: an acknowledged change has taken effect, does not accidentally undo

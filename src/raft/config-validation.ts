@@ -405,15 +405,15 @@ function checkStateMachine(machine: StateMachine | undefined): void {
   const methods: Record<string, unknown> = Object(machine);
   const has = (name: string) => methods[name] !== undefined;
   const required = [has('applyBatch') ? 'applyBatch' : 'apply', 'snapshot', 'restore'];
-  for (const name of [...required, ...['storedPosition', 'storedResult'].filter(has)]) {
-    const remedy = 'Pass a function. A state machine must implement apply or applyBatch, snapshot and restore.';
+  if (['storedPosition', 'setStoredPosition', 'storedResult'].some(has)) {
+    required.push('storedPosition', 'setStoredPosition', ...['storedResult'].filter(has));
+  }
+  for (const name of required) {
+    const remedy = 'Implement apply or applyBatch, snapshot and restore. Stores add storedPosition, setStoredPosition.';
     check(typeof methods[name] === 'function', `stateMachine.${name}`, methods[name], remedy);
   }
   if (has('apply') && has('applyBatch')) {
     throw badConfig('stateMachine.apply', 'set beside applyBatch', 'Implement only one of them.');
-  }
-  if (has('storedResult') && !has('storedPosition')) {
-    throw badConfig('stateMachine.storedResult', 'set without storedPosition', 'Implement both, or neither.');
   }
 }
 

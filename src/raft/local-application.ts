@@ -82,12 +82,12 @@ export class LocalApplication<Result> implements Application {
 
   /**
    * Reads the position that the state machine has persisted in its own storage. Called at startup,
-   * before any other method.
+   * before any other method. Returns null if that storage is incomplete.
    */
-  loadStoredPosition(): Awaitable<StoredPosition> {
-    const loading = this.lock.run('read', () => this.#machine?.storedPosition() ?? this.#stored);
+  loadStoredPosition(): Awaitable<StoredPosition | null> {
+    const loading = this.lock.run('read', () => (this.#machine ? this.#machine.storedPosition() : this.#stored));
     return andThen(loading, (stored) => {
-      this.#stored = stored;
+      this.#stored = stored ?? this.#stored;
       return stored;
     });
   }
@@ -206,18 +206,14 @@ export class LocalApplication<Result> implements Application {
   }
 
   /**
-   * A store needs no snapshot that it is already beyond. But the same position proves nothing: an
-   * interrupted restore may have written the position, and only some of the data.
-   *
-   * No marker on disk is needed for that. A snapshot is durable before its restore begins, and
-   * every start comes here with the newest one. Only applying takes a store beyond it, and that
-   * happens only after a whole restore.
+   * A store needs no snapshot that it has reached. Position 0 proves nothing, because it also
+   * stands for an incomplete store, and for a state machine without one.
    */
   async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
     const state = await this.sessionResults.restore(chunks);
     const machine = this.requireMachine('restoring a snapshot', 'Set `stateMachine` on all nodes of this cluster.');
     await this.lock.run('restore', async () => {
-      if (position >= this.#stored.position) {
+      if (position > this.#stored.position || this.#stored.position === 0) {
         await machine.restore(state, position);
       }
       this.deliveries.skipTo(position);

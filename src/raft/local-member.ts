@@ -196,10 +196,10 @@ export class LocalMember {
     }
   }
 
-  async #startDriver(stored: StoredPosition): Promise<void> {
+  async #startDriver(stored: StoredPosition | null): Promise<void> {
     this.#throwIfStopped();
     const { clock } = this.#ports;
-    const positionCheck = new StoredPositionCheck(clock, stored);
+    const positionCheck = new StoredPositionCheck(clock, stored ?? { position: 0, logId: null });
     this.#positionCheck = positionCheck;
     const tlsSource = this.#tlsSource;
     if (tlsSource !== undefined) {
@@ -222,6 +222,13 @@ export class LocalMember {
       throw stoppedError(null, true);
     }
     await toPromise<void>(clock, (done) => driver.start(done));
+    // The driver has delivered nothing yet. With a snapshot, it restores that first.
+    if (stored === null && driver.state?.snapshot === null) {
+      await toPromise<void>(clock, (done) => driver.stop(done));
+      throw new ChaosError('state-machine-failed', 'the store is half restored, and this directory has no snapshot', {
+        remedy: 'Use the directory of the node that began the restore. Or move the store aside, and keep it.',
+      });
+    }
     if (driver.state !== null) {
       this.#reportPeersMismatch(initialMembers, latestConfiguration(driver.state));
     }

@@ -32,18 +32,26 @@ export interface StateMachine<Result = unknown> {
   snapshot(context: CallContext): Awaitable<Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>>;
   /**
    * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
-   * from any node. A store may restore in place, and write `position` at any time: if the node
-   * stops or crashes meanwhile, its next start restores again. The restored state must be durable
-   * before any later position is.
+   * from any node. A store may restore in place, in many transactions, and must sync the new state
+   * before it returns. It must leave its stored position alone: see `setStoredPosition`.
    */
   restore(snapshot: SnapshotReader, position: number, context: CallContext): Awaitable<unknown>;
   /**
    * For a state machine with its own on-disk storage, returns the position of the last stored
-   * message, or 0 if there is none. Called at startup; messages up to that position are not
-   * reapplied. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
-   * different log. Until that is checked, the state is not touched, and reads and broadcasts wait.
+   * message, 0 if the store is new, or null if `setStoredPosition` has set that. After a start,
+   * messages and snapshots up to that position are skipped. The node stops with `cluster-mismatch`
+   * if the cluster has fewer messages or a different log. Until that is checked, the state is not
+   * touched, and reads and broadcasts wait.
    */
-  storedPosition?(context: CallContext): Awaitable<number | StoredPosition>;
+  storedPosition?(context: CallContext): Awaitable<number | StoredPosition | null>;
+  /**
+   * Durably sets what `storedPosition` returns, and is required with it. The node sets null before
+   * each `restore`, and the snapshot's position after it. So null marks an incomplete store, which
+   * the next start restores again. If the node's directory has no snapshot, that start fails.
+   *
+   * The node stops with `state-machine-failed` if the position is no longer null after `restore`.
+   */
+  setStoredPosition?(position: number | null, context: CallContext): Awaitable<unknown>;
   /**
    * Returns the result of a stored message, or undefined if that is not known.
    *

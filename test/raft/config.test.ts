@@ -81,7 +81,12 @@ describe('a configuration', () => {
     ['that compacts without a state machine', { ...compacting({}), stateMachine: undefined }, 'without a stateMachine'],
     ['that applies in two ways', { stateMachine: { ...machine, applyBatch: () => [] } }, 'beside applyBatch'],
     ['whose stored position is no method', { stateMachine: { ...machine, storedPosition: 3 } }, 'storedPosition is 3'],
-    ['with only stored results', { stateMachine: { ...machine, storedResult: () => 1 } }, 'without storedPosition'],
+    ['with only a stored position', { stateMachine: { ...machine, storedPosition: () => 0 } }, 'setStoredPosition is'],
+    [
+      'with only stored results',
+      { stateMachine: { ...machine, storedResult: () => 1 } },
+      'storedPosition is undefined',
+    ],
     ['whose state machine is null', { stateMachine: null }, 'stateMachine.apply is undefined'],
     ['with half a certificate', { tls: { certificate: '', key: '' } }, 'tls.authority is undefined'],
     ['that notices into nothing', { onNotice: 'console.log' }, 'onNotice is "console.log"'],

@@ -4,7 +4,7 @@ import type { ChaosError, DeliveredMessage, Raft, StoredPosition } from '../../s
 import type { Step } from '../../src/raft/protocol/events.ts';
 import { step } from '../../src/raft/protocol/step.ts';
 import { at, names, scenario } from './nodes.ts';
-import { bytes, received } from './rafts.ts';
+import { bytes, received, storedAt } from './rafts.ts';
 import { port } from './transport/peers.ts';
 
 const peers = at(...names);
@@ -140,7 +140,7 @@ describe('a database that is ahead of the cluster', () => {
     },
     async *snapshot() {},
     async restore() {},
-    storedPosition: () => stored,
+    ...storedAt(stored),
   });
 
   scenario('stops its node before messages are skipped', async (nodes) => {

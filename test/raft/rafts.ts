@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { onTestFinished, TestRunner } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
+import type { StoredPosition } from '../../src/raft/state-machine.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { tierOf } from '../support/tiers.ts';
 
@@ -128,4 +129,14 @@ export function recorder() {
     restore: async (snapshot) => texts.splice(0, Number.POSITIVE_INFINITY, ...JSON.parse(await snapshot.text())),
   };
   return { texts, machine };
+}
+
+/** The methods of a store that starts at this position, and does not record later messages. */
+export function storedAt(stored: number | StoredPosition | null) {
+  return {
+    storedPosition: () => stored,
+    setStoredPosition: (position: number | null) => {
+      stored = position;
+    },
+  };
 }

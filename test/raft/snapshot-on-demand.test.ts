@@ -70,7 +70,7 @@ scenario('a snapshot waits for a restore', async (nodes) => {
 
 scenario('a snapshot waits until the node has reached its store', async (nodes) => {
   const { machine, texts } = recorder();
-  const stateMachine = { ...machine, storedPosition: () => texts.length };
+  const stateMachine = { ...machine, storedPosition: () => texts.length, setStoredPosition: () => {} };
   await withOneMessage(nodes, stateMachine);
   await nodes.stop('n1');
   const raft = await nodes.start('n1', at('n1'), { stateMachine });

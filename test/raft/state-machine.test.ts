@@ -10,7 +10,7 @@ import { LocalApplication } from '../../src/raft/local-application.ts';
 import { type HostPorts, memoryWorld } from '../../src/simulator/world/world.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { at, names } from './nodes.ts';
-import { bytes, received } from './rafts.ts';
+import { bytes, received, storedAt } from './rafts.ts';
 
 const payload = bytes('x');
 const compaction = { snapshotEvery: 10, keptEntries: 0 };
@@ -76,6 +76,7 @@ describe('asynchronous methods', () => {
     simulate(1, async ({ start, exit, wait, failures }) => {
       const later = <T>(get: () => T | Promise<T>) => wrap(() => wait(5).then(get));
       let count = 0;
+      let isComplete = true;
       const stateMachine: StateMachine = {
         apply: () => later(() => ++count),
         snapshot: () => later(() => bytes(`${count}`)),
@@ -83,7 +84,11 @@ describe('asynchronous methods', () => {
           later(async () => {
             count = Number(await snapshot.text());
           }),
-        storedPosition: () => later(() => count),
+        storedPosition: () => later(() => (isComplete ? count : null)),
+        setStoredPosition: (position) =>
+          later(() => {
+            isComplete = position !== null;
+          }),
         storedResult: (position) => later(() => `stored ${position}`),
       };
       let raft = await start('n1', { stateMachine, compaction });
@@ -129,7 +134,7 @@ describe('asynchronous methods', () => {
 
   it('fail the start if the stored position is rejected', () =>
     simulate(1, async ({ start }) => {
-      const stateMachine = { ...idle, storedPosition: () => Promise.reject(new Error('locked')) };
+      const stateMachine = { ...idle, ...storedAt(0), storedPosition: () => Promise.reject(new Error('locked')) };
       expect(await codeOf(start('n1', { stateMachine }))).toBe('state-machine-failed');
     }));
 
@@ -158,7 +163,7 @@ describe('applyBatch', () => {
       },
       snapshot: () => bytes(`${batches.flat().at(-1)}`),
       restore: async (snapshot, declared) => restores.push({ declared, contained: Number(await snapshot.text()) }),
-      storedPosition: () => stored,
+      ...storedAt(stored),
     };
     return { batches, restores, stateMachine };
   }
@@ -356,84 +361,124 @@ describe('a stop', () => {
 });
 
 describe('a restore in place', () => {
-  /** A store whose position is one of its rows. `step` runs before and after each restored part. */
-  function store(rows: Map<string, number>, step = async (_: CallContext) => {}, positionAt = 'first'): StateMachine {
+  type Database = { position: number | null; keys: number[] };
+  const newDatabase = (): Database => ({ position: 0, keys: [] });
+
+  /** `step` runs before each write of a restore, and after the last one. */
+  function store(database = newDatabase(), step = async (_: CallContext) => {}): StateMachine {
     return {
-      storedPosition: async () => rows.get('position') ?? 0,
-      apply: async ({ position }) => void rows.set('position', position).set(`key ${position}`, 1),
-      snapshot: () => [bytes(JSON.stringify([...rows]))],
+      storedPosition: async () => database.position,
+      setStoredPosition: async (position, context) => {
+        await step(context);
+        database.position = position;
+        await step(context);
+      },
+      apply: async ({ position }) => {
+        database.keys.push(position);
+        database.position = position;
+      },
+      snapshot: () => [bytes(JSON.stringify(database.keys))],
       restore: async (snapshot, _, context) => {
-        await step(context);
-        rows.clear();
-        await step(context);
-        const all: [string, number][] = JSON.parse(await snapshot.text());
-        const parts = [all.slice(0, 1), all.slice(1, 3), all.slice(3)];
-        for (const part of positionAt === 'first' ? parts : parts.reverse()) {
-          for (const [key, value] of part) {
-            rows.set(key, value);
-          }
+        database.keys = [];
+        const keys: number[] = JSON.parse(await snapshot.text());
+        for (const part of [keys.slice(0, 3), keys.slice(3)]) {
           await step(context);
+          database.keys.push(...part);
         }
       },
     };
   }
 
-  const cases = ['stop', 'crash', 'power cut'].flatMap((end) =>
-    ['first', 'last'].map((positionAt) => [end, positionAt]),
-  );
+  /** Starts n3, which needs a snapshot, and ends it at the step with this number. */
+  async function interrupt({ world, start, exit, wait }: Cluster, database: Database, point: number, end: string) {
+    const host = world.host('n3');
+    const ports = host.start();
+    let [begun, ended] = [0, 0];
+    const step = async ({ signal }: CallContext) => {
+      await sleep(ports.clock, ++begun === point ? 1000 : 0);
+      ended++;
+      signal.throwIfAborted();
+    };
+    const n3 = await start('n3', { stateMachine: store(database, step) }, ports);
+    while (begun < point) {
+      await wait(0.5);
+    }
+    if (end === 'stop') {
+      await exit(n3);
+      expect(ended).toBe(begun);
+    } else if (end === 'crash') {
+      host.crash();
+    } else {
+      host.powerLoss('all');
+    }
+  }
 
-  it.each(cases)('is repeated after a %s at any point, if the position is written %s', async (end, positionAt) => {
-    for (const point of range(1, 5)) {
-      await simulate(3, async ({ world, start, exit, startAhead, wait, failures }) => {
-        await startAhead(() => store(new Map()));
-        const rows = new Map<string, number>();
-        const host = world.host('n3');
+  it.each(['stop', 'crash', 'power cut'])('is completed after a %s at any point', async (end) => {
+    for (const point of range(1, 6)) {
+      await simulate(3, async (cluster) => {
+        await cluster.startAhead(() => store());
+        const database = newDatabase();
         // The first restore is of the leader's snapshot, and the second of the copy on disk.
-        for (const _ of range(1, 2)) {
-          const ports = host.start();
-          let [begun, ended] = [0, 0];
-          const step = async ({ signal }: CallContext) => {
-            await sleep(ports.clock, ++begun === point ? 1000 : 0);
-            ended++;
-            signal.throwIfAborted();
-          };
-          const n3 = await start('n3', { stateMachine: store(rows, step, positionAt) }, ports);
-          while (begun < point) {
-            await wait(0.5);
-          }
-          if (end === 'stop') {
-            await exit(n3);
-            expect(ended).toBe(begun);
-          } else if (end === 'crash') {
-            host.crash();
-          } else {
-            host.powerLoss('all');
-            // The store's own unsynced writes may be lost in any order.
-            rows.delete('key 1');
-          }
+        await interrupt(cluster, database, point, end);
+        if (point < 6) {
+          await interrupt(cluster, database, point, end);
         }
-        const n3 = await start('n3', { stateMachine: store(rows) });
-        expect({ point, keys: await n3.read(() => rows.size - 1), failures }).toEqual({
-          point,
-          keys: 12,
-          failures: [],
-        });
+        const n3 = await cluster.start('n3', { stateMachine: store(database) });
+        expect(await n3.read(() => database.keys), `at step ${point}`).toEqual(range(1, 12));
+        expect(cluster.failures).toEqual([]);
       });
     }
   });
 
-  it('is not repeated once a later message is stored', () =>
-    simulate(3, async ({ start, exit, startAhead }) => {
-      await startAhead(() => store(new Map()));
-      const stateMachine = store(new Map());
+  it('leaves a store that a replacement either refuses or can trust, at any point', async () => {
+    const outcomes = [];
+    for (const point of range(1, 6)) {
+      const outcome = await simulate(3, async (cluster) => {
+        await cluster.startAhead(() => store());
+        const database = newDatabase();
+        await interrupt(cluster, database, point, 'crash');
+
+        const n3 = await cluster.start('n3', { stateMachine: store() });
+        const config = { peers: at('n1', 'n4'), join: true, stateMachine: store(database) };
+        const replace = async (n4: Raft) => {
+          await n3.addMember('n4', config.peers.n4!);
+          return await n4.read(() => database.keys);
+        };
+        return await cluster.start('n4', config).then(replace, ({ code }: ChaosError) => code);
+      });
+      outcomes.push(outcome);
+    }
+    expect(outcomes).toEqual([range(1, 12), ...Array(4).fill('state-machine-failed'), range(1, 12)]);
+  });
+
+  it('is not needed by a store that is at the position of the snapshot', () =>
+    simulate(1, async ({ start, exit }) => {
+      const database = newDatabase();
+      const stateMachine = store(database);
       const restore = vi.spyOn(stateMachine, 'restore');
-      for (const position of [13, 14]) {
-        const n3 = await start('n3', { stateMachine });
-        expect(await n3.apply(payload)).toMatchObject({ position });
-        await exit(n3);
-      }
-      expect(restore).toHaveBeenCalledOnce();
+      const raft = await start('n1', { stateMachine });
+      await raft.apply(payload);
+      expect(await raft.snapshot()).toBe(1);
+      await exit(raft);
+
+      const restarted = await start('n1', { stateMachine });
+      expect(await restarted.read(() => database.keys)).toEqual([1]);
+      expect(restore).not.toHaveBeenCalled();
     }));
+
+  it.each([
+    ['writes', 10],
+    ['deletes', 0],
+  ])('stops its node if it %s the position, even without an interruption', (_, position) =>
+    simulate(3, async ({ start, startAhead, wait, failures }) => {
+      await startAhead(() => store());
+      const database = newDatabase();
+      const restore = () => Object.assign(database, { position });
+      await start('n3', { stateMachine: { ...store(database), restore } });
+      await wait(3000);
+      expect(failures).toMatchObject([{ code: 'state-machine-failed', message: expect.stringContaining('null') }]);
+    }),
+  );
 
   it.each<[string, StateMachine['restore']]>([
     ['returned before it had read', (snapshot) => void codeOf(snapshot.text())],

@@ -62,7 +62,7 @@ function simulate(count: number, scenario: (cluster: Cluster) => Promise<void>):
 async function busyWith(name: string, cluster: Cluster): Promise<Raft> {
   const { work } = cluster;
   const machines: Record<string, Partial<StateMachine>> = {
-    '`storedPosition`': { storedPosition: () => work().then(() => 0) },
+    '`storedPosition`': { storedPosition: () => work().then(() => 0), setStoredPosition: () => {} },
     '`restore`': { restore: work },
     '`apply`': { apply: work },
     '`snapshot`': { snapshot: () => work().then(() => bytes('x')) },
@@ -148,6 +148,7 @@ describe('a stop', () => {
   it('aborts `storedPosition`, and fails the start', () =>
     simulate(1, async (cluster) => {
       const raft = cluster.create('n1', {
+        setStoredPosition: () => {},
         storedPosition: ({ signal }) => cluster.aborted(signal).then(() => Promise.reject(new Error('aborted'))),
       });
       await Promise.all([expect(raft.start()).rejects.toMatchObject({ code: 'stopped' }), raft.stop()]);

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, Raft, RaftConfig, StateMachine, StoredPosition } from '../../src/raft/index.ts';
 import { at, type Nodes, scenario } from './nodes.ts';
-import { bytes, configs, eventually, node, recorder, started } from './rafts.ts';
+import { bytes, configs, eventually, node, recorder, started, storedAt } from './rafts.ts';
 
 /**
  * An application with its own database, which records every use of it and every failure of its
@@ -12,7 +12,7 @@ function database(stored: number | StoredPosition) {
   const uses: string[] = [];
   const failures: string[] = [];
   const stateMachine: StateMachine = {
-    storedPosition: () => stored,
+    ...storedAt(stored),
     apply: ({ position }) => void uses.push(`apply ${position}`),
     snapshot: () => {
       uses.push('snapshot');

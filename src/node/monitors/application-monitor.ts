@@ -7,10 +7,12 @@
 
 import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
+import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
 import type { AppliedState } from '../../raft/protocol/state.ts';
 import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { Access, ApplicationObserver } from '../program/node-observer.ts';
+import { NodeState } from '../program/node-state.ts';
 
 /** The table of docs/raft/library.md, stated independently of the library's lock. */
 function mayOverlap(access: Access, other: Access): boolean {
@@ -62,6 +64,8 @@ export class ApplicationMonitor {
   readonly #results = new Map<number, unknown>();
   /** By position, the term of each message's entry. */
   readonly #terms = new Map<number, number>();
+  /** The committed messages, in order. */
+  readonly #messages: DeliveredMessage[] = [];
   #logId: number | null = null;
 
   constructor(onViolation: (violation: RuleViolation) => void) {
@@ -76,6 +80,11 @@ export class ApplicationMonitor {
     this.#commitIndex = commitIndex;
     this.#committed = applied;
     const deliveries = effects.flatMap((effect) => (effect.type === 'deliver' ? effect.deliveries : []));
+    for (const delivery of deliveries) {
+      if (delivery.position === this.#messages.length + 1) {
+        this.#messages.push(delivery);
+      }
+    }
     for (const { index, position } of deliveries.filter((delivery) => delivery.index >= log.first)) {
       this.#terms.set(position, log.get(index).term);
     }
@@ -98,6 +107,17 @@ export class ApplicationMonitor {
         }
         if (!this.#results.has(position)) {
           this.#results.set(position, result);
+        }
+      },
+
+      // Any node may be started on a store, and trusts its position without further evidence.
+      onStored: (position, state) => {
+        const expected = new NodeState();
+        for (const message of this.#messages.slice(0, position)) {
+          expected.apply(message);
+        }
+        if (expected.position === position && Buffer.compare(expected.snapshot(), state) !== 0) {
+          report('application', `has a store at position ${position} whose state does not follow from those messages`);
         }
       },
 

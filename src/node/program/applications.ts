@@ -148,18 +148,19 @@ async function storeApplication(context: ApplicationContext): Promise<NodeApplic
       await sleep(clock, storeCallMs);
       yield* pagesOf(splitHead(machine.snapshot()), maxPageBytes, pause);
     },
-    // The position becomes durable first, without the values. A stop or a crash may leave it so.
+    // The messages become durable first, without the values. A stop or a crash may leave it so.
     restore: async (snapshot, _position, { signal }) => {
       const bytes = await snapshot.bytes();
       machine.restore(bytes);
       state.clearValues();
-      await stored.replace();
+      await stored.replace(stored.position);
       await pause();
       signal.throwIfAborted();
       machine.restore(bytes);
-      await stored.replace();
+      await stored.replace(stored.position);
     },
     storedPosition: () => stored.read().then(() => stored.position),
+    setStoredPosition: (position) => stored.replace(position),
     storedResult: (position) => sleep(clock, storeCallMs).then(() => stored.loadedResults.get(position)),
   };
   const loadRows = () => (random.integer(1, 10) === 1 ? pause() : sleep(clock, storeCallMs));
@@ -209,7 +210,6 @@ function createStreamedMachine(
 ): StateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
   const pause = streamPauses(settings, ports.clock);
-  const storedPosition = { position: stored.position, logId: stored.logId };
   return {
     apply: (message) => {
       stored.throwIfFailed();
@@ -239,9 +239,10 @@ function createStreamedMachine(
       const key = reader.u8();
       reader.bytes(); // Skips the filler.
       machine.restore(scramble(reader.rest(), key));
-      await stored.replace();
     },
-    storedPosition: () => storedPosition,
+    storedPosition: () => (stored.position === null ? null : { position: stored.position, logId: stored.logId }),
+    // This stores the restored state and its position at once.
+    setStoredPosition: (position) => stored.replace(position),
     storedResult: (position) => stored.loadedResults.get(position),
   };
 }

@@ -88,6 +88,8 @@ export interface ApplicationObserver {
   onApplied(message: DeliveredMessage, result: unknown): void;
   /** Called when the library calls the application. Returns a callback for when that has ended. */
   onAccess(access: Access): () => void;
+  /** The application's store says that `state`, a snapshot, is the state after `position`. */
+  onStored(position: number, state: Uint8Array): void;
   /** `Raft.stop` has resolved. */
   onStopped(): void;
   /**
@@ -151,7 +153,7 @@ export function whenSettled<Value>(
 /** Wraps `machine` so that every call from the Raft library is reported to `observer`. */
 export function observeStateMachine<Result>(
   machine: StateMachine<Result>,
-  state: { readonly position: number },
+  state: { readonly position: number; snapshot(): Uint8Array },
   observer: NodeObserver,
 ): StateMachine<Result> {
   const { application } = observer;
@@ -171,7 +173,7 @@ export function observeStateMachine<Result>(
     return result;
   };
 
-  const { apply, applyBatch } = machine;
+  const { apply, applyBatch, storedPosition, setStoredPosition } = machine;
   return {
     ...machine,
     ...(apply && {
@@ -195,6 +197,18 @@ export function observeStateMachine<Result>(
       });
     },
     restore: (...args) => whenSettled(application.onAccess('restore'), () => machine.restore(...args)),
+    ...(storedPosition && {
+      storedPosition: (context) =>
+        andThen(storedPosition(context), (stored) => {
+          if (stored !== null) {
+            application.onStored(typeof stored === 'number' ? stored : stored.position, state.snapshot());
+          }
+          return stored;
+        }),
+    }),
+    ...(setStoredPosition && {
+      setStoredPosition: (...args) => whenSettled(application.onAccess('restore'), () => setStoredPosition(...args)),
+    }),
   };
 }
 

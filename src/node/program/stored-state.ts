@@ -26,11 +26,11 @@ interface StoredStateOptions {
 /**
  * Persists a node's state in a dedicated file, as a database would. The file starts with a full
  * copy of the state, followed by all later messages. Each record consists of a checksum, a
- * position, the log ID or 0, a length and the payload.
+ * position or `noPosition`, the log ID or 0, a length and the payload.
  */
 export class StoredState {
-  /** The position of the last durable message. */
-  position = 0;
+  /** The position of the last durable message, or null during a restore. */
+  position: number | null = 0;
   /**
    * The random ID of the Raft log that the messages are from, if known. It is stored with each
    * record.
@@ -64,7 +64,7 @@ export class StoredState {
     await toPromise<void>(clock, (done) => disk.makeDirectory(directory, done));
     const bytes = await toPromise<Uint8Array | null>(clock, (done) => disk.readFile(stored.#path, done));
     if (bytes === null) {
-      await stored.replace();
+      await stored.replace(0);
       return stored;
     }
 
@@ -75,7 +75,7 @@ export class StoredState {
       } else {
         stored.loadedResults.set(position, state.apply({ position, payload }));
       }
-      stored.position = position;
+      stored.position = position === noPosition ? null : position;
       stored.logId = logId === 0 ? null : logId;
       stored.#endOffset = end;
     }
@@ -97,12 +97,11 @@ export class StoredState {
     }
   }
 
-  /** Replaces the file with a full copy of the current state. */
-  async replace(): Promise<void> {
+  /** Replaces the file with a full copy of the current state, which it says is at `position`. */
+  async replace(position: number | null): Promise<void> {
     const { clock, disk, directory, state } = this.#options;
     await this.#writing;
-    const position = state.position;
-    const record = encodeRecord({ position, payload: state.snapshot() }, this.logId);
+    const record = encodeRecord({ position: position ?? noPosition, payload: state.snapshot() }, this.logId);
 
     // Write a new file and rename it, so that a crash leaves either the old or the new state.
     const tempPath = `${this.#path}.new`;
@@ -211,6 +210,7 @@ function* readRecords(
   }
 }
 
+const noPosition = Number.MAX_SAFE_INTEGER;
 const checksumBytes = 4;
 /** The checksum, the position and log ID (u53), and the payload's length (u32). */
 const headerBytes = checksumBytes + 8 + 8 + 4;

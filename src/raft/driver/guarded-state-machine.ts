@@ -28,15 +28,16 @@ export class GuardedStateMachine<Result> {
     return this.#machine.applyBatch !== undefined;
   }
 
-  /** Returns position 0 if the state machine has no storage of its own. */
-  storedPosition(): Awaitable<StoredPosition> {
+  /** Returns position 0 if the state machine has no store, and null if its store is incomplete. */
+  storedPosition(): Awaitable<StoredPosition | null> {
     const action = () => 'report its stored position';
     const call = () => (this.#machine.storedPosition === undefined ? 0 : this.#machine.storedPosition(this.#context));
     return andThen(this.#guard(action, call), (stored: unknown) => {
       const { position, logId = null } = (isRecord(stored) ? stored : { position: stored }) as Partial<StoredPosition>;
-      return isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))
-        ? { position, logId }
-        : this.#fail(action, 'it must return a position or 0, or an object with `position` and `logId`');
+      if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) {
+        return { position, logId };
+      }
+      return stored === null ? null : this.#fail(action, 'it must return a position, 0, null or `{ position, logId }`');
     });
   }
 
@@ -109,13 +110,22 @@ export class GuardedStateMachine<Result> {
     })();
   }
 
+  /**
+   * A store has no position while it is incomplete. A `restore` that writes or deletes the position
+   * would do harm only if it were interrupted, so the check makes it fail in every test.
+   */
   async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
     const action = () => `restore the snapshot that was taken after the message at position ${position}`;
     const reader = new ChunkReader(chunks, this.#context.signal);
+    await this.#guard(action, () => this.#machine.setStoredPosition?.(null, this.#context));
     await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
     if (reader.isCollecting) {
       this.#fail(action, 'it returned before it had read the snapshot; await `bytes` or `text`');
     }
+    if (this.#machine.storedPosition !== undefined && (await this.storedPosition()) !== null) {
+      this.#fail(action, '`storedPosition` must return null from `setStoredPosition(null)` until after `restore`');
+    }
+    await this.#guard(action, () => this.#machine.setStoredPosition?.(position, this.#context));
   }
 
   /** Calls user code. `action` describes the call, and is evaluated only if the call fails. */

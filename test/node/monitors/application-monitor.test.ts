@@ -1,5 +1,7 @@
 import { describe } from 'vitest';
 import { ApplicationMonitor } from '../../../src/node/monitors/application-monitor.ts';
+import { encodeCommand } from '../../../src/node/program/commands.ts';
+import { NodeState } from '../../../src/node/program/node-state.ts';
 import { pairsFor } from '../../raft-rules/monitors/pairs.ts';
 import { session, stepsOf } from '../../raft-rules/monitors/steps.ts';
 
@@ -45,6 +47,32 @@ describe('calls of the state machine', () => {
     }
     n1.onAccess('apply');
   });
+});
+
+describe('stores', () => {
+  const messages = [1, 2].map((position) => ({
+    position,
+    payload: encodeCommand({ kind: 'change', change: { f: 'write', key: `key ${position}`, value: 1 } }),
+  }));
+  const pair = pairsFor((report) => {
+    const monitor = new ApplicationMonitor(report);
+    const deliveries = messages.map((message) => ({ ...message, index: message.position, isInSession: false }));
+    stepsOf(monitor)({ commitIndex: 2 }, { type: 'deliver', deliveries });
+    return monitor.observer('n1', () => {});
+  });
+
+  pair(
+    'application: n1 has a store at position 1 whose state does not follow from those messages',
+    { wrong: true, allowed: [false] },
+    (n1, lacksValues) => {
+      const state = new NodeState();
+      state.apply(messages[0]!);
+      if (lacksValues) {
+        state.clearValues();
+      }
+      n1.onStored(1, state.snapshot());
+    },
+  );
 });
 
 describe('messages and results', () => {

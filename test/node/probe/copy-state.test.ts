@@ -23,7 +23,7 @@ describe("the probe's copy of the state", () => {
     expect(copy).toEqual({ position: 1, chunks: [Uint8Array.of(1), Uint8Array.of(1)] });
   });
 
-  it('is refused before the restore at startup, which may find a half-restored store', async () => {
+  it('is refused before the restore at startup', async () => {
     await expect(createCounter().application.copyState(5)).rejects.toThrow('yet to reach');
   });
 

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Raft, RaftConfig, StateMachine } from '../../../src/raft/index.ts';
-import { bytes, configs, eventually, inMemory, started } from '../rafts.ts';
+import { bytes, configs, eventually, inMemory, started, storedAt } from '../rafts.ts';
 
 const paddingBytes = 700_000;
 
@@ -132,7 +132,7 @@ describe('a state machine with its own storage', { tags: 'slow' }, () => {
     ] as const) {
       const again = streamed();
       again.machine.texts = texts(stored);
-      const stateMachine = { ...again.machine, storedPosition: () => stored };
+      const stateMachine = { ...again.machine, ...storedAt(stored) };
       const [restarted] = (await started([{ ...(all[0] as RaftConfig), stateMachine }])) as [Raft];
       await restarted.read();
       expect(again.machine.texts, `${stored} are stored`).toEqual(texts(35));
