@@ -519,8 +519,8 @@ export const mistakes = [
     what: 'a request that has timed out stays in the send queue, and is sent when the link heals',
     like: 'atomix/copycat#177',
     file: 'driver/driver',
-    from: '=> this.#throttle.isInFlight(requestId)',
-    to: '=> true',
+    from: 'message.requests.filter(({ requestId }) => this.#pendingCalls.has(requestId))',
+    to: 'message.requests',
   },
   {
     name: 'removes-live-majority',
@@ -577,15 +577,15 @@ export const mistakes = [
     name: 'session-forgets-attempts',
     what: 'a session message fails definitely, although an earlier call may still deliver it',
     file: 'requests/session',
-    from: 'remainingMs, this.#mayBeDelivered,',
-    to: 'remainingMs, false,',
+    from: 'limits, this.#mayBeDelivered)',
+    to: 'limits, false)',
   },
   {
     name: 'failover-fails-definitely',
     what: "a client's retry fails definitely, although its attempt on another node may be delivered",
     file: 'raft',
-    from: '{ mayBeDelivered: true }',
-    to: '{ mayBeDelivered: false }',
+    from: '() => stamp }, true)',
+    to: '() => stamp }, false)',
   },
   {
     name: 'retry-without-result',
@@ -903,8 +903,8 @@ export const mistakes = [
   {
     name: 'overload-not-shed',
     what: 'a node accepts messages that cannot be applied within their timeout',
-    file: 'driver/driver',
-    from: "request.type !== 'broadcast' || this.#state === null",
+    file: 'requests/admission',
+    from: 'backlog === null',
     to: 'true',
   },
 ];

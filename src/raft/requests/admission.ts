@@ -53,7 +53,7 @@ export class Admission {
   readonly #queue = new Set<Waiter>();
   /** The messages that were admitted, and have no response yet. */
   readonly #admitted = { count: 0, bytes: 0 };
-  /** The applied messages. Each counts less as it ages, with the time constant `#recentMs`. */
+  /** The applied messages. The count loses the share of `#recentMs` that has passed. */
   #recentCount = 0;
   #recentMs: number;
   #updatedMs = 0;
@@ -132,7 +132,7 @@ export class Admission {
     // could not grow on a cluster that takes long to commit.
     const timeMs = nowMs(clock);
     const ageMs = this.#isStarved ? 0 : timeMs - this.#updatedMs;
-    this.#recentCount = this.#recentCount * Math.exp(-ageMs / this.#recentMs) + applied;
+    this.#recentCount = this.#recentCount * Math.max(0, 1 - ageMs / this.#recentMs) + applied;
     this.#updatedMs = timeMs;
     this.#isStarved = this.#queue.size > 0 && !backlog();
 

@@ -35,8 +35,8 @@ export interface SessionDeps<Result> {
   trackPending<T>(bytes: number, wait: () => Promise<T>): Promise<T>;
   /**
    * Sends a message with its stamp (session and sequence number), retrying until it is answered.
-   * Resolves to the message's position. `mayBeDelivered` says that an earlier attempt may have taken
-   * effect, so that no error is definite.
+   * Resolves to the message's position. `mayBeDelivered` says that an earlier attempt may have
+   * taken effect, so that no error is definite.
    */
   send(payload: Uint8Array, options: SessionRequestOptions, mayBeDelivered: boolean): Promise<number>;
   /**
