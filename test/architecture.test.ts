@@ -40,8 +40,14 @@ const pure = [
   'base/ports',
   'history',
 ];
-/** Threads and HTTP servers count as side effects. */
-const impure = ['history/source.ts', 'history/file-sink.ts', 'model/parallel/', 'model/explorer/'];
+/** Threads, HTTP servers and asynchronous contexts count as side effects. */
+const impure = [
+  'base/bind-context.ts',
+  'history/source.ts',
+  'history/file-sink.ts',
+  'model/parallel/',
+  'model/explorer/',
+];
 
 const files = readdirSync(source, { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))

@@ -1,22 +1,28 @@
+import { bindContext } from '../base/bind-context.ts';
 import { ChaosError, messageOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports/clock.ts';
 import type { LeaderChange, Notice, RaftConfig } from './config.ts';
 import { type NoticeCode, routineCodes } from './notices.ts';
 
-/** Wraps the user's optional callbacks, so that one that throws cannot stop the node. */
+/**
+ * Wraps the user's optional callbacks, so that one that throws gives a process warning and cannot
+ * stop the node. They run in the `AsyncLocalStorage` context of this call.
+ */
 export function wrapCallbacks(
   config: Pick<RaftConfig, 'self' | 'onNotice' | 'onFailure' | 'onLeaderChange'>,
   clock: Clock,
 ) {
   let hasEnded = false;
-  const invoke = (name: string, call: () => unknown): void => {
-    if (!hasEnded) {
-      invokeCallback(name, call);
+  const invoke = bindContext(async (name: string, call: () => unknown): Promise<void> => {
+    try {
+      await (hasEnded ? null : call());
+    } catch (error) {
+      warn(`Raft ${name} callback threw: ${messageOf(error)}`);
     }
-  };
+  });
   const notify = (message: string, notice: Notice): void => {
     if (config.onNotice !== undefined) {
-      invoke('onNotice', () => config.onNotice?.(message, notice));
+      void invoke('onNotice', () => config.onNotice?.(message, notice));
     } else if (!routineCodes.includes(notice.code)) {
       warn(`Raft node ${config.self}: ${message}`, notice);
     }
@@ -43,7 +49,7 @@ export function wrapCallbacks(
     onFailure: (error: ChaosError): void => {
       const { self, onFailure } = config;
       if (onFailure !== undefined) {
-        invoke('onFailure', () => onFailure(error));
+        void invoke('onFailure', () => onFailure(error));
       } else {
         warn(`Raft node ${self} stopped: ${error.message}`, error);
       }
@@ -56,25 +62,10 @@ export function wrapCallbacks(
     onLeaderChange: (change: LeaderChange): void => {
       const { onLeaderChange } = config;
       if (onLeaderChange !== undefined) {
-        clock.soon(() => invoke('onLeaderChange', () => onLeaderChange({ ...change })));
+        clock.soon(() => void invoke('onLeaderChange', () => onLeaderChange({ ...change })));
       }
     },
   };
-}
-
-/**
- * Invokes a user callback. If it throws, emits a process warning and lets the node keep running.
- */
-function invokeCallback(name: string, call: () => unknown): void {
-  const onError = (thrown: unknown): void => warn(`Raft ${name} callback threw: ${messageOf(thrown)}`);
-  try {
-    const result = call();
-    if (result instanceof Promise) {
-      result.catch(onError);
-    }
-  } catch (error) {
-    onError(error);
-  }
 }
 
 function warn(message: string, { code, remedy }: Partial<ChaosError> = {}): void {

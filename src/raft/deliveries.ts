@@ -3,6 +3,7 @@ import { RaftError } from './errors.ts';
 import type { Delivery } from './protocol/events.ts';
 import { Sequence } from './protocol/sequence.ts';
 import { Waiters } from './requests/waiters.ts';
+import { timeSlicer } from './time-slice.ts';
 
 export interface DeliveredMessage {
   /**
@@ -26,10 +27,12 @@ export class Deliveries {
   #retained: Sequence<Delivery> = Sequence.of(1);
   /** The readers waiting for the next message. */
   readonly #waiters: Waiters;
+  readonly #yieldIfDue: () => Promise<void> | null;
   #endError: RaftError | null = null;
 
   constructor(clock: Clock) {
     this.#waiters = new Waiters(clock);
+    this.#yieldIfDue = timeSlicer(clock);
   }
 
   /** The position of the last message that was delivered on this node. */
@@ -101,7 +104,7 @@ export class Deliveries {
 
     signal?.addEventListener('abort', checkReaders, { once: true });
     return {
-      next: () => this.#waiters.until(poll),
+      next: () => this.#yieldIfDue()?.then(() => this.#waiters.until(poll)) ?? this.#waiters.until(poll),
       return: async () => {
         const result = end();
         checkReaders();

@@ -6,6 +6,7 @@
 // up to the *stored position* are then not applied a second time.
 
 import { setMaxListeners } from 'node:events';
+import { bindContext } from '../base/bind-context.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { type Awaitable, andThen, isPromiseLike } from './awaitable.ts';
 import { decodePlainData } from './codec/plain-data.ts';
@@ -47,6 +48,8 @@ export class LocalApplication<Result> implements Application {
   readonly #batchSize = new BatchSize();
   readonly #stopping = new AbortController();
   readonly #context: CallContext = { signal: this.#stopping.signal };
+  /** The user's listeners must not run in the context of the request that stops the node. */
+  readonly #abort = bindContext((error: RaftError) => this.#stopping.abort(error));
   readonly #clock: Clock;
   readonly #machine: GuardedStateMachine<Result> | null;
   /** The callers waiting for a message to be applied. */
@@ -72,7 +75,7 @@ export class LocalApplication<Result> implements Application {
     this.deliveries = new Deliveries(clock);
     this.#waiters = new Waiters(clock);
     this.lock = new StateLock(clock);
-    this.#machine = stateMachine && new GuardedStateMachine(stateMachine, this.lock, this.#context);
+    this.#machine = stateMachine && new GuardedStateMachine(stateMachine, this.lock, this.#context, clock);
   }
 
   /** The position of the last message applied on this node or covered by a restored snapshot. */
@@ -175,8 +178,9 @@ export class LocalApplication<Result> implements Application {
     if (machine === null || this.position < this.#stored.position) {
       return null;
     }
-    const taking = this.lock.run('snapshot', () => machine.snapshot(this.position));
-    return andThen(taking, (state) => this.sessionResults.snapshot(state));
+    return this.lock.run('snapshot', () =>
+      andThen(machine.snapshot(this.position), (state) => this.sessionResults.snapshot(state)),
+    );
   }
 
   /**
@@ -192,15 +196,16 @@ export class LocalApplication<Result> implements Application {
       throw new Error(busy);
     }
 
+    const copy = (data: SnapshotData) => (data instanceof Uint8Array ? [new Uint8Array(data)] : data);
     const { position, state } = await this.lock.run('snapshot', () =>
-      andThen(this.#machine!.snapshot(this.position), (state) => ({ position: this.position, state })),
+      andThen(this.#machine!.snapshot(this.position), (data) => ({ position: this.position, state: copy(data) })),
     );
     const chunks: Uint8Array[] = [];
-    for await (const chunk of state instanceof Uint8Array ? [state] : state) {
+    for await (const chunk of state) {
       if (this.lock.isBlockedBy('stream')) {
         throw new Error(busy);
       }
-      chunks.push(new Uint8Array(chunk));
+      chunks.push(chunk);
     }
     return { position, chunks };
   }
@@ -269,7 +274,7 @@ export class LocalApplication<Result> implements Application {
     const timeOut = (): never => {
       withdraw();
       throwIfAborted(signal, true);
-      const holders = this.lock.holders.join(', ');
+      const holders = this.lock.holders.join(', ') || 'read';
       throw new RaftError('timeout', `the read timed out while the state machine was busy with: ${holders}`, true);
     };
     return Promise.race([result, deadline.then(timeOut)]);
@@ -344,7 +349,7 @@ export class LocalApplication<Result> implements Application {
    */
   end(error: RaftError): void {
     this.lock.close(error);
-    this.#stopping.abort(error);
+    this.#abort(error);
     this.deliveries.end(error);
     this.#waiters.check();
   }

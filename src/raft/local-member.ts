@@ -8,6 +8,7 @@
 // also reports each protocol step to the parts that react to it, such as the pending requests, the
 // metrics and the user's callbacks.
 
+import { bindContext } from '../base/bind-context.ts';
 import { asChaosError, ChaosError, errorCode } from '../base/errors.ts';
 import { nowMs, toPromise } from '../base/ports/clock.ts';
 import { formatAddress } from '../base/ports/network.ts';
@@ -154,7 +155,7 @@ export class LocalMember {
     this.#backupPorts = { ...ports, disk: withRetry(disk, backupError) };
 
     const { tls } = settings;
-    this.#tlsSource = config.tls;
+    this.#tlsSource = typeof config.tls === 'function' ? bindContext(config.tls) : config.tls;
     this.#isExposed = environment.isExposed;
     this.#certificates = tls && tlsNetwork && new Certificates(clock, tlsNetwork, tls, onNotice);
 

@@ -25,9 +25,10 @@ export interface StateMachine<Result = unknown> {
    */
   applyBatch?(messages: readonly DeliveredMessage[], context: CallContext): Awaitable<readonly Result[]>;
   /**
-   * Returns the entire state, as bytes that are not modified afterward, or in chunks of any size.
-   * Messages are applied again after the first chunk, and must not affect the later ones. So begin
-   * a read transaction before the first chunk, or copy data before modifying it.
+   * Returns the entire state, as bytes or in chunks of any size. The node copies the bytes and each
+   * chunk as it gets them. Messages are applied again after the first chunk, and must not affect
+   * the later ones, even in an array. So begin a read transaction before the first chunk, or copy
+   * data before modifying it.
    */
   snapshot(context: CallContext): Awaitable<Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>>;
   /**

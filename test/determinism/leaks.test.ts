@@ -33,6 +33,8 @@ const exceptions: Readonly<Record<string, string>> = {
   'base/secrets/secrets.ts': 'decodes URLs with node:querystring, which has no other effect',
   'raft/diagnostics.ts': 'publishes on a diagnostics channel, which calls its subscribers at once',
   'raft/local-application.ts': 'lifts the listener limit of a signal with node:events, which has no other effect',
+  'raft/driver/guarded-state-machine.ts': "waits for a user's stream with node:stream, and creates none",
+  'base/bind-context.ts': 'restores the context of `AsyncLocalStorage`, and calls its callback at once',
   'node/probe/creation.ts': 'subscribes to that channel',
   'system/raft-library.ts': 'computes SHA-256 with node:crypto, and joins a path',
   'raft/storage/manifest.ts': 'computes SHA-256 with node:crypto, which has no other effect',

@@ -1,24 +1,36 @@
+import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { bindContext } from '../../base/bind-context.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import { ChaosError, messageOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports/clock.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { type Awaitable, andThen, isPromiseLike } from '../awaitable.ts';
 import { isIntegerAtLeast } from '../config-validation.ts';
 import type { DeliveredMessage } from '../deliveries.ts';
 import { stoppedError } from '../errors.ts';
 import type { CallContext, SnapshotReader, StateMachine, StoredPosition } from '../state-machine.ts';
+import { timeSlicer } from '../time-slice.ts';
 import type { SnapshotData } from './application-queue.ts';
 import type { StateLock } from './state-lock.ts';
 
+/** The most that `restore` gets at once. The event loop can turn only between its chunks. */
+const maxRestoreChunkBytes = 64 * 1024;
+
 /**
  * Calls the user's state machine, checks what it returns, and annotates its errors with the
- * operation that failed. The caller holds the lock.
+ * operation that failed. The caller holds the lock. Every call runs in the `AsyncLocalStorage`
+ * context of the constructor, and not in that of the request that happened to cause it.
  */
 export class GuardedStateMachine<Result> {
   readonly #machine: StateMachine<Result>;
   readonly #lock: StateLock;
   readonly #context: CallContext;
+  readonly #clock: Clock;
+  readonly #inNodeContext = bindContext(<Value>(call: () => Value) => call());
 
-  constructor(machine: StateMachine<Result>, lock: StateLock, context: CallContext) {
+  constructor(machine: StateMachine<Result>, lock: StateLock, context: CallContext, clock: Clock) {
+    this.#clock = clock;
     this.#machine = machine;
     this.#lock = lock;
     this.#context = context;
@@ -67,47 +79,75 @@ export class GuardedStateMachine<Result> {
     });
   }
 
-  /** Resolves once later messages can no longer affect the snapshot. */
+  /**
+   * Resolves once later messages can no longer affect the snapshot. Bytes that are returned whole
+   * are still the user's, so the caller must copy them before it releases the lock.
+   */
   snapshot(position: number): Awaitable<SnapshotData> {
     const action = () => `take a snapshot after the message at position ${position}`;
     const call = () => this.#machine.snapshot(this.#context);
     return andThen(this.#guard(action, call), (state: unknown): Awaitable<SnapshotData> => {
-      if (state instanceof Uint8Array) {
-        return state;
+      if (!isIterable(state)) {
+        this.#fail(action, 'it must return a Uint8Array or an iterable of them');
       }
-      return isIterable(state)
-        ? this.#openStream(action, state)
-        : this.#fail(action, 'it must return a Uint8Array or an iterable of them');
+      return state instanceof Uint8Array ? state : this.#openStream(action, state);
     });
   }
 
   /** Resolves after the first chunk, because a generator does nothing until it is asked for one. */
   async #openStream(action: () => string, state: AnyIterable): Promise<AsyncIterable<Uint8Array>> {
     const { signal } = this.#context;
-    const release = this.#lock.holdStream();
-    // The stream's reader may be waiting for the disk, so a stop does not leave this to the reader.
-    const close = () => void chunks.return(undefined).catch(() => {});
-    const chunks = checkChunks(action, state, () => {
+    const chunks = this.#copyChunks(action, state);
+    const next = () => this.#inNodeContext(() => chunks.next());
+    const close = () => {
       signal.removeEventListener('abort', close);
-      release();
-    });
-    const reading = chunks.next();
-    if (signal.aborted) {
-      close();
-    }
+      return this.#inNodeContext(() => chunks.return()).catch(() => {});
+    };
+    const reading = next();
+    // The stream's reader may be waiting for the disk, so a stop does not leave this to the reader.
     signal.addEventListener('abort', close);
-    const first = await reading;
+    if (signal.aborted) {
+      void close();
+    }
+    const first = await reading.catch((error) => close().then(() => Promise.reject(error)));
 
     return (async function* () {
       try {
-        yield first.value ?? new Uint8Array();
-        yield* chunks;
+        for (let step = first; step.done !== true; step = await next()) {
+          yield step.value;
+        }
         // A stream that was closed early must not be stored as a whole snapshot.
         signal.throwIfAborted();
       } finally {
-        await chunks.return(undefined);
+        await close();
       }
     })();
+  }
+
+  /**
+   * Holds the lock until the user's iterator has ended. Each chunk is copied as it arrives, because
+   * it may be a view of the state, or of a buffer that the iterator fills again.
+   */
+  async *#copyChunks(action: () => string, state: AnyIterable): AsyncGenerator<Uint8Array, void> {
+    const release = this.#lock.holdStream();
+    const yieldIfDue = timeSlicer(this.#clock);
+    try {
+      for await (const chunk of state) {
+        if (!(chunk instanceof Uint8Array)) {
+          throw new Error('each chunk must be a Uint8Array');
+        }
+        yield new Uint8Array(chunk);
+        await yieldIfDue();
+      }
+    } catch (error) {
+      throw stateMachineError(action(), error);
+    } finally {
+      // The iterator of a Node.js stream destroys it, but does not wait for its cleanup.
+      if (state instanceof Readable && state.destroyed) {
+        await finished(state).catch(() => {});
+      }
+      release();
+    }
   }
 
   /**
@@ -116,10 +156,31 @@ export class GuardedStateMachine<Result> {
    */
   async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
     const action = () => `restore the snapshot that was taken after the message at position ${position}`;
-    const reader = new ChunkReader(chunks, this.#context.signal);
+    let isRead = false;
+    let isCollecting = false;
+    const iterate = (): AsyncGenerator<Uint8Array> => {
+      if (isRead) {
+        throw new Error('a snapshot can be read only once');
+      }
+      isRead = true;
+      return this.#splitChunks(chunks);
+    };
+    const bytes = async (): Promise<Uint8Array> => {
+      const parts: Uint8Array[] = [];
+      isCollecting = true;
+      for await (const chunk of iterate()) {
+        parts.push(chunk);
+      }
+      isCollecting = false;
+      return concatBytes(parts);
+    };
+    // A leading byte order mark is a part of the state.
+    const text = async () => new TextDecoder('utf-8', { ignoreBOM: true }).decode(await bytes());
+
+    const reader: SnapshotReader = { [Symbol.asyncIterator]: iterate, bytes, text };
     await this.#guard(action, () => this.#machine.setStoredPosition?.(null, this.#context));
     await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
-    if (reader.isCollecting) {
+    if (isCollecting) {
       this.#fail(action, 'it returned before it had read the snapshot; await `bytes` or `text`');
     }
     if (this.#machine.storedPosition !== undefined && (await this.storedPosition()) !== null) {
@@ -128,12 +189,26 @@ export class GuardedStateMachine<Result> {
     await this.#guard(action, () => this.#machine.setStoredPosition?.(position, this.#context));
   }
 
+  async *#splitChunks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    const yieldIfDue = timeSlicer(this.#clock);
+    for await (const chunk of chunks) {
+      for (let offset = 0; offset < chunk.length; offset += maxRestoreChunkBytes) {
+        await yieldIfDue();
+        this.#context.signal.throwIfAborted();
+        yield chunk.subarray(offset, offset + maxRestoreChunkBytes);
+      }
+    }
+  }
+
   /** Calls user code. `action` describes the call, and is evaluated only if the call fails. */
   #guard<Value>(action: () => string, call: () => Awaitable<Value>): Awaitable<Value> {
     this.#context.signal.throwIfAborted();
     try {
-      const result = call();
-      return isPromiseLike(result) ? Promise.resolve(result).catch((error) => this.#fail(action, error)) : result;
+      // A query builder does its work only in `then`, which therefore needs the context too.
+      return this.#inNodeContext(() => {
+        const result = call();
+        return isPromiseLike(result) ? Promise.resolve(result).catch((error) => this.#fail(action, error)) : result;
+      });
     } catch (error) {
       return this.#fail(action, error);
     }
@@ -162,67 +237,6 @@ type AnyIterable = Iterable<unknown> | AsyncIterable<unknown>;
 
 function isIterable(value: unknown): value is AnyIterable {
   return typeof value === 'object' && value !== null && (Symbol.asyncIterator in value || Symbol.iterator in value);
-}
-
-/**
- * Passes on the chunks of the user's snapshot. Calls `onEnd` once the user's iterator has ended.
- */
-async function* checkChunks(
-  action: () => string,
-  chunks: AnyIterable,
-  onEnd: () => void,
-): AsyncGenerator<Uint8Array, undefined> {
-  try {
-    for await (const chunk of chunks) {
-      if (!(chunk instanceof Uint8Array)) {
-        throw new Error('each chunk must be a Uint8Array');
-      }
-      yield chunk;
-    }
-  } catch (error) {
-    throw stateMachineError(action(), error);
-  } finally {
-    onEnd();
-  }
-}
-
-class ChunkReader implements SnapshotReader {
-  /** Whether a call of `bytes` or `text` is in progress. */
-  isCollecting = false;
-  #chunks: AsyncIterable<Uint8Array> | null;
-  readonly #signal: AbortSignal;
-
-  constructor(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal) {
-    this.#chunks = chunks;
-    this.#signal = signal;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    const chunks = this.#chunks;
-    if (chunks === null) {
-      throw new Error('a snapshot can be read only once');
-    }
-    this.#chunks = null;
-    for await (const chunk of chunks) {
-      this.#signal.throwIfAborted();
-      yield chunk;
-    }
-  }
-
-  async bytes(): Promise<Uint8Array> {
-    const parts: Uint8Array[] = [];
-    this.isCollecting = true;
-    for await (const chunk of this) {
-      parts.push(chunk);
-    }
-    this.isCollecting = false;
-    return concatBytes(parts);
-  }
-
-  async text(): Promise<string> {
-    // A leading byte order mark is a part of the state.
-    return new TextDecoder('utf-8', { ignoreBOM: true }).decode(await this.bytes());
-  }
 }
 
 function stateMachineError(action: string, thrown: unknown): ChaosError {

@@ -1,5 +1,6 @@
 // Implements `Raft.whileLeading`, which runs a user's function only while this node is the leader.
 
+import { bindContext } from '../../base/bind-context.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import type { CallOptions } from '../config.ts';
 import type { ResolvedRaftConfig } from '../config-validation.ts';
@@ -49,7 +50,8 @@ export class LeaderTaskRunner {
   readonly #settings: ResolvedRaftConfig;
   readonly #host: JobHost;
   readonly #waiters: Waiters;
-  readonly #controllers = new Set<AbortController>();
+  /** Each function aborts a job's signal, and runs its listeners in that job's context. */
+  readonly #aborts = new Set<() => void>();
   /** The term that this node leads, or null. */
   #term: number | null = null;
   #isHandingOver = false;
@@ -77,8 +79,8 @@ export class LeaderTaskRunner {
   }
 
   #abortJobs(): void {
-    for (const controller of this.#controllers) {
-      controller.abort();
+    for (const abort of this.#aborts) {
+      abort();
     }
     this.#waiters.check();
   }
@@ -100,15 +102,16 @@ export class LeaderTaskRunner {
 
       const controller = new AbortController();
       const { signal } = controller;
-      this.#controllers.add(controller);
+      const abort = bindContext(() => controller.abort());
+      this.#aborts.add(abort);
       await this.#waitUntilCaughtUp(catchUp, signal);
       const startMs = nowMs(this.#clock);
       const hasFailed = !signal.aborted && (await this.#call(job, term, signal)) === 'failed';
       if (hasFailed) {
-        controller.abort();
+        abort();
       }
       await this.#waitUntil(() => signal.aborted);
-      this.#controllers.delete(controller);
+      this.#aborts.delete(abort);
 
       if (nowMs(this.#clock) - startMs >= maxBackoffMs) {
         backoffFactor = 1;

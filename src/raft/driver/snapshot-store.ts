@@ -7,6 +7,7 @@
 //
 // Each works in chunks, so that a large snapshot delays neither heartbeats nor log writes.
 
+import { concatBytes } from '../../base/bytes.ts';
 import { asChaosError, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
 import { type Clock, nowMs, sleep, type Timer, toPromise } from '../../base/ports/clock.ts';
 import type { NodeId, SnapshotMeta } from '../protocol/messages.ts';
@@ -17,11 +18,6 @@ import type { SnapshotChunk, SnapshotChunkWrite, Storage } from '../storage/stor
  * between chunks.
  */
 const chunkBytes = 1024 * 1024;
-/**
- * The initial size of the chunk buffer. Most states are much smaller than a chunk, and allocating a
- * full-size buffer for each one would be slow.
- */
-const initialBufferBytes = 16 * 1024;
 /**
  * The maximum pause between chunks when storing a snapshot, in milliseconds. The pauses let the
  * node write its log.
@@ -99,7 +95,7 @@ export class SnapshotStore {
 
   /**
    * Stores a snapshot of this node's application. `onStored` is called once it is complete and
-   * durable.
+   * durable. Nobody may modify the bytes of `state` afterward.
    */
   save(snapshot: SnapshotMeta, state: Uint8Array | AsyncIterable<Uint8Array>, onStored: () => void): void {
     this.saving = true;
@@ -157,37 +153,34 @@ export class SnapshotStore {
    * Pauses after each write to let log writes through.
    */
   async #saveInChunks(snapshot: SnapshotMeta, state: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
-    const buffer = new ChunkBuffer();
+    const parts: Uint8Array[] = [];
+    let freeBytes = chunkBytes;
     let offset = 0;
-    const saveBuffer = async ({ last }: { readonly last: boolean }): Promise<void> => {
-      const data = buffer.take();
+    const saveParts = async ({ last }: { readonly last: boolean }): Promise<void> => {
+      const data = concatBytes(parts.splice(0));
       await toPromise<void>(this.#clock, (done) => this.#storage.saveSnapshot({ snapshot, offset, data, last }, done));
       offset += data.length;
     };
 
-    for await (const input of state) {
+    for await (let rest of state) {
+      // A full chunk is written only once more data is known to follow, because the last one has a
+      // flag.
+      while (rest.length > freeBytes && this.#onCancelled === null) {
+        parts.push(rest.subarray(0, freeBytes));
+        rest = rest.subarray(freeBytes);
+        freeBytes = chunkBytes;
+        const startedMs = nowMs(this.#clock);
+        await saveParts({ last: false });
+        // Pause for as long as the write took, up to `maxPauseMs`.
+        await sleep(this.#clock, Math.min(maxPauseMs, nowMs(this.#clock) - startedMs));
+      }
       if (this.#onCancelled !== null) {
         return;
       }
-      let inputOffset = 0;
-      while (inputOffset < input.length) {
-        // A full buffer is written only here, once more data is known to follow. If the data ends
-        // exactly at a chunk boundary, the buffer is instead written after the loop, flagged as the
-        // last chunk.
-        if (buffer.isFull) {
-          const startedMs = nowMs(this.#clock);
-          await saveBuffer({ last: false });
-          // Pause for as long as the write took, up to `maxPauseMs`.
-          await sleep(this.#clock, Math.min(maxPauseMs, nowMs(this.#clock) - startedMs));
-          if (this.#onCancelled !== null) {
-            return;
-          }
-        }
-
-        inputOffset += buffer.fillFrom(input, inputOffset);
-      }
+      parts.push(rest);
+      freeBytes -= rest.length;
     }
-    await saveBuffer({ last: true });
+    await saveParts({ last: true });
   }
 
   /**
@@ -327,36 +320,5 @@ export class SnapshotStore {
       offset += chunk.data.length;
       isLast = chunk.last;
     }
-  }
-}
-
-/** Collects the bytes of one chunk. It starts small, and grows up to `chunkBytes`. */
-class ChunkBuffer {
-  #bytes = new Uint8Array(initialBufferBytes);
-  #length = 0;
-
-  get isFull(): boolean {
-    return this.#length === chunkBytes;
-  }
-
-  /** Copies bytes of `input`, beginning at `start`. Returns how many it had room for. */
-  fillFrom(input: Uint8Array, start: number): number {
-    if (this.#length === this.#bytes.length) {
-      const larger = new Uint8Array(Math.min(chunkBytes, 4 * this.#length));
-      larger.set(this.#bytes);
-      this.#bytes = larger;
-    }
-    const freeBytes = this.#bytes.length - this.#length;
-    const part = input.subarray(start, start + freeBytes);
-    this.#bytes.set(part, this.#length);
-    this.#length += part.length;
-    return part.length;
-  }
-
-  /** Empties the buffer, and returns its bytes. They stay valid until the next `fillFrom`. */
-  take(): Uint8Array {
-    const data = this.#bytes.subarray(0, this.#length);
-    this.#length = 0;
-    return data;
   }
 }

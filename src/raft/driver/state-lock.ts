@@ -1,7 +1,9 @@
-import type { Clock } from '../../base/ports/clock.ts';
+import { bindContext } from '../../base/bind-context.ts';
+import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { type Awaitable, isPromiseLike } from '../awaitable.ts';
 import type { RaftError } from '../errors.ts';
 import { Waiters, type WaitTimeout } from '../requests/waiters.ts';
+import { timeSliceMs } from '../time-slice.ts';
 
 /**
  * The ways in which user code accesses the state. A `snapshot` lasts until its first chunk, and
@@ -28,6 +30,8 @@ export class StateLock {
   readonly #queue = new Set<{ readonly access: Access; readonly start: () => void }>();
   readonly #idleWaiters: Waiters;
   #isGranting = false;
+  /** The time that queries have computed since the lock last waited for an event loop turn. */
+  #queryMs = 0;
   #closeError: RaftError | null = null;
 
   constructor(clock: Clock) {
@@ -47,7 +51,8 @@ export class StateLock {
 
   /**
    * Calls `task`, at once if possible, and holds the lock until its result has settled. While it
-   * waits, `onQueued` has a function that withdraws it, after which the result never settles.
+   * waits, `onQueued` has a function that withdraws it, after which the result never settles. The
+   * task runs in the `AsyncLocalStorage` context of this call, whoever releases the lock.
    */
   run<Value>(
     access: Access,
@@ -65,7 +70,7 @@ export class StateLock {
           reject(error);
         }
       };
-      const waiter = { access, start };
+      const waiter = { access, start: bindContext(start) };
       this.#queue.add(waiter);
       onQueued?.(() => {
         this.#queue.delete(waiter);
@@ -92,13 +97,15 @@ export class StateLock {
   }
 
   #mayStart(access: Access): boolean {
-    return this.#closeError !== null || conflicts[access].every((other) => this.#holders[other] === 0);
+    const isFree = this.#queryMs < timeSliceMs && conflicts[access].every((other) => this.#holders[other] === 0);
+    return isFree || this.#closeError !== null;
   }
 
   #runNow<Value>(access: Access, task: () => Awaitable<Value>): Awaitable<Value> {
     if (this.#closeError !== null) {
       throw this.#closeError;
     }
+    const startMs = access === 'read' ? nowMs(this.#clock) : null;
     let isPending = false;
     this.#holders[access]++;
     try {
@@ -108,9 +115,23 @@ export class StateLock {
         ? this.#clock.promise<Value>((resolve) => resolve(result as Value)).finally(() => this.#release(access))
         : result;
     } finally {
+      if (startMs !== null) {
+        this.#countQuery(nowMs(this.#clock) - startMs);
+      }
       if (!isPending) {
         this.#release(access);
       }
+    }
+  }
+
+  /** One round of heartbeats confirms any number of reads, whose queries then run in a row. */
+  #countQuery(durationMs: number): void {
+    this.#queryMs += durationMs;
+    if (this.#queryMs >= timeSliceMs) {
+      this.#clock.soon(() => {
+        this.#queryMs = 0;
+        this.#grant();
+      });
     }
   }
 

@@ -5,13 +5,13 @@
 // and `phaseMs`) put those events in the order that Node's phases would give them.
 
 import { AsyncResource } from 'node:async_hooks';
+import { bindContext } from '../../base/bind-context.ts';
 import { ProcessExitError } from '../../base/ports/event-loop.ts';
 import type { Random } from '../../base/random.ts';
 import { isHarnessFrame, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { ClusterInfo } from '../../system/cluster-info.ts';
 import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { TracedShutdown } from '../tracing/shutdown-cause.ts';
-import { bindContext } from './bind-context.ts';
 import { BuiltinChanges } from './builtin-changes.ts';
 import { CallSites } from './call-sites.ts';
 import { type ErrorOrigin, enterProcess, installPatches } from './current.ts';

@@ -1,8 +1,8 @@
 import dns from 'node:dns';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
+import { bindContext } from '../../../base/bind-context.ts';
 import { unknownHostWarning } from '../../../system/stubs.ts';
-import { bindContext } from '../bind-context.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { systemError } from '../system-error.ts';

@@ -4,11 +4,11 @@
 
 import fs from 'node:fs';
 import { promisify } from 'node:util';
+import { bindContext } from '../../../base/bind-context.ts';
 import { ChaosError } from '../../../base/errors.ts';
 import { ProcessExitError } from '../../../base/ports/event-loop.ts';
 import type { FileStatus, FileSyscalls, FileSystem } from '../../../base/ports/file-system.ts';
 import { traceFileSystem } from '../../tracing/traced-files.ts';
-import { bindContext } from '../bind-context.ts';
 import { stubRemaining } from '../not-simulated.ts';
 import { defineValue, type ModuleExports, overrideModule } from '../override-module.ts';
 import { provideProgramFiles } from '../program-image.ts';

@@ -13,6 +13,7 @@ import { AsyncResource } from 'node:async_hooks';
 import net, { type AddressInfo, isIP, type TcpNetConnectOpts } from 'node:net';
 import { nextTick } from 'node:process';
 import { Duplex } from 'node:stream';
+import { bindContext } from '../../../base/bind-context.ts';
 import type { ChaosError } from '../../../base/errors.ts';
 import type { Socket as KernelSocket, SocketEvents } from '../../../base/ports/sockets.ts';
 import { unknownHostWarning } from '../../../system/stubs.ts';
@@ -23,7 +24,6 @@ import {
   type TrafficDecoder,
   tracedLayer,
 } from '../../tracing/traffic.ts';
-import { bindContext } from '../bind-context.ts';
 import { legacyBaseClass } from '../callable-class.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { type SyscallDetails, systemError } from '../system-error.ts';

@@ -5,7 +5,7 @@ import type fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename } from 'node:path';
 import { clearTimeout, setTimeout } from 'node:timers';
-import { bindContext } from '../bind-context.ts';
+import { bindContext } from '../../../base/bind-context.ts';
 import { packageOf } from '../call-sites.ts';
 import { runAsHarness } from '../current.ts';
 import { createPlaceholder, NotSimulatedError, refuse } from '../not-simulated.ts';
