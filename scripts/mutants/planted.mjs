@@ -880,6 +880,14 @@ export const mistakes = [
     },
   },
   {
+    name: 'first-chunk-torn',
+    what: "a snapshot's first chunk is copied only after the lock is released, so later messages can change it",
+    file: 'driver/guarded-state-machine',
+    from: 'yield new Uint8Array(chunk);',
+    to: 'yield chunk;',
+    also: { file: 'driver/snapshot-store', from: 'parts.push(rest);', to: 'parts.push(new Uint8Array(rest));' },
+  },
+  {
     name: 'stop-leaves-user-code',
     what: '`stop` resolves while a call of the state machine or a query still runs',
     file: 'local-member',

@@ -29,6 +29,7 @@ import { leaderJobAccess } from './leader-job.ts';
 import { runRestoreDrills } from './restore-drill.ts';
 import type { ApplicationKind } from './settings.ts';
 import { applyDelayMsAt, type NodeTimeouts, nodeTimeouts } from './settings.ts';
+import { variedSnapshots } from './snapshot-forms.ts';
 import { directAccess, type StateAccess, sessionAccess } from './state-access.ts';
 import { StoredState } from './stored-state.ts';
 import { streamPauses } from './stream-delays.ts';
@@ -58,17 +59,16 @@ export const applicationFactories: Record<ApplicationKind, ApplicationFactory> =
 
 async function memoryApplication({ machine, ports, settings }: ApplicationContext): Promise<NodeApplication> {
   const pause = streamPauses(settings, ports.clock);
+  const snapshots = variedSnapshots(settings, ports.clock, () => machine.snapshot(), pause);
   const stateMachine: StateMachine<ChangeResult> = {
     apply: (message) => {
+      snapshots.onApply();
       const result = machine.apply(message);
       // Overwrite the payload, to test that the library has passed a copy and not the log's bytes.
       message.payload.fill(0);
       return result;
     },
-    snapshot: () => {
-      const bytes = machine.snapshot();
-      return settings.streamDelayMs > 0 ? pagesOf(splitHead(bytes), maxPageBytes, pause) : bytes;
-    },
+    snapshot: snapshots.take,
     restore: async (snapshot) => {
       const bytes = await snapshot.bytes();
       await pause();

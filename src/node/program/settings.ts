@@ -58,7 +58,7 @@ export function nodeTimeouts({ electionTimeoutMs: [minMs], requestTimeoutMs }: N
 /**
  * The ways in which the node's program can use the Raft library:
  *
- * - `memory`: an in-memory state machine. Each snapshot is a single buffer.
+ * - `memory`: an in-memory state machine. Its snapshots take every form that the library allows.
  * - `disk`: a state machine with its own on-disk storage. Snapshots are streamed in chunks, and
  *   their bytes differ between nodes. Messages are sent in a session, which deduplicates retries.
  * - `store`: an asynchronous state machine with its own storage, which it restores in place.
