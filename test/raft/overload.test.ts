@@ -374,7 +374,7 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
         }));
         expect(await tallyOf({ ...drawn, bursts }, requestTimeoutMs / 4)).toMatchObject({ refused: 0, other: 0 });
       }),
-      { seed: testSeed, numRuns: scaled(30), endOnFailure: true },
+      { seed: testSeed(), numRuns: scaled(30), endOnFailure: true },
     ));
 
   it('under 1 % of the outcomes are unknown at any load', () =>
@@ -383,6 +383,6 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
         const { ok, refused, other } = await tallyOf(drawn, timeouts * requestTimeoutMs);
         expect(other / (ok + refused + other)).toBeLessThan(0.01);
       }),
-      { seed: testSeed, numRuns: scaled(15), endOnFailure: true },
+      { seed: testSeed(), numRuns: scaled(15), endOnFailure: true },
     ));
 });
