@@ -22,9 +22,7 @@ export class ReplayWindow {
       return false;
     }
     this.#received[slot] = number;
-    if (number > this.#highest) {
-      this.#highest = number;
-    }
+    this.#highest = Math.max(this.#highest, number);
     return true;
   }
 }

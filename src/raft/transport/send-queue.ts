@@ -151,16 +151,9 @@ export class SendQueue {
   }
 
   #takeUrgent(): Uint8Array[] {
-    const taken: Uint8Array[] = [];
-    for (const { bytes, revise } of this.#urgent.frames) {
-      const revised = revise === undefined ? bytes : revise(bytes);
-      if (revised !== null) {
-        taken.push(revised);
-      }
-    }
-    this.#urgent.frames.length = 0;
+    const frames = this.#urgent.frames.splice(0);
     this.#urgent.bytes = 0;
-    return taken;
+    return frames.map(({ bytes, revise }) => (revise ? revise(bytes) : bytes)).filter((bytes) => bytes !== null);
   }
 
   /**
