@@ -336,7 +336,9 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
   /** Offers messages that take the state machine `workMs` in all, if each is applied alone. */
   async function tallyOf({ kind, messageMs, batchMs, inSessions, bursts, snapshots, stop }: Setting, workMs: number) {
     const total = { ok: 0, refused: 0, other: 0 };
-    const callMs = kind.endsWith('Batch') ? batchMs : 0;
+    // With longer blocking calls, a round trip takes an election timeout, which is a fault.
+    const maxCallMs = { 'async applyBatch': batchMs, 'blocking applyBatch': 10, 'async apply': 0, 'blocking apply': 0 };
+    const callMs = Math.min(batchMs, maxCallMs[kind]);
     const count = Math.ceil(workMs / (messageMs + callMs) / bursts.length);
     await withCluster(
       kind,
