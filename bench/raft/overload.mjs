@@ -4,7 +4,7 @@
  *   node bench/raft/overload.mjs [--json] [--checkout FOLDER] [blocking|async|batch...]
  *
  * `--checkout` names another built checkout. The exit code is 1 if a cluster completes less than
- * 80 % of its capacity, or if 1 % of the outcomes are unknown. With `--json`, the caller judges.
+ * 90 % of its capacity, or if 1 % of the outcomes are unknown. With `--json`, the caller judges.
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -89,7 +89,7 @@ for (const kind of kinds) {
 }
 process.stdout.write(`${JSON.stringify(results, null, values.json ? 0 : 2)}\n`);
 for (const { kind, factor, completedPercent, unknownPercent } of results) {
-  if (completedPercent < 80 || unknownPercent >= 1) {
+  if (completedPercent < 90 || unknownPercent >= 1) {
     const figures = `${completedPercent.toFixed(1)} % of it completed, ${unknownPercent.toFixed(1)} % unknown`;
     process.stderr.write(`${kind} collapses at ${factor} times its capacity: ${figures}\n`);
     process.exitCode = values.json ? 0 : 1;

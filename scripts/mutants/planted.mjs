@@ -912,7 +912,7 @@ export const mistakes = [
     name: 'overload-not-shed',
     what: 'a node accepts messages that cannot be applied within their timeout',
     file: 'requests/admission',
-    from: 'backlog === null',
-    to: 'true',
+    from: 'backlog === null ||',
+    to: 'true ||',
   },
 ];

@@ -234,6 +234,49 @@ it.each([
   );
 });
 
+it('serves a light caller while another node is overloaded', () =>
+  withCluster('async apply', allSlow, async ({ clock, rafts: [n1, n2] }) => {
+    const light = { apply: (payload: Uint8Array) => n2.apply(payload, { timeoutMs: 0.8 * requestTimeoutMs }) };
+    const [, tally] = await Promise.all([offer(clock, [n1], 3 * capacity), offer(clock, [light], 10)]);
+    expect(tally.ok).toBe(10);
+  }));
+
+it('lets batches grow again if their fixed cost rises under load', () => {
+  let syncMs = 1;
+  return withCluster(
+    'async applyBatch',
+    (count) => syncMs + 2 * count,
+    async ({ clock, rafts: [n1] }) => {
+      clock.setTimer(1000, () => {
+        syncMs = 95;
+      });
+      expect((await offer(clock, [n1], 3000, 10_000)).ok).toBeGreaterThan(2500);
+    },
+  );
+});
+
+it('applies no refused message of a session after a later one', () =>
+  withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
+    const session = await n1.openSession();
+    const filling = offer(clock, [session], 100, 0);
+    const refused = session.message(bytes('x'));
+    await expect(refused.broadcast({ timeoutMs: 1 })).rejects.toMatchObject({ code: 'overloaded' });
+    await filling;
+    await session.broadcast(bytes('later'));
+    await expect(refused.broadcast()).rejects.toMatchObject({ code: 'overtaken', definite: true });
+  }));
+
+it('a stop waits for the messages that wait for a place in their session', () =>
+  withCluster(
+    'async apply',
+    () => 1,
+    async ({ clock, rafts: [n1] }) => {
+      const tally = offer(clock, [await n1.openSession()], 500, 0);
+      await n1.stop();
+      expect(await tally).toMatchObject({ ok: 500 });
+    },
+  ));
+
 it('refuses the end of a sudden burst', () =>
   withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
     const { ok, other } = await offer(clock, [n1], 1500, 0);

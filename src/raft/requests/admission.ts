@@ -7,6 +7,10 @@
 // for the state machine. The count is no estimate of a capacity. A count that is too low only
 // delays messages, and doubles with each round, as in TCP's slow start.
 //
+// Other nodes' messages may fill that room for good, and so may messages that were lost on their way
+// to the leader. So a node also has a small share of its own: 8 messages in each such period, while
+// the backlog is less than twice as long.
+//
 // For example, `apply` takes 10 ms, the timeout is 10 s, and 1,500 messages arrive at an idle node:
 //
 // 1. The first 8 are admitted.
@@ -18,7 +22,7 @@ import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import { setDeadline } from '../deadline.ts';
 import { abortedError, RaftError } from '../errors.ts';
 import { maxQueuedBytes } from '../transport/limits.ts';
-import { maxQueuedShare, notAdmittedCode } from './retry.ts';
+import { notAdmittedCode } from './retry.ts';
 
 /** So many messages may be ahead even if the state machine has been idle. */
 const minWindow = 8;
@@ -38,8 +42,15 @@ export interface AdmissionDeps {
   backlog(): number | null;
 }
 
-interface Waiter {
+/** A message that asks for admission. */
+export interface Candidate {
   readonly bytes: number;
+  /** The time that its call has left, in milliseconds. */
+  readonly remainingMs: number;
+}
+
+interface Waiter extends Candidate {
+  readonly refusalMs: number;
   readonly timer: Timer;
   readonly resolve: () => void;
   readonly reject: (error: RaftError) => void;
@@ -53,9 +64,8 @@ export class Admission {
   readonly #queue = new Set<Waiter>();
   /** The messages that were admitted, and have no response yet. */
   readonly #admitted = { count: 0, bytes: 0 };
-  /** The applied messages. The count loses the share of `#recentMs` that has passed. */
-  #recentCount = 0;
-  #recentMs: number;
+  /** The messages that were recently applied and admitted. The counts shrink as time passes. */
+  readonly #recent = { applied: 0, admitted: 0 };
   #updatedMs = 0;
   /** Whether messages wait although the state machine has nothing to do. */
   #isStarved = false;
@@ -63,7 +73,6 @@ export class Admission {
 
   constructor(deps: AdmissionDeps) {
     this.#deps = deps;
-    this.#recentMs = recentShare * deps.requestTimeoutMs;
   }
 
   /**
@@ -88,51 +97,51 @@ export class Admission {
   }
 
   /**
-   * Admits a message if there is room, and returns whether it did. `timeoutMs` is that of its call.
-   * A retry of a message that may be in the log already is `forced`, because a refusal would leave
-   * its outcome unknown.
+   * Admits a message if there is room, and returns whether it did. A retry of a message that may be
+   * in the log already is `forced`, because a refusal would leave its outcome unknown.
    */
-  tryAdmit(bytes: number, timeoutMs: number, forced: boolean): boolean {
+  tryAdmit(candidate: Candidate, forced: boolean): boolean {
     this.update();
-    // Reads wait behind the same backlog, so a longer timeout does not allow a longer one.
-    this.#recentMs = recentShare * Math.max(1, Math.min(timeoutMs, this.#deps.requestTimeoutMs));
-    const isAdmitted = forced || (this.#queue.size === 0 && this.#hasRoom(bytes));
+    const isAdmitted = forced || (this.#queue.size === 0 && this.#hasRoom(candidate));
     if (isAdmitted) {
-      this.#count(1, bytes);
+      this.#admit(candidate);
     }
     return isAdmitted;
   }
 
-  /** Resolves once a message is admitted. Rejects definitely after half of `remainingMs`. */
-  wait(bytes: number, remainingMs: number, signal?: AbortSignal): Promise<void> {
-    const { clock } = this.#deps;
-    const maxWaitMs = Math.ceil(maxQueuedShare * remainingMs);
+  /** Resolves once a message is admitted. Rejects definitely after `maxWaitMs`. */
+  wait(candidate: Candidate, maxWaitMs: number, signal?: AbortSignal): Promise<void> {
+    const { clock, backlog } = this.#deps;
     return clock.promise((resolve, reject) => {
       const timer = setDeadline(clock, maxWaitMs, signal, () => {
         this.#queue.delete(waiter);
         this.update();
-        reject(signal?.aborted ? abortedError(signal, true) : this.#refusal(maxWaitMs));
+        const ahead = `${this.#admitted.count} messages were not committed yet, and ${backlog() ?? 0} not applied`;
+        const message = `the message waited ${maxWaitMs} ms for its turn; ${ahead}`;
+        reject(signal?.aborted ? abortedError(signal, true) : new RaftError(notAdmittedCode, message, true));
       });
-      const waiter = { bytes, timer, resolve, reject };
+      const waiter = { ...candidate, refusalMs: nowMs(clock) + maxWaitMs, timer, resolve, reject };
       this.#queue.add(waiter);
       this.update();
     });
   }
 
   /** Must be called once for each admitted message, when its attempt has ended. */
-  release(bytes: number): void {
-    this.#count(-1, -bytes);
+  release({ bytes }: Candidate): void {
+    this.#admitted.count--;
+    this.#admitted.bytes -= bytes;
     this.update();
   }
 
-  /** Must be called whenever the backlog changes. `applied` messages have just left it. */
+  /** Must be called after each step, and when `applied` messages have left the backlog. */
   update(applied = 0): void {
-    const { clock, backlog } = this.#deps;
-    // The count does not age while it is itself what keeps the state machine idle. Otherwise it
-    // could not grow on a cluster that takes long to commit.
+    const { clock, backlog, requestTimeoutMs } = this.#deps;
     const timeMs = nowMs(clock);
-    const ageMs = this.#isStarved ? 0 : timeMs - this.#updatedMs;
-    this.#recentCount = this.#recentCount * Math.max(0, 1 - ageMs / this.#recentMs) + applied;
+    const keptShare = Math.max(0, 1 - (timeMs - this.#updatedMs) / (recentShare * requestTimeoutMs));
+    this.#recent.admitted *= keptShare;
+    // This count does not shrink while it is itself what keeps the state machine idle. Otherwise it
+    // could not grow on a cluster that takes long to commit.
+    this.#recent.applied = this.#recent.applied * (this.#isStarved ? 1 : keptShare) + applied;
     this.#updatedMs = timeMs;
     this.#isStarved = this.#queue.size > 0 && !backlog();
 
@@ -154,32 +163,35 @@ export class Admission {
 
   #admitWaiters(): void {
     this.#isScheduled = false;
+    const timeMs = nowMs(this.#deps.clock);
     for (const waiter of this.#queue) {
-      if (!this.#hasRoom(waiter.bytes)) {
+      // After a stall of the event loop, the timer that refuses a waiter may be yet to fire.
+      if (timeMs > waiter.refusalMs || !this.#hasRoom(waiter)) {
         return;
       }
       this.#queue.delete(waiter);
-      this.#count(1, waiter.bytes);
+      this.#admit(waiter);
       waiter.timer.cancel();
       waiter.resolve();
     }
     this.#isStarved = false;
   }
 
-  #hasRoom(bytes: number): boolean {
+  #hasRoom({ bytes, remainingMs }: Candidate): boolean {
     const admitted = this.#admitted;
     const backlog = this.#deps.backlog();
-    const keepsUp = backlog === null || backlog + admitted.count < minWindow + Math.floor(this.#recentCount);
+    // Reads wait behind the same backlog, so more time than usual does not allow a longer one.
+    const applied = Math.floor(this.#recent.applied * Math.min(1, remainingMs / this.#deps.requestTimeoutMs));
+    const keepsUp =
+      backlog === null ||
+      backlog + admitted.count < minWindow + applied ||
+      (this.#recent.admitted + 1 < minWindow && backlog < minWindow + 2 * applied);
     return keepsUp && (admitted.count === 0 || admitted.bytes + bytes <= maxAdmittedBytes);
   }
 
-  #count(count: number, bytes: number): void {
-    this.#admitted.count += count;
+  #admit({ bytes }: Candidate): void {
+    this.#recent.admitted++;
+    this.#admitted.count++;
     this.#admitted.bytes += bytes;
-  }
-
-  #refusal(waitedMs: number): RaftError {
-    const ahead = `${this.#admitted.count} messages were not committed yet, and ${this.#deps.backlog() ?? 0} not applied`;
-    return new RaftError(notAdmittedCode, `the message waited ${waitedMs} ms for its turn; ${ahead}`, true);
   }
 }

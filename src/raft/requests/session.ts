@@ -16,7 +16,7 @@ import { Waiters } from './waiters.ts';
 
 export type SessionRequestOptions = Omit<RequestOptions, 'isIdempotent'> & { readonly restamp: () => SessionStamp };
 /** The limits of one call for a message that has a sequence number. */
-type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs'>;
+type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs' | 'precedesStop'>;
 
 /** The methods of the Raft node that a client session calls. */
 export interface SessionDeps<Result> {
@@ -63,6 +63,9 @@ export class Session<Result = unknown> {
   readonly #waiters: Waiters;
   readonly #order: SendOrder;
   #lastSequence = 0;
+  /** Messages are numbered by their first call, because some wait for a sequence number. */
+  #lastCall = 0;
+  #lastSequencedCall = 0;
 
   /** @internal */
   constructor(id: number, ports: SessionDeps<Result>) {
@@ -110,9 +113,15 @@ export class Session<Result = unknown> {
    */
   message(payload: Uint8Array): SessionMessage<Result> {
     const copy = copyPayload(payload);
+    let call: number | null = null;
+    const takeSequence = () => {
+      call ??= ++this.#lastCall;
+      return this.#takeSequence(call);
+    };
     return new SessionMessage(this.#ports.defaultTimeoutMs, {
-      takeSequence: () => this.#takeSequence(),
-      reserveSequence: (timeoutMs, signal) => this.#reserveSequence(copy.length, timeoutMs, signal),
+      takeSequence,
+      reserveSequence: (timeoutMs, signal) => this.#reserveSequence(takeSequence, copy.length, timeoutMs, signal),
+      delayStop: this.#ports.delayStop,
       send: (sequence, limits, mayBeDelivered) => this.#sendInOrder(copy, sequence, limits, mayBeDelivered),
       broadcastAndApply: (broadcast, timeoutMs, signal) => this.#ports.broadcastAndApply(broadcast, timeoutMs, signal),
       release: (sequence) => this.#release(sequence),
@@ -128,14 +137,12 @@ export class Session<Result = unknown> {
   async #sendInOrder(
     payload: Uint8Array,
     sequence: number,
-    { timeoutMs, signal, queuedMs = 0 }: SendLimits,
+    { timeoutMs, signal, queuedMs = 0, precedesStop = false }: SendLimits,
     wasUncertain: boolean,
   ): Promise<number> {
     const { clock } = this.#ports;
     const deadlineMs = nowMs(clock) + timeoutMs;
     let mayBeDelivered = wasUncertain;
-    const release = this.#ports.delayStop();
-    const precedesStop = release !== null;
     const restamp = () => {
       const after = this.#order.predecessorOf(sequence);
       return { session: this.id, sequence, after, acknowledged: this.#oldestPending() - 1 };
@@ -149,8 +156,8 @@ export class Session<Result = unknown> {
           });
         }
         try {
-          const options = { timeoutMs: deadlineMs - nowMs(clock), signal, queuedMs, precedesStop, restamp };
-          return await this.#ports.send(payload, options, mayBeDelivered);
+          const limits = { timeoutMs: deadlineMs - nowMs(clock), signal, queuedMs, precedesStop };
+          return await this.#ports.send(payload, { ...limits, restamp, mayBeInLog: mayBeDelivered }, mayBeDelivered);
         } catch (error) {
           if (!(error instanceof RaftError) || error.code !== 'out-of-order') {
             throw error;
@@ -160,7 +167,6 @@ export class Session<Result = unknown> {
       }
     } finally {
       this.#order.end(sequence);
-      release?.();
     }
   }
 
@@ -186,6 +192,7 @@ export class Session<Result = unknown> {
    * and the time that it has waited.
    */
   async #reserveSequence(
+    poll: () => number | null,
     bytes: number,
     timeoutMs: number,
     signal?: AbortSignal,
@@ -194,7 +201,6 @@ export class Session<Result = unknown> {
     const startMs = nowMs(clock);
     const maxWaitMs = maxQueuedShare * timeoutMs;
 
-    const poll = () => this.#takeSequence();
     const onTimeout = () => {
       throwIfAborted(signal, true);
       throw sessionFullError(this.#ports.maxPendingMessages, maxWaitMs);
@@ -205,10 +211,14 @@ export class Session<Result = unknown> {
   }
 
   /** Returns the next sequence number, or null if the session is full. */
-  #takeSequence(): number | null {
+  #takeSequence(call: number): number | null {
+    if (call < this.#lastSequencedCall) {
+      throw new RaftError('overtaken', 'a later message of the session was sent; send this one as a new message', true);
+    }
     if (this.#isFull()) {
       return null;
     }
+    this.#lastSequencedCall = call;
     const sequence = ++this.#lastSequence;
     this.#unacknowledged.add(sequence);
     // Register the message now. A later message may be sent before this caller resumes, and must
@@ -241,7 +251,7 @@ export class Session<Result = unknown> {
 }
 
 /** The session operations that a `SessionMessage` depends on. */
-interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply'> {
+interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply' | 'delayStop'> {
   takeSequence(): number | null;
   reserveSequence(
     timeoutMs: number,
@@ -319,9 +329,13 @@ export class SessionMessage<Result = unknown> {
       throw new RaftError('already-acknowledged', 'the message was abandoned, so its outcome is unknown', false);
     }
 
-    this.#inFlight ??= this.#send(timeoutMs, signal).finally(() => {
-      this.#inFlight = null;
-    });
+    if (this.#inFlight === null) {
+      const release = this.#session.delayStop();
+      this.#inFlight = this.#send(timeoutMs, signal, release !== null).finally(() => {
+        this.#inFlight = null;
+        release?.();
+      });
+    }
     return await this.#inFlight;
   }
 
@@ -340,9 +354,7 @@ export class SessionMessage<Result = unknown> {
     }
   }
 
-  async #send(timeoutMs: number, signal?: AbortSignal): Promise<number> {
-    // Take the sequence number synchronously if possible, so that a graceful `stop` right after
-    // this call still waits for the message.
+  async #send(timeoutMs: number, signal: AbortSignal | undefined, precedesStop: boolean): Promise<number> {
     this.#sequence ??= this.#session.takeSequence();
     let queuedMs = 0;
     if (this.#sequence === null) {
@@ -357,7 +369,7 @@ export class SessionMessage<Result = unknown> {
     }
 
     try {
-      const limits = { timeoutMs: timeoutMs - queuedMs, signal, queuedMs };
+      const limits = { timeoutMs: timeoutMs - queuedMs, signal, queuedMs, precedesStop };
       this.#position = await this.#session.send(this.#sequence, limits, this.#mayBeDelivered);
     } catch (error) {
       this.#mayBeDelivered = !(error instanceof RaftError && error.definite);

@@ -4,12 +4,13 @@ import { Admission } from '../../../src/raft/requests/admission.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
 const MiB = 1024 * 1024;
+const message = (bytes = 0, remainingMs = 10_000) => ({ bytes, remainingMs });
 
 function admissionWith(backlog: () => number | null) {
   const clock = virtualClock();
   const admission = new Admission({ clock, requestTimeoutMs: 10_000, maxPendingBytes: 2 * 1024 + 10, backlog });
   /** Offers messages until one must wait, and returns how many were admitted. */
-  const fill = (bytes = 0): number => (admission.tryAdmit(bytes, 10_000, false) ? 1 + fill(bytes) : 0);
+  const fill = (bytes = 0): number => (admission.tryAdmit(message(bytes), false) ? 1 + fill(bytes) : 0);
   return { clock, admission, fill };
 }
 
@@ -30,33 +31,40 @@ it('bounds the memory of pending requests, and always accepts one if no other is
 it('bounds the bytes on the way to the leader, also without a state machine', () => {
   const { admission, fill } = admissionWith(() => null);
   expect(fill(MiB)).toBe(4);
-  admission.release(MiB);
+  admission.release(message(MiB));
   expect(fill(MiB)).toBe(1);
 });
 
 it('admits eight messages more than were applied recently, less the backlog', async () => {
-  let backlog = 3;
+  let backlog = 0;
   const { clock, admission, fill } = admissionWith(() => backlog);
-  expect(fill()).toBe(5);
-  backlog = 0;
-  admission.update(3);
-  expect(fill()).toBe(6);
+  expect(fill()).toBe(8);
+  backlog = 30;
+  admission.update(100);
+  expect(admission.tryAdmit(message(0, 1000), false)).toBe(false);
+  expect(fill()).toBe(70);
 
-  admission.update(1000);
-  await clock.drive(sleep(clock, 10_000));
+  await clock.drive(sleep(clock, 1000));
   expect(fill()).toBe(0);
-  expect(admission.tryAdmit(0, 10_000, true)).toBe(true);
+  expect(admission.tryAdmit(message(), true)).toBe(true);
 });
 
-it('admits in order, and refuses a message after half its time', async () => {
+it('is not blocked by messages that get no response', async () => {
+  const { clock, fill } = admissionWith(() => 0);
+  fill();
+  await clock.drive(sleep(clock, 1000));
+  expect(fill()).toBe(7);
+});
+
+it('admits in order, and refuses a message that has waited too long', async () => {
   const { clock, admission, fill } = admissionWith(() => 0);
   fill();
   const outcomes = [0, 1].map(() =>
-    admission.wait(0, 4000).then(
+    admission.wait(message(), 50).then(
       () => `admitted at ${nowMs(clock)}`,
       ({ definite }) => `refused at ${nowMs(clock)}, definite: ${definite}`,
     ),
   );
-  clock.setTimer(100, () => admission.release(0));
-  expect(await clock.drive(Promise.all(outcomes))).toEqual(['admitted at 100', 'refused at 2000, definite: true']);
+  clock.setTimer(10, () => admission.release(message()));
+  expect(await clock.drive(Promise.all(outcomes))).toEqual(['admitted at 10', 'refused at 50, definite: true']);
 });

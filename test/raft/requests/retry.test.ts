@@ -35,7 +35,7 @@ function retriedEvery20Ms<T>(
   isIdempotent: boolean,
   attempt: (remainingMs: number) => Promise<T>,
 ): Promise<T> {
-  return withRetries(clock, every20Ms(clock), { timeoutMs, isIdempotent }, attempt);
+  return withRetries(clock, every20Ms(clock), { timeoutMs, isIdempotent }, (each) => attempt(each.timeoutMs));
 }
 
 const noLeader = new RaftError('no-leader', 'nobody leads', true);

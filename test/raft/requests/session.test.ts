@@ -38,7 +38,7 @@ function scene() {
     delayStop: () => () => {},
     trackPending: (_, wait) => wait(),
     send: (_, { restamp, timeoutMs }) =>
-      withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (remainingMs) => attempt(restamp(), remainingMs)),
+      withRetries(clock, pause, { timeoutMs, isIdempotent: true }, (each) => attempt(restamp(), each.timeoutMs)),
     broadcastAndApply: async (broadcast, timeoutMs) => ({ position: await broadcast(timeoutMs), result: 'result' }),
   });
   return { clock, cluster, sent, delivered, session };
