@@ -127,7 +127,7 @@ describe('the context of `AsyncLocalStorage`', () => {
             return wait(1).then(() => result);
           });
         };
-        let storedPosition = 0;
+        let storedPosition: number | null = 0;
         const machine: Partial<StateMachine> = {
           ...(method === 'apply'
             ? { apply: () => slowly(method, null) }
@@ -146,6 +146,10 @@ describe('the context of `AsyncLocalStorage`', () => {
           },
           restore: () => slowly('restore', null),
           storedResult: () => slowly('storedResult', null),
+          setStoredPosition: (position) => {
+            storedPosition = position;
+            return slowly('setStoredPosition', null);
+          },
           storedPosition: ({ signal }) => {
             signal.addEventListener('abort', () => note("the node's signal"));
             return slowly('storedPosition', storedPosition);
@@ -196,7 +200,7 @@ describe('the context of `AsyncLocalStorage`', () => {
         await expect(storage.run('request', () => failing.snapshot())).rejects.toMatchObject({ code: 'stopped' });
 
         const inNodeContext = [
-          ...[method, 'snapshot', 'restore', 'storedPosition', 'storedResult'],
+          ...[method, 'snapshot', 'restore', 'storedPosition', 'setStoredPosition', 'storedResult'],
           ...['onNotice', 'onLeaderChange', 'onFailure', "the node's signal"],
         ];
         const expected = Object.fromEntries(inNodeContext.map((name) => [name, new Set(['node'])]));
