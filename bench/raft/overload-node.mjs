@@ -15,8 +15,7 @@ const methods = {
   batch: { applyBatch: ({ length }) => sleep(length * applyMs, new Array(length).fill(null)) },
 };
 const stateMachine = { ...methods[kind], snapshot: () => payload, restore: () => {} };
-// Long timeouts keep the leader stable on a busy machine.
-const raft = new Raft({ ...config, stateMachine, params: { electionTimeoutMs: [1500, 3000] } });
+const raft = new Raft({ ...config, stateMachine });
 
 function outcomeOf(error) {
   if (!(error instanceof RaftError)) {

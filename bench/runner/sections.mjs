@@ -119,7 +119,7 @@ const overload = {
   title: 'Raft library under overload',
   script: 'raft/overload.mjs',
   tools: {},
-  about: `Three processes have the default request timeout, election timeouts from 1.5 s, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
+  about: `Three processes have the default timeouts, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
 async one, or an async \`applyBatch\`. Writes arrive at all nodes for 40 seconds, at a multiple of the measured capacity, whether or not earlier ones have ended.
 Each case runs once. The table has the writes that succeed in the last 20 seconds. The goal is a ratio of 0.9, with under 1 % of all outcomes unknown.`,
   measure() {
