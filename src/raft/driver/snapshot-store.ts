@@ -128,20 +128,16 @@ export class SnapshotStore {
   }
 
   /**
-   * Ends any running save at its next chunk, because a newer snapshot replaces it. Calls `done`
+   * Ends the running save at its next chunk, because a newer snapshot replaces it. Calls `done`
    * once the application's iterator has ended.
    */
   cancelSave(done: () => void): void {
-    if (this.saving) {
-      this.#onCancelled = done;
-      this.#cancelTimer = this.#clock.setTimer(cancelTimeoutMs, () => {
-        const problem = `this node's snapshot has stalled for ${cancelTimeoutMs / 1000} s, so it cannot restore the leader's`;
-        const remedy = 'Restart the node. Find out why the iterator from `snapshot`, or the disk, has stalled.';
-        this.#onFailure(new ChaosError('timeout', problem, { remedy }));
-      });
-    } else {
-      done();
-    }
+    this.#onCancelled = done;
+    this.#cancelTimer = this.#clock.setTimer(cancelTimeoutMs, () => {
+      const problem = `this node's snapshot has stalled for ${cancelTimeoutMs / 1000} s, so it cannot restore the leader's`;
+      const remedy = 'Restart the node. Find out why the iterator from `snapshot`, or the disk, has stalled.';
+      this.#onFailure(new ChaosError('timeout', problem, { remedy }));
+    });
   }
 
   stop(): void {

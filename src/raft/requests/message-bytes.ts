@@ -18,21 +18,9 @@ export function copyPayload(payload: Uint8Array): Uint8Array {
   if (!(payload instanceof Uint8Array)) {
     throw new RaftError('bad-message', 'the message must be a Uint8Array', true);
   }
-  const error = payloadSizeError(payload);
-  if (error !== null) {
-    throw error;
+  if (payload.length > maxMessageBytes) {
+    const problem = `the message has ${payload.length} bytes, and the limit is ${maxMessageBytes}`;
+    throw new RaftError('too-large', problem, true);
   }
   return pool.raw(payload).finish();
-}
-
-/** Returns an error if the message is too large, otherwise null. */
-export function payloadSizeError(payload: Uint8Array): RaftError | null {
-  if (payload.length <= maxMessageBytes) {
-    return null;
-  }
-  return new RaftError(
-    'too-large',
-    `the message has ${payload.length} bytes, and the limit is ${maxMessageBytes}`,
-    true,
-  );
 }
