@@ -37,7 +37,7 @@ import {
 import { MetricsCollector, type RaftMetrics } from './metrics.ts';
 import { latestConfiguration } from './protocol/configuration.ts';
 import type { Event } from './protocol/events.ts';
-import type { Configuration, Member, NodeId, Request } from './protocol/messages.ts';
+import type { Member, NodeId, Request } from './protocol/messages.ts';
 import { canServe } from './protocol/replication.ts';
 import { detectedRollbacks } from './protocol/rollback.ts';
 import { leaderOf, type State } from './protocol/state.ts';
@@ -180,7 +180,9 @@ export class LocalMember {
 
   async start(): Promise<void> {
     if (!this.#isNew || this.#stopped) {
-      throw alreadyStartedError();
+      throw new ChaosError('bad-config', 'a Raft object can be started only once', {
+        remedy: 'Create a new instance to restart the node.',
+      });
     }
     this.#isNew = false;
     try {
@@ -231,7 +233,11 @@ export class LocalMember {
       });
     }
     if (driver.state !== null) {
-      this.#reportPeersMismatch(initialMembers, latestConfiguration(driver.state));
+      const currentMembers = latestConfiguration(driver.state);
+      const difference = describePeersMismatch(configuredMembers(this.#settings), initialMembers, currentMembers);
+      if (difference !== null) {
+        this.#callbacks.onNotice(difference, 'peers-mismatch', 1);
+      }
     }
     if (this.#isExposed) {
       const risk = `anyone who can reach ${formatAddress(this.#settings.listen)} can read and change the log`;
@@ -242,13 +248,6 @@ export class LocalMember {
     // cluster, even if the application never reads.
     if (!positionCheck.hasPassed) {
       void readWithRetries(clock, () => this.read(this.#settings.requestTimeoutMs));
-    }
-  }
-
-  #reportPeersMismatch(initialMembers: Configuration, currentMembers: Configuration): void {
-    const difference = describePeersMismatch(configuredMembers(this.#settings), initialMembers, currentMembers);
-    if (difference !== null) {
-      this.#callbacks.onNotice(difference, 'peers-mismatch', 1);
     }
   }
 
@@ -673,12 +672,6 @@ export class LocalMember {
       this.leaderTasks.onLeaderChange(change.leader === this.#settings.self ? change.term : null),
     );
   }
-}
-
-function alreadyStartedError(): ChaosError {
-  return new ChaosError('bad-config', 'a Raft object can be started only once', {
-    remedy: 'Create a new instance to restart the node.',
-  });
 }
 
 function notStartedError(): RaftError {

@@ -308,9 +308,7 @@ export function toConfiguration({ voters, learners = {} }: Membership): Configur
 
 /** Returns a configuration in which all of the given nodes are voters, sorted by name. */
 export function toVoters(addresses: Readonly<Record<NodeId, string>>): Configuration {
-  return Object.entries(addresses)
-    .map(([id, address]) => ({ id, address, role: 'voter' as const }))
-    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  return sortById(Object.entries(addresses).map(([id, address]) => ({ id, address, role: 'voter' })));
 }
 
 /**

@@ -103,9 +103,24 @@ export async function backUp(config: BackupConfig, ports: RecoveryDeps | null = 
   const { clock, disk, from, to } = resolveDirectories(config, ports);
   checkOutside(to, from.path);
   const source = await verifySource(from);
-  return await copyWithRetries(clock, to, async () =>
-    storeBackup({ clock, disk }, to, await readState(from, source), source),
-  );
+
+  // A running node may replace a file while it is being copied. The copy then starts again.
+  return await writeToEmptyDirectory(to, async () => {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await storeBackup({ clock, disk }, to, await readState(from, source), source);
+      } catch (error) {
+        const isReplaced = error instanceof ChaosError && replacedFileCodes.includes(error.code);
+        if (!isReplaced || attempt === maxAttempts) {
+          throw error;
+        }
+        for (const name of await to.listDataFiles()) {
+          await to.remove(name);
+        }
+        await sleep(clock, retryDelayMs);
+      }
+    }
+  });
 }
 
 /** Writes the committed state of a running node to a new directory. */
@@ -125,29 +140,6 @@ export async function backUpState(
     return node.withSnapshot(snapshotIndex, (chunks) =>
       storeBackup({ clock, disk }, to, { term, snapshot, entries, chunks }, source),
     );
-  });
-}
-
-/**
- * Calls `copy` to copy a running node's files, and retries if the node replaces a file in the
- * meantime.
- */
-async function copyWithRetries<T>(clock: Clock, to: Directory, copy: () => Promise<T>): Promise<T> {
-  return await writeToEmptyDirectory(to, async () => {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await copy();
-      } catch (error) {
-        const isReplaced = error instanceof ChaosError && replacedFileCodes.includes(error.code);
-        if (!isReplaced || attempt === maxAttempts) {
-          throw error;
-        }
-        for (const name of await to.listDataFiles()) {
-          await to.remove(name);
-        }
-        await sleep(clock, retryDelayMs);
-      }
-    }
   });
 }
 

@@ -39,11 +39,10 @@ export class LeaderRetryGate implements RetryGate {
 
   onStep(before: State, after: State): void {
     this.#hasLeader = leaderOf(after) !== null;
-    if (!hasLeaderStatusChanged(before, after)) {
-      return;
+    if (this.#hasLeader && hasLeaderStatusChanged(before, after)) {
+      this.#generation++;
+      this.#wakeWaiters();
     }
-    this.#generation++;
-    this.#wakeWaiters();
   }
 
   generation(): number {
@@ -105,11 +104,7 @@ export class LeaderRetryGate implements RetryGate {
  * node has become ready to serve requests as leader.
  */
 function hasLeaderStatusChanged(before: State, after: State): boolean {
-  const leader = leaderOf(after);
-  if (leader === null) {
-    return false;
-  }
-  return leader !== leaderOf(before) || after.term !== before.term || (isReady(after) && !isReady(before));
+  return leaderOf(after) !== leaderOf(before) || after.term !== before.term || (isReady(after) && !isReady(before));
 }
 
 /**
