@@ -14,7 +14,8 @@ export interface StateMachine<Result = unknown> {
    * Applies a message. Called once per message, in order. If the message was broadcast on this
    * node, the result is returned to the caller of `Raft.apply` or `Session.apply`. The result of a
    * session's message is kept for retries, so it must be plain data: primitives, arrays, plain
-   * objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`.
+   * objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`. Any other result is not copied, so it
+   * must not be a part of the state that later messages change.
    */
   apply?(message: DeliveredMessage, context: CallContext): Awaitable<Result>;
   /**
@@ -73,8 +74,8 @@ export interface CallContext {
 
 /**
  * The bytes of a snapshot. Like the body of a `Response`, they can be read once: whole, or in
- * chunks with `for await`. The chunks are not those that `snapshot` yielded. Reading throws if the
- * node stops.
+ * chunks with `for await`. The chunks are not those that `snapshot` yielded, and each has its own
+ * buffer. Reading throws if the node stops, or if `restore` has returned.
  */
 export interface SnapshotReader extends AsyncIterable<Uint8Array> {
   bytes(): Promise<Uint8Array>;

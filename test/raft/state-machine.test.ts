@@ -480,8 +480,23 @@ describe('a restore in place', () => {
     }),
   );
 
+  it('gets the whole snapshot, even if it transfers each chunk', () =>
+    simulate(3, async ({ start, startAhead }) => {
+      const large = { ...idle, snapshot: () => new Uint8Array(200_000) };
+      await startAhead(() => large);
+      let length = 0;
+      const restore: StateMachine['restore'] = async (snapshot) => {
+        for await (const chunk of snapshot) {
+          length += structuredClone(chunk, { transfer: [chunk.buffer as ArrayBuffer] }).length;
+        }
+      };
+      await (await start('n3', { stateMachine: { ...large, restore } })).read();
+      expect(length).toBe(200_000);
+    }));
+
   it.each<[string, StateMachine['restore']]>([
     ['returned before it had read', (snapshot) => void codeOf(snapshot.text())],
+    ['returned before it had read', (snapshot) => void codeOf(buffer(snapshot))],
     ['can be read only once', (snapshot) => snapshot.text().then(() => snapshot.bytes())],
   ])('stops its node with "%s"', (message, restore) =>
     simulate(3, async ({ start, startAhead, wait, failures }) => {

@@ -49,7 +49,9 @@ export class GuardedStateMachine<Result> {
       if (isIntegerAtLeast(position, 0) && (logId === null || isIntegerAtLeast(logId, 0))) {
         return { position, logId };
       }
-      return stored === null ? null : this.#fail(action, 'it must return a position, 0, null or `{ position, logId }`');
+      return position === null
+        ? null
+        : this.#fail(action, 'it must return a position, 0, null or `{ position, logId }`');
     });
   }
 
@@ -156,22 +158,26 @@ export class GuardedStateMachine<Result> {
    */
   async restore(chunks: AsyncIterable<Uint8Array>, position: number): Promise<void> {
     const action = () => `restore the snapshot that was taken after the message at position ${position}`;
-    let isRead = false;
-    let isCollecting = false;
-    const iterate = (): AsyncGenerator<Uint8Array> => {
-      if (isRead) {
-        throw new Error('a snapshot can be read only once');
+    let isUsable = true;
+    let isReading = false;
+    const split = () => this.#splitChunks(chunks);
+    async function* iterate(): AsyncGenerator<Uint8Array> {
+      if (!isUsable) {
+        throw new Error('a snapshot can be read only once, and only until `restore` returns');
       }
-      isRead = true;
-      return this.#splitChunks(chunks);
-    };
+      isUsable = false;
+      isReading = true;
+      try {
+        yield* split();
+      } finally {
+        isReading = false;
+      }
+    }
     const bytes = async (): Promise<Uint8Array> => {
       const parts: Uint8Array[] = [];
-      isCollecting = true;
       for await (const chunk of iterate()) {
         parts.push(chunk);
       }
-      isCollecting = false;
       return concatBytes(parts);
     };
     // A leading byte order mark is a part of the state.
@@ -180,8 +186,9 @@ export class GuardedStateMachine<Result> {
     const reader: SnapshotReader = { [Symbol.asyncIterator]: iterate, bytes, text };
     await this.#guard(action, () => this.#machine.setStoredPosition?.(null, this.#context));
     await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
-    if (isCollecting) {
-      this.#fail(action, 'it returned before it had read the snapshot; await `bytes` or `text`');
+    isUsable = false;
+    if (isReading) {
+      this.#fail(action, 'it returned before it had read the snapshot; await `bytes`, `text` or the loop');
     }
     if (this.#machine.storedPosition !== undefined && (await this.storedPosition()) !== null) {
       this.#fail(action, '`storedPosition` must return null from `setStoredPosition(null)` until after `restore`');
@@ -195,7 +202,8 @@ export class GuardedStateMachine<Result> {
       for (let offset = 0; offset < chunk.length; offset += maxRestoreChunkBytes) {
         await yieldIfDue();
         this.#context.signal.throwIfAborted();
-        yield chunk.subarray(offset, offset + maxRestoreChunkBytes);
+        // The user may transfer a chunk's buffer, which would empty every view of it.
+        yield new Uint8Array(chunk.subarray(offset, offset + maxRestoreChunkBytes));
       }
     }
   }

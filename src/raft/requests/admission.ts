@@ -7,9 +7,9 @@
 // for the state machine. The count is no estimate of a capacity. A count that is too low only
 // delays messages, and doubles with each round, as in TCP's slow start.
 //
-// Other nodes' messages may fill that room for good, and so may messages that were lost on their way
-// to the leader. So a node also has a small share of its own: 8 messages in each such period, while
-// the backlog is less than twice as long.
+// Other nodes' messages may fill that room for good, and so may messages that were lost on their
+// way to the leader. So a node also has a small share of its own: 8 messages in each such period,
+// while the backlog is less than twice as long.
 //
 // For example, `apply` takes 10 ms, the timeout is 10 s, and 1,500 messages arrive at an idle node:
 //
