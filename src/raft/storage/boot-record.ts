@@ -7,7 +7,6 @@
 // A second file, `identity` (identity.ts), holds the random IDs of the cluster's log and of the
 // node's incarnations (process starts). `BootInfo` combines the contents of both files.
 
-import { isDeepStrictEqual } from 'node:util';
 import { ChaosError } from '../../base/errors.ts';
 import { directoryIds, type KnownCluster, type KnownPeer } from '../codec/directories.ts';
 import { configuration } from '../codec/entries.ts';
@@ -141,8 +140,12 @@ export async function storeCluster(
     peerIncarnations: new Map(peerIncarnations),
   });
 
+  const old = directoryIdsOf(previous.cluster);
   const peerDirectoryIds = directoryIdsOf(cluster);
-  if (!isDeepStrictEqual(peerDirectoryIds, directoryIdsOf(previous.cluster))) {
+  const isSame =
+    old.size === peerDirectoryIds.size &&
+    [...old].every(([id, peerDirectoryId]) => peerDirectoryIds.get(id) === peerDirectoryId);
+  if (!isSame) {
     await storeBoot(directory, owner, { ...previous, peerDirectoryIds });
   }
 }
