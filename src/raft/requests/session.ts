@@ -14,7 +14,7 @@ import { maxQueuedShare, type RequestOptions } from './retry.ts';
 import { SendOrder } from './send-order.ts';
 import { Waiters } from './waiters.ts';
 
-export type SessionRequestOptions = Omit<RequestOptions, 'isIdempotent'> & { readonly restamp: () => SessionStamp };
+export type SessionRequestOptions = RequestOptions & { readonly restamp: () => SessionStamp };
 /** The limits of one call for a message that has a sequence number. */
 type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs' | 'precedesStop'>;
 
@@ -156,8 +156,16 @@ export class Session<Result = unknown> {
           });
         }
         try {
-          const limits = { timeoutMs: deadlineMs - nowMs(clock), signal, queuedMs, precedesStop };
-          return await this.#ports.send(payload, { ...limits, restamp, mayBeInLog: mayBeDelivered }, mayBeDelivered);
+          const options = {
+            timeoutMs: deadlineMs - nowMs(clock),
+            signal,
+            isIdempotent: true,
+            queuedMs,
+            precedesStop,
+            restamp,
+            mayBeInLog: mayBeDelivered,
+          };
+          return await this.#ports.send(payload, options, mayBeDelivered);
         } catch (error) {
           if (!(error instanceof RaftError) || error.code !== 'out-of-order') {
             throw error;
