@@ -11,7 +11,7 @@ import { withDirectory } from '../cli/command-line.ts';
 it('a stored run has the history of one in memory, also if it ends with open operations', () =>
   withDirectory(async (runsDir) => {
     // The last probes of this workload acquire locks, and the run does not wait for their release.
-    const options = { backend: 'sim', workload: 'lock', nemesis: 'kill', timeLimit: 3, seed: 4, runsDir } as const;
+    const options = { backend: 'sim', workload: 'lock', nemesis: 'kill', timeLimit: 3, seed: 3, runsDir } as const;
     await runChaos(options);
     const { test, historySha256 } = readOriginal(join(runsDir, 'latest'));
 

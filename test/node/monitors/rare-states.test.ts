@@ -5,8 +5,8 @@ import { simulateRun } from '../../../src/controller/simulation.ts';
 import { allRareStates } from '../../../src/node/monitors/rare-states.ts';
 import { specOf, type TestRequest } from '../../support/spec.ts';
 
-const reachedBy = async (overrides: Partial<TestRequest>) => {
-  const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...overrides }, 1);
+const reachedBy = async (overrides: Partial<TestRequest>, seed = 1) => {
+  const options = specOf({ backend: 'sim', nodeCount: 3, timeLimitMs: 3000, nemeses: [], ...overrides }, seed);
   return (await simulateRun(options)).reachedStates;
 };
 
@@ -16,9 +16,13 @@ it('are not reached without faults and small limits', async () => {
 
 it('include a restart after a torn write', async () => {
   const nemeses = ['power:target=all:call=2:every=0.6:for=0.1'];
-  expect(await reachedBy({ nemeses, systemOptions: { padding: '30000' }, timeLimitMs: 20_000, rate: 30 })).toContain(
-    'a node that dropped a torn write appends entries and restarts again',
-  );
+  const request = { nemeses, systemOptions: { padding: '30000' }, timeLimitMs: 20_000, rate: 30 };
+  // Whether a power cut tears a write is a matter of luck.
+  const reached = [];
+  for (const seed of [1, 2, 3, 4]) {
+    reached.push(...(await reachedBy(request, seed)));
+  }
+  expect(reached).toContain('a node that dropped a torn write appends entries and restarts again');
 });
 
 it('are reached with faults and small limits, and listed in order', async () => {
