@@ -254,7 +254,9 @@ export class AvailabilityMonitor {
         return (result, applied) => {
           onResult(result, applied);
           onReadEnd?.();
-          onWriteEnd?.(!result.ok && !result.definite);
+          // A write is answered at its commit. Behind a long backlog, its result is still unknown.
+          const backlogMs = result.ok ? (result.position - applied) * applyDelayMsAt(applied, this.#delays) : 0;
+          onWriteEnd?.(result.ok ? backlogMs > this.#requestTimeoutMs : !result.definite);
         };
       },
       onStep: (before, after, events, effects) => {
