@@ -53,8 +53,11 @@ export const suspiciousPatterns: readonly LogPattern[] = [
 export const loggedErrorKind = 'logged-error';
 
 interface SearchOptions {
-  /** Whether to pass over a line that would be a match of this kind. */
-  readonly isHarmless?: (line: string, node: string, kind: string) => boolean;
+  /**
+   * Whether to pass over a line that would be a match of this kind. If the line begins a crash
+   * report, `report` also has the later lines that say what went wrong.
+   */
+  readonly isHarmless?: (line: string, node: string, kind: string, report?: string) => boolean;
   readonly failOnLoggedErrors?: boolean;
 }
 
@@ -96,6 +99,13 @@ export function searchLogs(
   };
 }
 
+interface OpenReport {
+  readonly match: LogMatch;
+  readonly firstLine: string;
+  readonly report: CrashReport;
+  stack?: string | undefined;
+}
+
 /** Calls `onMatch` for the matches in one log, and returns the number of its lines. */
 function searchLog(
   { node, source, lines }: NodeLog,
@@ -104,9 +114,9 @@ function searchLog(
   onMatch: (match: LogMatch, isFailure: boolean) => void,
 ): number {
   // A crash report is complete only when the next one begins, or the log ends.
-  let open: { readonly match: LogMatch; readonly report: CrashReport; stack?: string | undefined } | undefined;
+  let open: OpenReport | undefined;
   const closeReport = (): void => {
-    if (open !== undefined) {
+    if (open !== undefined && !isHarmless(open.firstLine, node, open.match.kind, open.report.text)) {
       onMatch({ ...open.match, text: open.report.text, ...(open.stack && { stack: open.stack }) }, true);
     }
   };
@@ -129,15 +139,15 @@ function searchLog(
 
     // The first matching pattern determines the kind of anomaly.
     const pattern = patterns.find(({ matches, format }) => !(isContinuation && format) && matches(line));
-    if (pattern === undefined || isHarmless(line, node, pattern.kind)) {
+    if (pattern === undefined) {
       continue;
     }
     const match = { kind: pattern.kind, node, source, line: lineNumber, text: shortenError(line.trim()) };
-    if (pattern.format === undefined) {
-      onMatch(match, pattern.isFailure);
-    } else {
+    if (pattern.format !== undefined) {
       closeReport();
-      open = { match, report: new CrashReport(pattern.format, line) };
+      open = { match, firstLine: line, report: new CrashReport(pattern.format, line) };
+    } else if (!isHarmless(line, node, pattern.kind)) {
+      onMatch(match, pattern.isFailure);
     }
   }
   traces.end();

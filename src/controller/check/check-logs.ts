@@ -36,10 +36,10 @@ export function searchNodeLogs(
     ({ kind }) => (system.restart === undefined && !isSimulated) || kind !== 'crash',
   );
 
-  const isHarmless = (line: string, node: string, kind: string): boolean =>
+  const isHarmless = (line: string, node: string, kind: string, report = line): boolean =>
     // Even without `system.restart`, a cron job is started again, and so may be a failed start.
     (kind === 'crash' && (isSupervised(system, node) || supervisedNodes.has(node))) ||
-    (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(line)) ||
+    (damagedNodes.has(node) && diskFaultReactions.includes(kind) && !invalidAccess.test(report)) ||
     ignorePatterns.some((pattern) => line.search(pattern) >= 0);
   return searchLogs(logs, [...systemPatterns, ...genericPatterns], { isHarmless, failOnLoggedErrors });
 }

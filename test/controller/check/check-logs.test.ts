@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { searchNodeLogs } from '../../../src/controller/check/check-logs.ts';
 import { RunCounters } from '../../../src/controller/run-counters.ts';
@@ -19,6 +20,17 @@ it('ignores a crash that is a reaction to an injected disk fault', () => {
     lines: ['server process (PID 42) was terminated by signal 11: Segmentation fault'],
   };
   expect(searchNodeLogs([segfault], {}, tally.damagedNodes).failing).toHaveLength(1);
+});
+
+it.each([
+  ['go-nil', 1],
+  ['java-signal', 1],
+  ['python-signal', 1],
+  ['go-panic', 0],
+])('excuses no segmentation fault by a disk fault, whichever line names it: %s', (name, count) => {
+  const output = readFileSync(new URL(`../../cluster/crash-outputs/${name}.txt`, import.meta.url), 'utf8');
+  const logs = [{ node: 'n1', source: 'stderr.log', lines: output.split('\n') }];
+  expect(searchNodeLogs(logs, {}, new Set(['n1'])).failing).toHaveLength(count);
 });
 
 it.each([
