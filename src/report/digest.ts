@@ -66,19 +66,23 @@ export interface RunDigest {
   readonly notTested: readonly string[];
   /** The kinds of faults that it left out. */
   readonly untestedFaults: readonly string[];
+  /** Those that it left out because the system does not list them in `survives`. */
+  readonly unlistedFaults: readonly string[];
   /** A command that tests more. */
   readonly nextCommand: string;
 }
 
 export type CheckLine = RunDigest['checks'][number];
 
+export function describeUnlisted(faults: readonly string[]): string[] {
+  return faults.length === 0 ? [] : [`faults that the system does not list in "survives" (${faults.join(', ')})`];
+}
+
 export function digestOf(run: RunData, incidents: readonly Incident[] = findIncidents(run.operations)): RunDigest {
   const { test, results } = run;
   const untested = untestedFaults(test.options, results);
   const unlisted = untested.filter((kind) => test.options.system.unlistedNemeses?.includes(kind));
   const kinds = untested.filter((kind) => !unlisted.includes(kind));
-  const unlistedGap =
-    unlisted.length === 0 ? [] : [`faults that the system does not list in "survives" (${unlisted.join(', ')})`];
   return {
     activity: describeActivity(run, incidents),
     headline: describeHeld(results),
@@ -93,8 +97,9 @@ export function digestOf(run: RunData, incidents: readonly Incident[] = findInci
     triedCases: describeUnreached(results, 'tried'),
     // A run that replays a fixed list of faults, such as a shrunk run, has few faults by design, so
     // its gaps are not listed.
-    notTested: isShrunk(test.options) ? [] : [...untestedSituations(run), ...unlistedGap],
+    notTested: isShrunk(test.options) ? [] : [...untestedSituations(run), ...describeUnlisted(unlisted)],
     untestedFaults: isShrunk(test.options) ? [] : kinds,
+    unlistedFaults: unlisted,
     nextCommand: nextCommand(test, kinds),
   };
 }

@@ -14,6 +14,7 @@ import type { Signature } from '../../controller/signature.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
 import { isEarlyEnd } from '../../history/early-end.ts';
 import { nemesisKinds } from '../../nemesis/spec.ts';
+import { describeUnlisted } from '../../report/digest.ts';
 import type { CheckedRun, FailedRun, RunResult } from '../run-result.ts';
 import type { ErrorJson } from '../status.ts';
 import { errorToJson, exitStatus } from '../status.ts';
@@ -77,8 +78,10 @@ export interface RunOutcome {
   readonly recoveryMs?: number;
   /** In containers, for each kind of fault, the operations that began during it. */
   readonly duringFaults?: Readonly<Record<string, SuccessTally>>;
-  /** In containers, what the run's report lists as not tested. */
+  /** In containers, what the run's report lists as not tested, besides `unlistedFaults`. */
   readonly notTested?: readonly string[];
+  /** In containers, the kinds of faults that the run left out because `survives` lacks them. */
+  readonly unlistedFaults?: readonly string[];
   /**
    * The slash-separated path of the run's folder, relative to that of the summary. Null if the run
    * was not stored.
@@ -176,7 +179,9 @@ export function outcomeOfStored(spec: RunSpec, run: RunResult, folder: string): 
   const recoveryMs = recoveredAfterMs(run.checkers);
   const outcome = outcomeOf(spec, run, { ...run, rareStates: [] });
   const { duringFaults = {} } = run.stats;
-  const measured = { duringFaults, notTested: run.digest.notTested, ...(recoveryMs !== null && { recoveryMs }) };
+  const { unlistedFaults } = run.digest;
+  const notTested = run.digest.notTested.filter((gap) => !describeUnlisted(unlistedFaults).includes(gap));
+  const measured = { duringFaults, notTested, unlistedFaults, ...(recoveryMs !== null && { recoveryMs }) };
   return withStoredRun({ ...outcome, ...measured }, run, folder);
 }
 

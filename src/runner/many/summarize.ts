@@ -14,6 +14,7 @@ import { snapshotSubjects } from '../../checker/health/fault-coverage.ts';
 import type { OutcomeCounts } from '../../checker/verdict.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
 import { versions } from '../../controller/versions.ts';
+import { describeUnlisted } from '../../report/digest.ts';
 import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
 import { accepts, currentFailures, failsJob, formatStates, keyOf, nextFailures, refOf } from './failures.ts';
 import type { Milestone } from './milestones.ts';
@@ -21,7 +22,7 @@ import { describeUnseen } from './milestones.ts';
 import { countRuns } from './recent-nightlies.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import { isDropped, noVerdictCodes, wasInterrupted } from './record.ts';
-import { situationKey } from './situations.ts';
+import { faultsOf, situationKey } from './situations.ts';
 import type {
   Acceptance,
   Failure,
@@ -343,7 +344,14 @@ function notTestedBy({ test, ended, counted }: TestRuns): readonly string[] {
   const seen = new Set(countMilestones(checked).keys());
   const inNoReport = (gap: string): boolean => checked.every(({ notTested }) => notTested?.includes(gap));
   const ofRuns = (checked[0]?.notTested ?? []).filter((gap) => !Object.values(snapshotSubjects).includes(gap));
-  const gaps = [...describeUnseen(seen, test), ...ofRuns.filter(inNoReport)];
+  // A run omits the kinds that it could not have used, as `network` on one node.
+  const injected = new Set(checked.flatMap(faultsOf));
+  const unlisted = new Set(checked.flatMap(({ unlistedFaults = [] }) => unlistedFaults));
+  const gaps = [
+    ...describeUnseen(seen, test),
+    ...ofRuns.filter(inNoReport),
+    ...describeUnlisted([...unlisted].filter((kind) => !injected.has(kind))),
+  ];
   if (backend === 'sim' && !seen.has('availability')) {
     gaps.push('whether clients are served during a fault; none was long and mild enough');
   }

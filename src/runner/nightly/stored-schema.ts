@@ -186,6 +186,7 @@ const record = v.object({
   recoveryMs: v.exactOptional(v.number()),
   duringFaults: v.exactOptional(v.record(string, v.object({ ok: count, all: count }))),
   notTested: v.exactOptional(strings),
+  unlistedFaults: v.exactOptional(strings),
   cause: v.exactOptional(string),
   leadUp: v.exactOptional(v.array(v.tuple([string, string]))),
   ...runReferences,

@@ -199,6 +199,15 @@ describe('a nightly run', () => {
     expect(notTested).toContain('the scenario pauses; raise the budget');
   });
 
+  it('names the faults that `survives` kept from every run, although each run names others', () => {
+    const records = [
+      recordOf('a', { index: 0, unlistedFaults: ['clock', 'restart'] }),
+      recordOf('a', { index: 1, unlistedFaults: ['network', 'restart'], reached: ['fault: clock'] }),
+    ];
+    const { notTested } = summarize(records, planOf([testOf('a')]));
+    expect(notTested).toEqual(['faults that the system does not list in "survives" (restart, network)']);
+  });
+
   it('reports the number of tests without a run', () => {
     expect(nightOf([recordOf('a')])).toMatchObject({
       valid: true,
