@@ -31,8 +31,11 @@ const faultEffect = v.variant('kind', [
   onNodes('slow-disk'),
   /** The disks may fail calls or corrupt files. If that happens, the node is also `damaged`. */
   onNodes('faulty-disk'),
-  /** Data may be corrupt or missing, even after the fault is healed. */
-  onNodes('damaged'),
+  /**
+   * Data may be corrupt or missing, even after the fault is healed. With `wasOnlyFull`, the files
+   * lack only writes that failed, so the node must work again.
+   */
+  v.object({ kind: v.literal('damaged'), nodes, wasOnlyFull: v.optional(v.literal(true)) }),
   /** The clocks are wrong. Expiry times that the nodes store meanwhile stay wrong after healing. */
   onNodes('skewed'),
   /** The databases delay writes, to make races more likely. The writes still succeed. */

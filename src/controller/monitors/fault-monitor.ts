@@ -22,6 +22,7 @@ export class FaultMonitor {
   #disturbanceCount = 0;
   #hasSeenFault = false;
   readonly #damaged = new Set<string>();
+  #mayHaveCorruptedFiles = false;
 
   /**
    * All nodes of an active disk fault count as damaged for now. Its healing lists the nodes whose
@@ -30,6 +31,11 @@ export class FaultMonitor {
   get damagedNodes(): ReadonlySet<string> {
     const atRisk = [...this.active.values()].flatMap((fault) => nodesWith(fault, 'faulty-disk'));
     return new Set([...this.#damaged, ...atRisk]);
+  }
+
+  /** Whether a node may rightly refuse to work, even after all faults are healed. */
+  get mayHaveCorruptedFiles(): boolean {
+    return this.#mayHaveCorruptedFiles;
   }
 
   get hasSeenFault(): boolean {
@@ -72,9 +78,12 @@ export class FaultMonitor {
     }
   }
 
-  #noteDamage(report: Pick<FaultDeclaration, 'effects'>): void {
-    for (const node of nodesWith(report, 'damaged')) {
-      this.#damaged.add(node);
+  #noteDamage({ effects = [] }: Pick<FaultDeclaration, 'effects'>): void {
+    for (const { nodes, wasOnlyFull } of effects.filter((effect) => effect.kind === 'damaged')) {
+      for (const node of nodes) {
+        this.#damaged.add(node);
+        this.#mayHaveCorruptedFiles ||= !wasOnlyFull;
+      }
     }
   }
 }

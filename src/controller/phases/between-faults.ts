@@ -22,7 +22,7 @@ export async function staysStuck(run: Run, isCaughtUp: boolean): Promise<boolean
   const hadFault = run.faults.track();
   const isDisturbed = (): boolean =>
     hadFault() ||
-    run.damagedNodes.size > 0 ||
+    run.faults.mayHaveCorruptedFiles ||
     run.crashes.exitedNodes.length > 0 ||
     run.isDecided ||
     run.interrupt.requested ||

@@ -75,7 +75,7 @@ export async function closingLoad(run: Run): Promise<boolean> {
 
 /** Repeats the operator's actions, such as snapshots, that have worked earlier in the run. */
 export async function closingActions(run: Run): Promise<boolean> {
-  const conditions = run.damagedNodes.size === 0 ? actionsWorkAgain(run) : [];
+  const conditions = run.faults.mayHaveCorruptedFiles ? [] : actionsWorkAgain(run);
   if (conditions.length === 0) {
     return true;
   }
@@ -91,8 +91,8 @@ export async function closingActions(run: Run): Promise<boolean> {
  */
 export async function finalRestart(run: Run, { wasShutDown = false } = {}): Promise<boolean> {
   const { cluster, record, options } = run;
-  // A node whose files a fault has damaged may rightly refuse to start.
-  if (options.finalRestart !== 'all' || run.interrupt.requested || run.damagedNodes.size > 0) {
+  // A node whose files a fault has corrupted may rightly refuse to start.
+  if (options.finalRestart !== 'all' || run.interrupt.requested || run.faults.mayHaveCorruptedFiles) {
     return false;
   }
 

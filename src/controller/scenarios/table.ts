@@ -107,7 +107,7 @@ const afterRandom: readonly Scenario[] = [
   longOutageScenario,
   {
     name: 'actions',
-    summary: 'crashes and pauses at the file operations and log lines of operator actions',
+    summary: 'crashes, pauses and full disks at the file operations and log lines of actions',
     needs: [need('a system with `actions`, and the nemesis action', (context) => allowedActions(context).length > 0)],
     weights: { virtual: 2, real: 1 },
     plan: interruptedActions,

@@ -19,6 +19,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { nodeActionsOf } from '../../system/actions.ts';
 import { isRefused, TestedNode } from '../../system/tested-node.ts';
 import { waitForBreakpoint } from '../breakpoint-wait.ts';
+import { disk } from '../faults/disk.ts';
 import { kill } from '../faults/kill.ts';
 import { pause } from '../faults/pause.ts';
 import { power } from '../faults/power.ts';
@@ -26,10 +27,7 @@ import type { Evidence, Fault, FaultTarget } from '../nemesis.ts';
 import { parseChoice } from '../options.ts';
 import { targetedNodes } from '../targets.ts';
 import { actionLogOf } from './action-log.ts';
-import { pointsOf, roles } from './action-points.ts';
-
-/** The faults that a strike can inject. */
-export const innerFaults = ['kill', 'power', 'pause'] as const;
+import { innerFaults, isCrash, pointsOf, roles } from './action-points.ts';
 
 const strikeSchema = v.object({
   fault: v.picklist(innerFaults),
@@ -154,14 +152,20 @@ function interruptedAction(target: ActionTarget, strike: Strike, cluster: Cluste
   // For a pause, prefer SIGSTOP. While a thread is suspended at a breakpoint, the signal just stays
   // pending, whereas the cgroup freezer would fail.
   const method = pauseMethods.includes('signal') ? 'signal' : pauseMethods[0];
-  const inner = { kill, power, pause }[fault].createFault({ nodes: [node], signal: 'kill', method }, cluster);
+  const nemesis = { kill, power, pause, full: disk }[fault];
+  const inner = nemesis.createFault({ nodes: [node], signal: 'kill', method, fault }, cluster);
   const numbered = nth > 1 ? `${event} (#${nth})` : event;
 
   return {
     description: `${target.action} on ${target.node}, ${fault} ${node}: ${when} ${numbered}`,
     title: `${inner.verb ?? fault} ${node} during the operator action "${target.action}" on ${target.node}`,
     effects: [{ kind: 'custom', nodes: [target.node] }, ...inner.effects],
-    action: { name: target.action, node: target.node, fault, point: `${when} ${abbreviateEvent(numbered)}` },
+    action: {
+      name: target.action,
+      node: target.node,
+      fault: nemesis.name,
+      point: `${when} ${abbreviateEvent(numbered)}`,
+    },
     leavesQuorum: inner.leavesQuorum,
     hit: inner.hit,
     ...atBreakpoint(inner, target, strike, cluster),
@@ -215,10 +219,13 @@ function atBreakpoint(inner: Fault, target: ActionTarget, { fault, node, ...brea
   const heal = async (name: string): Promise<Evidence> => {
     const healed = await inner.heal(name);
     // Wait for a running action, so that it cannot overlap the next, unless its node was killed.
-    if (response !== undefined || (node === target.node && fault !== 'pause')) {
+    if (response !== undefined || (node === target.node && isCrash(fault))) {
       return healed;
     }
-    return { ...healed, evidence: [...healed.evidence, ...evidenceOf(target, await pending).evidence] };
+    const error = await pending;
+    // A node need not log the errors of its disk, if it responds with them.
+    const effective = healed.effective || (fault === 'full' && !healed.unnoticed && error !== null);
+    return { ...healed, effective, evidence: [...healed.evidence, ...evidenceOf(target, error).evidence] };
   };
 
   return { inject, heal };

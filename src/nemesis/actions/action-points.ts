@@ -1,4 +1,4 @@
-// Finds the *points* at which to crash or pause a node during an action, such as a snapshot, and
+// Finds the *points* at which to inject a fault during an action, such as a snapshot, and
 // chooses which point to try next. A point lies before or after an *event*, which is a file
 // operation or a line that the node prints (`log ...`).
 //
@@ -34,6 +34,14 @@ export type Recording = Readonly<Record<'before' | 'during' | 'after', readonly 
 /** The roles in which a node can run an action. If no leader is known, it counts as a follower. */
 export const roles = ['leader', 'follower'] as const;
 type Role = (typeof roles)[number];
+
+/** The faults that can be injected at a point. `full` fills the disk. */
+export const innerFaults = ['kill', 'power', 'pause', 'full'] as const;
+export type InnerFault = (typeof innerFaults)[number];
+
+export function isCrash(fault: InnerFault): boolean {
+  return fault === 'kill' || fault === 'power';
+}
 
 interface Point {
   /** Identifies the point across rehearsals and nodes. */
@@ -101,7 +109,7 @@ export class ActionPoints {
   next(
     role: Role,
     random: Random,
-    isCrash: boolean,
+    fault: InnerFault,
   ): { readonly breakpoint: Breakpoint; readonly isOnPeer: boolean } | null {
     // For the first crash, the other role's points will do. A short run may have no time for a
     // second rehearsal.
@@ -118,10 +126,13 @@ export class ActionPoints {
     const due = points.filter((point) => point.kind === 'steady' || triesOf(point) === minTries);
     const kinds = kindTurns.filter((kind) => due.some((point) => point.kind === kind));
     const candidates = due.filter(({ kind }) => kind === kinds[this.#turn % kinds.length]);
-    const point = random.shuffle(candidates).sort((a, b) => triesOf(a) - triesOf(b))[0]!;
+    // A full disk hinders only an action that has more to write.
+    const writes = fault === 'full' ? points.filter(({ event }) => event.startsWith('write ')) : [];
+    const point =
+      writes.length > 0 ? random.pick(writes) : random.shuffle(candidates).sort((a, b) => triesOf(a) - triesOf(b))[0]!;
 
-    // Only a crash counts as a try, because a pause does not test recovery from this point.
-    if (isCrash) {
+    // Only a crash counts as a try, because other faults need not test recovery from this point.
+    if (isCrash(fault)) {
       this.#tries.set(point.key, triesOf(point) + 1);
       this.#turn++;
     }

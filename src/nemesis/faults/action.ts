@@ -11,8 +11,8 @@ import { nodeActionsOf } from '../../system/actions.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import { listedFaults } from '../../system/scenarios.ts';
-import { type ActionTarget, createActionFault, innerFaults } from '../actions/action-fault.ts';
-import { pointsOf } from '../actions/action-points.ts';
+import { type ActionTarget, createActionFault } from '../actions/action-fault.ts';
+import { type InnerFault, innerFaults, pointsOf } from '../actions/action-points.ts';
 import type { ChooseTarget, NemesisContext, NemesisKind, NemesisOptions } from '../nemesis.ts';
 import { allowedChoices, parseNumberOption, ShuffledCycle } from '../options.ts';
 import { moveFirst, parseNodesOption } from '../targets.ts';
@@ -122,7 +122,7 @@ function createChooser(options: NemesisOptions, context: NemesisContext): Choose
     if (fault === 'none') {
       return { action: name, node, role };
     }
-    const point = breakpoint === null ? points.next(role, random, fault !== 'pause') : { breakpoint, isOnPeer: false };
+    const point = breakpoint === null ? points.next(role, random, fault) : { breakpoint, isOnPeer: false };
     if (point === null) {
       // A rehearsal is due, so record the events of both nodes and inject no fault.
       return { action: name, node, role, recorded: [...new Set([node, peer])] };
@@ -146,9 +146,10 @@ function maySurviveStrikes({ survives }: SystemDefinition): boolean {
  * cuts are listed several times, because they find the most bugs. A limited claim such as
  * `kill:target=one` does not count, because the `kill` nemesis may already have another node down.
  */
-function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readonly FaultChoice[] {
-  const weightedFaults = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause'] as const;
-  return weightedFaults.filter((fault) => survives.includes(fault));
+function survivedFaults(survives: readonly string[] = ['kill', 'pause']): readonly InnerFault[] {
+  const weightedFaults = ['kill', 'kill', 'kill', 'kill', 'power', 'power', 'pause', 'full'] as const;
+  const claimsOf = (fault: InnerFault) => (fault === 'full' ? ['disk', 'disk:fault=full'] : [fault]);
+  return weightedFaults.filter((fault) => claimsOf(fault).some((claim) => survives.includes(claim)));
 }
 
 const returnTimeoutMs = 15_000;

@@ -141,11 +141,14 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
     hit: nodes,
 
     inject: async (name) => {
-      for (const node of nodes) {
-        before.set(node, await disks.counters(node));
-      }
+      // Nothing is awaited in between, because a simulated node waits at a breakpoint only so long.
+      const baselines = nodes.map((node) => disks.counters(node));
+      const impairments = nodes.map((node, index) =>
+        disks.impair(impairmentName(name, index), node, toDiskFault(fault, delayMs)),
+      );
+      await Promise.all([...baselines, ...impairments]);
       for (const [index, node] of nodes.entries()) {
-        await disks.impair(impairmentName(name, index), node, toDiskFault(fault, delayMs));
+        before.set(node, await baselines[index]!);
       }
       return { evidence: [], effective: false, observed: {} };
     },
@@ -166,7 +169,8 @@ function createIoFault(fault: IoFaultType, nodes: readonly string[], delayMs: nu
         return { ...evidence, unnoticed: true };
       }
       if (fault !== 'slow') {
-        return { ...evidence, effects: [{ kind: 'damaged', nodes: touched }] };
+        const wasOnlyFull = fault === 'full' || undefined;
+        return { ...evidence, effects: [{ kind: 'damaged', nodes: touched, wasOnlyFull }] };
       }
       if (evidence.effective) {
         return evidence;

@@ -51,9 +51,13 @@ it('keeps checking availability during actions without faults', () =>
     expect(healthyWindows(history, 3e9)).toHaveLength(1);
   }));
 
-it.each([['pause'], ['kill']])('injects no other fault into a system that survives only %s', (fault) => {
+it.each([
+  ['pause', 'pause'],
+  ['kill', 'kill'],
+  ['disk:fault=full', 'disk'],
+])('injects no other fault into a system that survives only %s', (claim, fault) => {
   const files = {
-    'system.ts': moduleOf(`survives: ['${fault}'], actions: { note: (node) => node.get('/note') }`),
+    'system.ts': moduleOf(`survives: ['${claim}'], actions: { note: (node) => node.get('/note') }`),
     'server.cjs': `require('node:http').createServer(({ url }, response) => {
       if (url === '/note') console.log('noted');
       response.end(String(Math.random()));
@@ -82,7 +86,7 @@ it("covers an action's own events, also late ones on a peer, however busy the lo
     { before: steady, during: steady, after: ['remove /data/00af.snap'] },
   ]);
   const random = seededRandom(1);
-  const chosen = Array.from({ length: 8 }, () => points.next('leader', random, true)!);
+  const chosen = Array.from({ length: 8 }, () => points.next('leader', random, 'kill')!);
   const names = chosen.map(({ breakpoint: { when, event }, isOnPeer }) => `${isOnPeer ? 'peer ' : ''}${when} ${event}`);
   expect([...new Set(names)].sort()).toEqual([
     'after log * took *',
@@ -94,11 +98,19 @@ it("covers an action's own events, also late ones on a peer, however busy the lo
   ]);
 });
 
+it('fills the disk at the writes of an action', () => {
+  const points = new ActionPoints();
+  points.learn('leader', [{ before: [], during: ['log begin', 'write /data/db.new', 'rename /data/db'], after: [] }]);
+  const random = seededRandom(1);
+  const events = Array.from({ length: 8 }, () => points.next('leader', random, 'full')?.breakpoint.event);
+  expect(new Set(events)).toEqual(new Set(['write /data/db.new']));
+});
+
 it('injects faults into an action that shows no events, and rehearses it for each role', () => {
   const points = new ActionPoints();
   points.learn('leader', [{ before: [], during: [], after: [] }]);
-  expect(points.next('leader', seededRandom(1), true)?.breakpoint.event).toBe('*');
-  expect(points.next('follower', seededRandom(1), true)).toBeNull();
+  expect(points.next('leader', seededRandom(1), 'kill')?.breakpoint.event).toBe('*');
+  expect(points.next('follower', seededRandom(1), 'kill')).toBeNull();
 });
 
 it('prefers the leader only until a follower has succeeded', () => {

@@ -30,4 +30,19 @@ export function testBreakpoints(backend: 'sim' | 'docker'): void {
       expect(faults.map(({ effective, action }) => effective && action?.reached !== false)).toEqual([true]);
     }),
   );
+
+  // The node goes on serving from memory, so only the final restart shows the loss.
+  it.each([
+    ['ok-plain', true],
+    ['bad-rename-anyway', false],
+  ])('a disk that fills while %s compacts: valid is %s', (style, isValid) =>
+    withDirectory(async (directory) => {
+      const args = argsOf(backend, style, 'action:fault=full:before=write */log.new:at=2:for=0.2', directory);
+      const { stdout, stderr } = await (backend === 'sim' ? runInProcess : run)(args);
+      const { valid, faults }: Results = JSON.parse(stdout);
+      expect(valid, stderr).toBe(isValid);
+      expect(faults).toMatchObject([{ effective: true, action: { fault: 'disk', reached: true } }]);
+      expect(stdout.includes('After the final restart')).toBe(!isValid);
+    }),
+  );
 }

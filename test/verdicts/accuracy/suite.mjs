@@ -233,6 +233,8 @@ const systems = [
   styled('stuck', 'bad-refusing-once', 'unique-ids', { foundBy: 'long-outage' }),
   styled('compactor', 'ok-plain', 'set', { docker: true }),
   styled('compactor', 'bad-remove-first', 'set', { foundBy: 'actions' }),
+  styled('full-compactor', 'ok-plain', 'set', { docker: true }),
+  styled('full-compactor', 'bad-rename-anyway', 'set', { foundBy: 'actions' }),
   styled('files', 'ok-plain', 'set'),
   styled('files', 'bad-no-sync', 'set', { foundBy: 'mixed' }),
   styled('journal', 'ok-plain', 'set'),

@@ -110,7 +110,8 @@ export function choosePostgresServer(
     // The option `call` cuts the power just before a particular disk call.
     const isCrashPoint = fault.name === 'power' && 'call' in fault.options;
     const losesCommits = !isDurable && ['kill', 'power'].includes(fault.name) && fault.options['signal'] !== 'term';
-    if (fault.name === 'disk' || fault.options['data'] === 'erase' || isCrashPoint || losesCommits) {
+    const hitsDisk = fault.name === 'disk' || (fault.name === 'action' && fault.options['fault'] === 'full');
+    if (hitsDisk || fault.options['data'] === 'erase' || isCrashPoint || losesCommits) {
       const message = `the nemesis ${fault.name} needs a simulated disk, which ${name} does not use`;
       throw new UsageError('not-simulated', message, { remedy: 'Use `--backend docker`, or omit that nemesis.' });
     }

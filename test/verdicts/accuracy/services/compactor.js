@@ -1,5 +1,6 @@
 // Sets in a log on one node, which an operator compacts. `bad-remove-first` has no log for an
-// instant, and loses everything if it crashes just then.
+// instant, and loses everything if it crashes just then. `bad-rename-anyway` replaces its log even
+// if the disk had no space for the new one.
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, unlinkSync, writeSync } from 'node:fs';
 import { serve } from './serve.js';
 
@@ -28,7 +29,14 @@ serve({
   read: (set) =>
     entries.filter((entry) => entry.startsWith(`<${set}=`)).map((entry) => Number(entry.slice(set.length + 2, -1))),
   compact() {
-    writeAndSync(`${path}.new`, 'w', entries.join(''));
+    try {
+      writeAndSync(`${path}.new`, 'w', entries.join(''));
+    } catch (error) {
+      if (process.env.STYLE === 'bad-rename-anyway') {
+        renameSync(`${path}.new`, path);
+      }
+      throw error;
+    }
     if (process.env.STYLE === 'bad-remove-first') {
       unlinkSync(path);
     }
