@@ -41,6 +41,7 @@ export const rows = [
           /nil pointer dereference.*warnOfExpensiveReadOnlyTxnRequest.*\(\*EtcdServer\)\.Txn/s.test(panicOf(log)) &&
           `${node} dereferenced nil in warnOfExpensiveReadOnlyTxnRequest`,
       ),
+    miss: 'Not reached. It takes a slow transaction that is cancelled while it reads. 19 were slow, and another was cancelled.',
   },
   {
     ticket: 'etcd-io/etcd#15068',
@@ -60,6 +61,7 @@ export const rows = [
           /nil pointer dereference.*bbolt\.\(\*Tx\).*mvcc\/backend/s.test(panicOf(log)) &&
           `${node} failed to defragment, and then used a nil transaction`,
       ),
+    miss: 'Not reached. No disk was ever full, and no defragmentation failed.',
   },
   {
     ticket: 'etcd-io/etcd#17081',
@@ -72,6 +74,7 @@ export const rows = [
           /tocommit\(\d+\) is out of range.*commitTo.*handleHeartbeat/s.test(panicOf(log)) &&
           `${node} joined as a new member, and panicked at a heartbeat`,
       ),
+    miss: 'Not reached. In 49 replacements, no new member got a heartbeat for its predecessor. No link was ever slow.',
   },
   {
     ticket: 'ZOOKEEPER-4269',
