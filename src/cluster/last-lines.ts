@@ -58,7 +58,7 @@ const quotedLength = 60;
  */
 export function lastLines(unredacted: string): string {
   // A secret would no longer be recognized once its line is truncated.
-  const output = redact(unredacted);
+  const output = redact(unredacted).replaceAll(stackField, '');
   const lines = withoutNoise(output.split(/\r?\n/));
 
   // Show the last error in full if it is near the end. Short output without an error is also shown
@@ -179,6 +179,9 @@ const errorStarts = [abortLine, traceback, nestedError, errorLine];
  * error.
  */
 const detailLine = /^\s+(?!\s|\[cause\]: )|^[}\]]$/;
+
+/** Matches a Go stack trace that is a field of a JSON log entry, as zap writes it. */
+const stackField = /,\s?"\w+":\s?"[^"\s\\]+\\n\\t[^"\n]*\.go:\d+"/g;
 
 /** The lines of stack traces, and what runtimes print after them. */
 const noiseLines = [

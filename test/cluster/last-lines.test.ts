@@ -72,6 +72,10 @@ it.each([
   expect(lastOutputOf(outputOf(name)).stack).toBe(stack);
 });
 
+it('leaves the stack out of a JSON log entry, where it would displace the message', () => {
+  expect(causeOf(outputOf('go-zap'))).toMatch(/^\{"level":"fatal",.*"error":"wal: max entry size .*\(27\)"\}$/);
+});
+
 it('does not identify a crash by an error that the program has survived', () => {
   const later = Array.from({ length: 20 }, (_, index) => `line ${index}`).join('\n');
   expect(lastOutputOf(outputOf('java-chained') + later).stack).toBeUndefined();
