@@ -6,6 +6,7 @@
 //   ticket   its key in the sealed file
 //   find     its signature as a function of a failed run (see `loadRun`); returns the evidence
 //   miss     why the nightly run missed it
+import { shortCatchUp } from '../unseen/signatures.mjs';
 
 /** `options` has what is given besides the version. */
 export const versions = [
@@ -15,8 +16,8 @@ export const versions = [
   { system: 'zookeeper', version: '3.6.2', options: ['before=write'] },
 ];
 
-/** The first line that etcd or ZooKeeper logs when it starts. */
-const startLine = /"starting an etcd server"|Reading configuration from: \/etc\/zoo\.cfg/;
+/** The first line that a server logs when it starts. */
+const startLine = /"starting an etcd server"|Starting nats-server|Reading configuration from: \/etc\/zoo\.cfg/;
 
 /** Returns the first text that `describe` gives for the log of one start of a node. */
 function findStart({ nodes, logOf }, describe) {
@@ -30,6 +31,17 @@ const isInconsistent = ({ checkers }) =>
 
 /** Returns the message and the stack of the goroutine that panicked, or an empty string. */
 const panicOf = (log) => /^panic: .*?\[running\]:\n(?:[^\n]+\n)+/ms.exec(log)?.[0] ?? '';
+
+/** Whether NATS lost an acknowledged message, reused a sequence number, or has replicas that differ. */
+const hasDiverged = ({ anomalies, checkers }) =>
+  checkers.replicas?.valid === false ||
+  anomalies.some(({ kind }) => ['lost', 'inconsistent-offsets', 'nonmonotonic-send', 'wrong-ack'].includes(kind));
+
+/** Returns the signature of a divergence after a catch-up of NATS that ended with `error`. */
+const divergesAfter = (error) => (run) => {
+  const reset = new RegExp(`Error applying entries to .*${error}[^]*Resetting stream cluster state`);
+  return hasDiverged(run) && findStart(run, (log, node) => reset.test(log) && `${node} logged "${error}", and reset`);
+};
 
 export const rows = [
   {
@@ -76,6 +88,20 @@ export const rows = [
       ),
     miss: 'Not reached. In 49 replacements, no new member got a heartbeat for its predecessor. No link was ever slow.',
   },
+  {
+    ticket: 'nats-io/nats-server#5536',
+    find: (run) =>
+      !run.history.some(({ f }) => f === 'start-disk') &&
+      findStart(
+        run,
+        (log, node) =>
+          /index out of range \[7\] with length [0-7]\b.*readTermVote.*startRaftNode/s.test(panicOf(log)) &&
+          `${node} could not start: index out of range in readTermVote`,
+      ),
+  },
+  { ticket: 'nats-io/nats-server#5939', find: divergesAfter('too many retries') },
+  { ticket: 'nats-io/nats-server#5986', find: divergesAfter('aborted, no leader') },
+  { ticket: 'nats-io/nats-server#6943', find: shortCatchUp },
   {
     ticket: 'ZOOKEEPER-4269',
     find: (run) =>
