@@ -69,6 +69,19 @@ it('skips the frames of a logger that panics for its caller', () => {
   expect(stacksIn(output)).toEqual([['panic at raft.raftLog.commitTo, raft.raft.handleHeartbeat', false]]);
 });
 
+it("skips the frames of Go's standard library", () => {
+  const output = [
+    'panic: runtime error: index out of range [7] with length 0',
+    '',
+    'goroutine 1 [running]:',
+    'encoding/binary.littleEndian.Uint64(...)',
+    '\t/usr/local/go/src/encoding/binary/binary.go:116',
+    'store/raft.(*raft).readTermVote(0xc0)',
+    '\t/go/src/store/raft/raft.go:3765 +0x110',
+  ];
+  expect(stacksIn(output.join('\n'))).toEqual([['index out of range at raft.raft.readTermVote', false]]);
+});
+
 it('finds no error in a dump of threads, or in the mere name of one', () => {
   const dump = ['"main" #1 prio=5', '   java.lang.Thread.State: RUNNABLE', '\tat org.example.Main.main(Main.java:1)'];
   expect(stacksIn([...dump, 'java.lang.NullPointerException', 'INFO done'].join('\n'))).toEqual([]);
