@@ -99,9 +99,21 @@ export const rows = [
           `${node} could not start: index out of range in readTermVote`,
       ),
   },
-  { ticket: 'nats-io/nats-server#5939', find: divergesAfter('too many retries') },
-  { ticket: 'nats-io/nats-server#5986', find: divergesAfter('aborted, no leader') },
-  { ticket: 'nats-io/nats-server#6943', find: shortCatchUp },
+  {
+    ticket: 'nats-io/nats-server#5939',
+    find: divergesAfter('too many retries'),
+    miss: 'Not reached. It takes two stalls of 30 s in one catch-up. 87 catch-ups completed, and three stalled once.',
+  },
+  {
+    ticket: 'nats-io/nats-server#5986',
+    find: divergesAfter('aborted, no leader'),
+    miss: 'Not reached. No catch-up was aborted. No link was ever slow.',
+  },
+  {
+    ticket: 'nats-io/nats-server#6943',
+    find: shortCatchUp,
+    miss: 'Not reached. Three outdated servers answered a catch-up, but each after the leader had completed it.',
+  },
   {
     ticket: 'ZOOKEEPER-4269',
     find: (run) =>
