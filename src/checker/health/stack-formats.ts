@@ -230,16 +230,13 @@ const go: StackFormat = {
   topFrames: 3,
 };
 
-/** Matches the usual places of Go's standard library. */
-const goRoot = /^(\/usr\/(local|lib|share)\/go[\w.-]*|.*\/golang\.org\/toolchain@[^/]+)\/src\//;
-
 /** A frame has two lines: `example.org/raft.(*log).commit(0xc0)`, and `\t/src/log.go:12 +0x1d`. */
 function parseGo(lines: readonly string[]): ThrownError {
   const text = lines[0]!;
   const frames = lines.flatMap((line, index) => {
     const source = /^\t(\S+\.go:\d+)/.exec(lines[index + 1] ?? '')?.[1];
     const callee = line.replace(/\([^()]*\)$/, '');
-    if (source === undefined || /^runtime[./]/.test(callee) || goRoot.test(source)) {
+    if (source === undefined || /^runtime[./]/.test(callee)) {
       return [];
     }
     const name = callee

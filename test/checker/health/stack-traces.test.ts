@@ -69,17 +69,19 @@ it('skips the frames of a logger that panics for its caller', () => {
   expect(stacksIn(output)).toEqual([['panic at raft.raftLog.commitTo, raft.raft.handleHeartbeat', false]]);
 });
 
-it("skips the frames of Go's standard library", () => {
+it('skips the frames of a handler that recovers and panics again', () => {
   const output = [
-    'panic: runtime error: index out of range [7] with length 0',
+    'panic: bad entry [recovered]',
     '',
     'goroutine 1 [running]:',
-    'encoding/binary.littleEndian.Uint64(...)',
-    '\t/usr/local/go/src/encoding/binary/binary.go:116',
-    'store/raft.(*raft).readTermVote(0xc0)',
-    '\t/go/src/store/raft/raft.go:3765 +0x110',
+    'example.org/util.HandleCrash()',
+    '\t/src/util/crash.go:12 +0x1d',
+    'panic({0x1, 0x2})',
+    '\t/usr/local/go/src/runtime/panic.go:770 +0x132',
+    'example.org/db.(*Store).apply(0xc0)',
+    '\t/src/db/store.go:40 +0x110',
   ];
-  expect(stacksIn(output.join('\n'))).toEqual([['index out of range at raft.raft.readTermVote', false]]);
+  expect(stacksIn(output.join('\n'))).toEqual([['panic at db.Store.apply', false]]);
 });
 
 it('finds no error in a dump of threads, or in the mere name of one', () => {
