@@ -181,7 +181,7 @@ const errorStarts = [abortLine, traceback, nestedError, errorLine];
 const detailLine = /^\s+(?!\s|\[cause\]: )|^[}\]]$/;
 
 /** Matches a Go stack trace that is a field of a JSON log entry, as zap writes it. */
-const stackField = /,\s?"\w+":\s?"[^"\s\\]+\\n\\t[^"\n]*\.go:\d+"/g;
+const stackField = /,\s?"stack\w*":\s?"[^"\s\\]+\\n\\t[^"\n]*\.(go|s):\d+"/g;
 
 /** The lines of stack traces, and what runtimes print after them. */
 const noiseLines = [
