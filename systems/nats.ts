@@ -40,7 +40,8 @@ cluster { name: chaos, port: 6222, routes: [${nodes.map(({ host }) => `"nats://$
   }),
   port: 4222,
   nodes: 3,
-  survives: ['partition', 'kill', 'pause', 'power', 'network', 'disk:fault=full', 'transfer'],
+  // After a full disk, a server disables JetStream until it is restarted.
+  survives: ['partition', 'kill', 'pause', 'power', 'network', 'transfer'],
   failoverMs: 30_000,
   // Followers respond to requests about the stream if it has no leader.
   guarantees: () => ({ set: 'eventual' }),
