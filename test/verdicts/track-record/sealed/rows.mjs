@@ -102,7 +102,7 @@ export const rows = [
   {
     ticket: 'nats-io/nats-server#5939',
     find: divergesAfter('too many retries'),
-    miss: 'Not reached. It takes two stalls of 30 s in one catch-up. 87 catch-ups completed, and three stalled once.',
+    miss: 'Not reached. It takes two stalls of 30 s in one catch-up. Leaders served 87 catch-ups, and three stalled once.',
   },
   {
     ticket: 'nats-io/nats-server#5986',
@@ -112,7 +112,7 @@ export const rows = [
   {
     ticket: 'nats-io/nats-server#6943',
     find: shortCatchUp,
-    miss: 'Not reached. Three outdated servers answered a catch-up, but each after the leader had completed it.',
+    miss: 'Not reached. 24 runs logged a sequence mismatch. But outdated servers answered only three catch-ups, each after the leader.',
   },
   {
     ticket: 'ZOOKEEPER-4269',
