@@ -74,11 +74,6 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - name: Run mutation tests
         run: npm ci && npm run mutants
-      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
-        if: ${{ !cancelled() }}
-        with:
-          name: mutants
-          path: docs/mistakes.md
 
   # Fails if a peer is missing, or a ratio is worse by half than in bench/results.json on two nights in a row.
   benchmarks:
@@ -114,7 +109,7 @@ jobs:
         with:
           name: benchmarks
           path: |
-            docs/benchmarks.md
+            docs/evidence.md
             bench/results.json
 
   # Fails if a known bug is no longer found, or a control is not valid.
@@ -133,15 +128,12 @@ jobs:
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
       - name: Reproduce known bugs
-        run: npm ci && npm run redis && rm -r docs/found/results && npm run verdicts -- found
-        env: { RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome }
+        run: npm ci && npm run redis && npm run verdicts -- found
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() }}
         with:
           name: found
-          path: |
-            docs/found*
-            runs/found
+          path: runs/found
 
   # Fails if a correct system is not valid, or a broken one is not invalid.
   accuracy:
