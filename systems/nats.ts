@@ -26,7 +26,7 @@ async function monitor<Body>(node: TestedNode, path: string): Promise<Body> {
 export default defineSystem({
   name: 'nats',
   options: {
-    version: { summary: 'the server version', default: '2.12.1' },
+    version: { summary: 'the server version', default: '2.15.3' },
     sync: { summary: 'sync_interval; the default of NATS is 2m', default: 'always' },
   },
   image: ({ version }) => ({ go: `github.com/nats-io/nats-server/v2@v${version}` }),

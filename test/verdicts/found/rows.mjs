@@ -221,7 +221,7 @@ export const rows = [
     standing: 'unsafe default',
     module: 'systems/nats.ts',
     workload: 'set',
-    options: { sync: '2m' },
+    options: { version: '2.12.1', sync: '2m' },
     correction: { sync: 'always' },
     settings: '--nemesis power:target=all:at=5:for=1 --time-limit 35',
   },
