@@ -1,18 +1,15 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ruleRows } from '../src/checker/anomaly-kinds.ts';
 import { anomalyNames, sessionAnomalies, snapshotAnomalies } from '../src/checker/elle/anomalies.ts';
 import { consistencyModelNames } from '../src/checker/elle/models.ts';
 import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
-import { builtInScenarios } from '../src/controller/scenarios/table.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
 import { machineLoad } from '../src/history/event-values.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
 import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
-import { nemesisKinds } from '../src/nemesis/spec.ts';
 import { targets } from '../src/nemesis/targets.ts';
 import { timingOptions } from '../src/nemesis/timing.ts';
 import { routes } from '../src/node/program/client-api.ts';
@@ -83,19 +80,9 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'environment variables': [among(variables), variables],
   },
   'docs/reference/faults.md': {
-    nemeses: [table('| nemesis | fault |'), namesOf(nemesisKinds)],
-    options: [
-      (page) =>
-        rowsOf(page, '| nemesis | fault |').flatMap(([name = '', , options = '']) =>
-          namesIn(options).map((option) => `${namesIn(name)}:${option}`),
-        ),
-      nemesisKinds.flatMap(({ name, options }) => Object.keys(options).map((option) => `${name}:${option}=`)),
-    ],
-    evidence: [table('| nemesis | evidence |'), namesOf(nemesisKinds)],
-    targets: [between('`target=` is', '.'), targets],
-    shapes: [between('`shape=` is', '. '), shapes],
+    targets: [between('`target=` with', ', or else'), targets],
+    shapes: [between('`shape=` with', '. '), shapes],
     times: [(page) => captured(page, /^\| `(\w+)=\d+` /gm), Object.keys(timingOptions)],
-    scenarios: [table('| scenario | needs |'), namesOf(builtInScenarios('replicated'))],
   },
   'docs/reference/history-format.md': {
     fields: [among(historyFields), historyFields],
@@ -146,7 +133,11 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
   },
   'docs/concepts/verdicts.md': {
     'checkers of all runs': [
-      (page) => captured(page, /^\*\*`(\w+)`\.\*\*/gm),
+      (page) => [
+        ...table('| check | invalid if |')(page),
+        ...table('| check | unknown if |')(page),
+        ...captured(page, /^The line `(\w+)` only counts/gm),
+      ],
       [
         ...captured(sourceOf('controller/check/check-run.ts'), /applicable\(\{(.*?)^ {4}\}\)/gms).flatMap((table) =>
           captured(table, /^ {6}(\w+):/gm),
@@ -157,7 +148,6 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
         ...captured(sourceOf('checker/analyze.ts'), /\.\.\.checked, (\w+):/g),
       ],
     ],
-    'Raft invariants': [between('The rules are', '('), Object.keys(ruleRows)],
   },
   'docs/reference/workloads.md': {
     workloads: [table('| workload |'), namesOf(workloads)],

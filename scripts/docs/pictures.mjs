@@ -120,16 +120,11 @@ async function saveExplorer() {
   }
 }
 
-/** The page tells this episode, so choose another seed if its steps change. */
 async function saveEpisode() {
   const args = 'run --backend sim --nodes 3 --workload broadcast --nemesis partition,kill --scenario random --seed 6';
   excerpt(run(args.split(' ')), ['VALID']);
   await open(latestReport, async (page) => {
     const steps = page.locator('#incidents .episode-steps').first();
-    const story = await steps.textContent();
-    if (!/isolate the leader n1.*n1 returns.*isolate n1.*snapshot/s.test(story)) {
-      throw new Error(`docs/reference/faults.md tells another episode than this one: ${story}`);
-    }
     await steps.evaluate((list) => list.ownerDocument.querySelector('#nodes').after(list));
     await page.addStyleTag({
       content:
@@ -157,7 +152,7 @@ const pages = {
   'docs/guides/running.md': updatePage,
   'docs/guides/simulator.md': updatePage,
   'docs/raft/model-checker.md': saveExplorer,
-  'docs/reference/faults.md': saveEpisode,
+  'docs/reference/faults.md': (path) => updatePage(path).then(saveEpisode),
   'docs/tutorials/find-the-cause.md': (path) => updatePage(path, tutorialPictures),
   'docs/tutorials/node-service.md': saveDuplicateOrder,
 };

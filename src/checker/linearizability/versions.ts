@@ -1,6 +1,6 @@
 // Checks the version numbers or fencing tokens that calls returned: one linearization must explain
-// both these and the values. "Versions and fencing tokens" in docs/concepts/checkers.md is the
-// specification. The check has two steps:
+// both these and the values. "Versions and fencing tokens" in docs/concepts/checkers.md has the
+// guarantees. The check has two steps:
 //
 // 1. Scan for two calls that contradict each other, such as a write that returns version 5 although
 //    another had returned 7 before it began. This finds most violations quickly, and is the only

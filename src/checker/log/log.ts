@@ -1,5 +1,5 @@
 // The model of an ordered log that three checkers share: `total-order`, `log` and `watch`, called
-// the *variants*. Their specification is "Ordered logs" in docs/concepts/checkers.md.
+// the *variants*. "Ordered logs" in docs/concepts/checkers.md has their guarantees.
 //
 // Each variant reads the history once, and tells a `Log` what the responses show. A *claim* says
 // that an entry is at a position. It is either an *acknowledgement* to the entry's writer, or a

@@ -1,5 +1,5 @@
 // Tracks whether a transaction on a Kafka-like log committed, and checks that its records are all
-// in the log, in the order in which it sent them. See "Transactions in a log" in
+// in the log, in the order in which it sent them. See "Offsets" in
 // docs/concepts/checkers.md.
 //
 // Each key is a partition with a log of its own. An `Entry` holds what is known about one record:

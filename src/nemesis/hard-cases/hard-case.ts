@@ -1,6 +1,6 @@
 // A hard case is a situation that a consensus protocol must get right, and that random faults
-// rarely bring about. Its `play` builds that situation, and is `reached` only with evidence, which
-// docs/reference/faults.md lists. Whether the system behaved correctly is left to the checkers.
+// rarely bring about. Its `play` builds that situation, and is `reached` only with evidence.
+// Whether the system behaved correctly is left to the checkers.
 //
 // A case is one step of an episode, and acts only through its `CaseContext`:
 //

@@ -1,5 +1,5 @@
-// The situations that the tests of jepsen.tests.kafka cover, rebuilt with our own histories. A
-// number refers to "Differences from Jepsen's Kafka checker" in docs/concepts/checkers.md.
+// The situations that the tests of jepsen.tests.kafka cover, rebuilt with our own histories. In
+// those marked "differs", Jepsen has another verdict, names the anomalies differently, or lists more.
 
 import { expect, it } from 'vitest';
 import { type Call, call, during, fail, info, type Outcome, ok, outcomeOf } from './offsets-histories.ts';
@@ -25,12 +25,12 @@ const crowd = [...'pqrs'].flatMap((value) => [ok(0, `send ${value}@3`), ok(1, `p
 
 const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
   [
-    'a timed-out transaction disagrees with a poll (1)',
+    'a timed-out transaction disagrees with a poll (differs)',
     ['lost', 'wrong-ack'],
     [ok(0, 'send p@2'), info(2, 'send q@3 r@5 s@6'), ok(1, 'poll p@2 r@3')],
   ],
   ['two sends get one offset', ['inconsistent-offsets'], [during(ok(0, 'send p@70'), ok(1, 'send q@70'))]],
-  ['a transaction that may have aborted shares an offset (3)', 'unknown', rivals],
+  ['a transaction that may have aborted shares an offset (differs)', 'unknown', rivals],
   [
     'a transaction that a poll proves committed shares an offset',
     ['inconsistent-offsets'],
@@ -39,7 +39,7 @@ const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
   ['a part of a failed batch is polled', ['G1a'], [fail(0, 'send p j:q'), ok(1, 'poll p@0')]],
 
   [
-    'the only poll starts above acknowledged records (3)',
+    'the only poll starts above acknowledged records (differs)',
     'unknown',
     [info(2, 'send r'), ok(0, 'send p@4'), ok(0, 'send q@5 s@7'), ok(1, 'poll r@6')],
   ],
@@ -48,13 +48,17 @@ const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
     ['inconsistent-offsets', 'lost', 'nonmonotonic-send'],
     [ok(0, 'send p@4'), ok(0, 'send q@4 r@7'), ok(1, 'poll q@4 r@7')],
   ],
-  ['the only poll starts above a record that may have aborted (3)', 'unknown', inDoubt],
-  ['the only poll starts above a record whose sibling was polled (3)', 'unknown', [...inDoubt, ok(3, 'poll j:p@0')]],
-
-  ['a consumer jumps over records (1)', ['lost', 'poll-skip'], twoJumps([], [])],
-  ['it jumps after giving up the key (3)', 'unknown', twoJumps(subscribe('j'), call(1, 'assign', ['j'], 'info'))],
+  ['the only poll starts above a record that may have aborted (differs)', 'unknown', inDoubt],
   [
-    'it jumps after subscribing to the key, and then assigning it (3, 4)',
+    'the only poll starts above a record whose sibling was polled (differs)',
+    'unknown',
+    [...inDoubt, ok(3, 'poll j:p@0')],
+  ],
+
+  ['a consumer jumps over records (differs)', ['lost', 'poll-skip'], twoJumps([], [])],
+  ['it jumps after giving up the key (differs)', 'unknown', twoJumps(subscribe('j'), call(1, 'assign', ['j'], 'info'))],
+  [
+    'it jumps after subscribing to the key, and then assigning it (differs)',
     'unknown',
     twoJumps(subscribe('k', 'j'), assign('k', 'j')),
   ],
@@ -69,27 +73,31 @@ const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
   ['a consumer polls a record again', ['nonmonotonic-poll'], pollAgain([])],
   ['it does so after subscribing to another key', 'valid', pollAgain(subscribe('j'))],
   ['it does so after assigning another key', 'valid', pollAgain(assign('j'))],
-  ['it does so after subscribing to the same key (4)', 'valid', pollAgain(subscribe('k', 'j'))],
+  ['it does so after subscribing to the same key (differs)', 'valid', pollAgain(subscribe('k', 'j'))],
   ['it does so after assigning the same key', ['nonmonotonic-poll'], pollAgain(assign('k', 'j'))],
 
   ['a producer gets lower offsets than before', ['nonmonotonic-send'], sendLower([])],
-  ['it gets them after subscribing to another key (5)', ['nonmonotonic-send'], sendLower(subscribe('j'))],
-  ['it gets them after assigning another key (5)', ['nonmonotonic-send'], sendLower(call(1, 'assign', ['j'], 'info'))],
+  ['it gets them after subscribing to another key (differs)', ['nonmonotonic-send'], sendLower(subscribe('j'))],
+  [
+    'it gets them after assigning another key (differs)',
+    ['nonmonotonic-send'],
+    sendLower(call(1, 'assign', ['j'], 'info')),
+  ],
   ['it gets them after subscribing to the same key', ['nonmonotonic-send'], sendLower(subscribe('k', 'j'))],
   ['it gets them after assigning the same key', ['nonmonotonic-send'], sendLower(assign('k', 'j'))],
 
   [
-    'polls skip within an operation (2)',
+    'polls skip within an operation (differs)',
     ['poll-skip'],
     [info(0, 'send p q r'), ok(1, 'poll p@3 r@8'), ok(2, 'poll p@3; poll r@8'), ok(3, 'poll q@5')],
   ],
   [
-    "a record lands between a transaction's records (6)",
+    "a record lands between a transaction's records (differs)",
     'valid',
     [ok(0, 'send p@3 r'), info(2, 'send q'), ok(1, 'poll p@3 q@4 r@5')],
   ],
   [
-    'polls go back within an operation (2)',
+    'polls go back within an operation (differs)',
     ['nonmonotonic-poll'],
     [info(0, 'send p q r'), ok(1, 'poll r@7 p@5'), ok(2, 'poll q@6 r@7; poll r@7')],
   ],
@@ -100,23 +108,23 @@ const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
   ],
 
   [
-    'a record is polled above its acknowledged offset (1)',
+    'a record is polled above its acknowledged offset (differs)',
     ['wrong-ack'],
     [ok(0, 'send p@4'), info(2, 'send q'), ok(1, 'poll q@5 p@6')],
   ],
   [
-    'many records share the same two offsets (1)',
+    'many records share the same two offsets (differs)',
     ['inconsistent-offsets', 'nonmonotonic-poll', 'nonmonotonic-send', 'wrong-ack'],
     crowd,
   ],
   [
-    'a failed poll has a moved and an aborted record (1, 7)',
+    'a failed poll has a moved and an aborted record (differs)',
     ['G1a', 'wrong-ack'],
     [ok(0, 'send p@4'), fail(0, 'send q@5'), fail(1, 'poll p@20 q@21')],
   ],
 
   [
-    'a consumer lags, starts over and catches up (8)',
+    'a consumer lags, starts over and catches up (differs)',
     'valid',
     [
       assign('k'),
@@ -131,21 +139,21 @@ const situations: readonly (readonly [string, Outcome, readonly Call[]])[] = [
       ok(1, 'poll p@0; poll q@1 r@3'),
     ],
   ],
-  ['nothing is sent (3)', 'unknown', [assign('k')]],
+  ['nothing is sent (differs)', 'unknown', [assign('k')]],
   [
-    'records are unseen for a while (8)',
+    'records are unseen for a while (differs)',
     'valid',
     [ok(1, 'poll'), ok(1, 'send p@2 q@3'), ok(1, 'poll p@2'), ok(1, 'poll q@3')],
   ],
 
   [
-    'two keys order two transactions differently (6)',
+    'two keys order two transactions differently (differs)',
     'valid',
     [during(ok(0, 'send p@2 j:p@5'), ok(1, 'send q@3 j:q@4')), ok(2, 'poll p@2 q@3 j:q@4 j:p@5')],
   ],
   ['two transactions poll each other', ['G1c'], [during(ok(0, 'send p@2; poll j:q@4'), ok(1, 'send j:q@4; poll p@2'))]],
   [
-    'a transaction polls another, and writes below it (6)',
+    'a transaction polls another, and writes below it (differs)',
     'valid',
     [during(ok(0, 'send p@2 j:q@5'), ok(1, 'poll p@2; send j:r@4')), ok(2, 'poll j:r@4 j:q@5')],
   ],

@@ -1,5 +1,5 @@
-// A brute-force oracle for the section "Offsets" of docs/concepts/checkers.md. It was written from
-// that text, without sight of the checker. Keep it that way: change it only if the text changes.
+// A brute-force oracle for the section "Offsets" of docs/concepts/checkers.md. It was written
+// without sight of the checker, and is the exact specification: change it only if a guarantee does.
 //
 // It looks for a world that explains the history: an instant for each commit, and an offset for
 // each committed record. A transaction that is not known to be committed aborts in that world,

@@ -1,5 +1,5 @@
-// A brute-force oracle for "Ordered logs" in docs/concepts/checkers.md. It was written from that
-// text, without sight of the checker. Keep it that way: change it only if the text changes.
+// A brute-force oracle for "Ordered logs" in docs/concepts/checkers.md. It was written without
+// sight of the checker, and is the exact specification: change it only if a guarantee changes.
 //
 // Broadcasts and watches are restated as `Claims` about a log. This file infers nothing from them,
 // but tries every write at every position, and every instant for every commit, until all hold.
