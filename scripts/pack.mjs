@@ -3,8 +3,8 @@
 // C compiler to build.
 //
 // There is one tree of sources. A part, such as `raft-chaos/raft`, is also a light package of its
-// own, `@raft-chaos/raft`. That has the files which the part's entry in package.json reaches, and
-// the README and description in scripts/packages/.
+// own, `@raft-chaos/raft`. That has the README, description and commands in scripts/packages/,
+// and the files which those commands and the part's entry in package.json reach.
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -41,12 +41,13 @@ function pack(folder) {
 /** Writes the package of a part into a folder: its code, its documents and its manifest. */
 async function assemble(part, folder) {
   const source = join(root, 'scripts/packages', part);
+  const own = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
   const entry = main.exports[`./${part}`];
   const subpaths = Object.entries(main.exports)
     .filter(([path]) => path.startsWith(`./${part}/`))
     .map(([path, subpath]) => [path.slice(`./${part}/`.length), subpath]);
   const entries = [entry, ...subpaths.map(([, subpath]) => subpath)];
-  const code = await moduleGraph(entries.map((each) => each.import.default));
+  const code = await moduleGraph([...entries.map((each) => each.import.default), ...Object.values(own.bin ?? {})]);
   const declarations = entries.flatMap((each) => declarationFiles(each.import.types));
   const files = [
     ...code.files,
@@ -74,11 +75,12 @@ async function assemble(part, folder) {
   }
 
   const manifest = {
-    ...JSON.parse(readFileSync(join(source, 'package.json'), 'utf8')),
+    ...own,
     version: main.version,
     license: main.license,
-    // The release workflow sets it. npm derives the homepage and the page for bugs from it.
-    repository: main.repository && { ...main.repository, directory: `scripts/packages/${part}` },
+    // The release workflow sets it. npm derives the homepage and the page for bugs from it. It
+    // names no `directory`, because the README's links are relative to the repository's root.
+    repository: main.repository,
     type: main.type,
     engines: main.engines,
     main: entry.require.default,

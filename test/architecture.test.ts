@@ -130,7 +130,7 @@ describe('layers', () => {
   it('imports the built-in node only through its system definition, and its reader for the traces of other Raft systems', () => {
     const harness = /^(system|simulator|cluster|nemesis|workload|controller|report|runner|api|cli)\//;
     // These commands are about the Raft library itself.
-    const ofLibrary = /^cli\/(model-|commands\/raft\.ts)/;
+    const ofLibrary = /^cli\/model-/;
     const imports = files
       .filter((file) => harness.test(file) && !ofLibrary.test(file))
       .flatMap((file) => importedFiles(file).map((imported) => [file, imported]));

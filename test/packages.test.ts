@@ -127,6 +127,14 @@ describe('the installed packages', { tags: 'slow' }, () => {
     },
   );
 
+  it('the Raft package has the command raft-admin', () => {
+    const project = mkdtempSync(join(folder, 'admin-'));
+    writeFileSync(join(project, 'package.json'), '{}');
+    install(project, 'raft');
+    const help = execFileSync(join(project, 'node_modules/.bin/raft-admin'), ['--help'], { encoding: 'utf8' });
+    expect(help).toContain('raft-admin backup');
+  });
+
   it('`instanceof ChaosError` works across packages', () => {
     const project = mkdtempSync(join(folder, 'errors-'));
     writeFileSync(join(project, 'package.json'), '{}');
@@ -147,7 +155,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
     expect(runNode(project, 'core.mjs')).toBe(/```text\n(.*?)```/s.exec(page)?.[1]);
   });
 
-  it('raft-chaos has the files that it reads and links to, and no sources or pictures', () => {
+  it('raft-chaos has the files that it reads and links to, and no sources, results or pictures', () => {
     const tarball = tarballs.find((path) => /raft-chaos-[\d.]+\.tgz$/.test(path))!;
     const files = execFileSync('tar', ['-tf', tarball], { encoding: 'utf8' })
       .replaceAll(/^package\//gm, '')
@@ -166,7 +174,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
       ]),
     );
     const needless =
-      /^(src|test|bench|dist\/\.|docs\/(api|index|node_modules|package|\.vitepress))|\.(map|png|webp|tgz)$/;
+      /^(src|test|bench|dist\/\.|docs\/(api|index|evidence|found|node_modules|package|\.vitepress))|\.(map|png|webp|tgz)$/;
     expect(files.filter((path) => needless.test(path))).toEqual([]);
   });
 

@@ -36,7 +36,6 @@ const summaries: Readonly<Record<string, string>> = {
   report: 'regenerate the report.html, junit.xml and summary.md of a stored run',
   serve: 'browse stored runs, and watch a run in progress',
   model: 'model-check the Raft protocol or your own model',
-  raft: 'back up or recover the data of a node that uses the Raft library',
   list: 'list nemeses, workloads, checkers, models, planted bugs, systems and runs',
   doctor: 'check that this machine can run tests',
 };

@@ -55,7 +55,7 @@ export interface RecoveryConfig {
   /** The `host:port` address at which other nodes will reach the new cluster's first node. */
   readonly address: string;
   /** The new cluster's name. Defaults to the old cluster's name. */
-  readonly clusterId?: string;
+  readonly clusterId?: string | undefined;
 }
 
 /** Describes the contents of a backup or a recovered cluster. */

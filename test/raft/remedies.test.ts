@@ -20,13 +20,13 @@ const reviewed = {
   'Start it with `join`, a new name and a new directory': 'it follows a read, so the cluster works',
   'Free up disk space outside the data directory': 'no file of the node goes',
   'Skip a message only if no node can apply it': 'the message has had no effect',
-  'Call `recoverCluster` to restore it for the first node': 'it writes only to an empty directory',
+  'or `recoverCluster` to restore it for the first node': 'it writes only to an empty directory',
   'Only the snapshots of a state machine can replace messages': 'it is no advice',
 };
 
 it('every text that could advise giving up data has been reviewed', () => {
   const library = readdirSync(join(root, 'src/raft'), { recursive: true }).map((file) => `raft/${file}`);
-  const texts = [...library, 'cli/commands/raft.ts', 'base/ports/disk.ts']
+  const texts = [...library, 'base/ports/disk.ts']
     .filter((file) => file.endsWith('.ts'))
     .map((file) => readFileSync(join(root, 'src', file), 'utf8').replace(/^\s*(\/\/|\/?\*).*$/gm, ''))
     .flatMap((code) => code.match(/(['"`])(\\.|(?!\1).)*\1/g) ?? [])

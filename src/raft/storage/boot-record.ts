@@ -191,7 +191,8 @@ export async function assertNotBackup(directory: Directory): Promise<void> {
   }
   const description = owner === undefined ? 'an incomplete backup' : `a backup of the cluster ${owner.clusterId}`;
   throw new ChaosError('wrong-directory', `${directory.path} is ${description}`, {
-    remedy: 'Call `recoverCluster` to restore it for the first node of a new cluster. The others then `join`.',
+    remedy:
+      'Use `raft-admin recover` or `recoverCluster` to restore it for the first node of a new cluster. The others then `join`.',
   });
 }
 
