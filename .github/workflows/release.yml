@@ -20,8 +20,11 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - name: Check that package.json and the changelog have this version
         run: |
-          test "v$(node -p 'require("./package.json").version')" = "$GITHUB_REF_NAME"
-          grep "^## ${GITHUB_REF_NAME#v} " CHANGELOG.md
+          version=$(node -p 'require("./package.json").version')
+          if [ "v$version" != "$GITHUB_REF_NAME" ] || ! grep "^## $version " CHANGELOG.md; then
+            echo "::error::Delete this tag, and make it with: npm version ${GITHUB_REF_NAME#v}"
+            exit 1
+          fi
       - name: Install what compiles Redis
         run: sudo apt-get update -qq && sudo apt-get install -y -qq clang lld wasi-libc libclang-rt-dev-wasm32
       # npm refuses a package that does not name the repository of its provenance.
@@ -47,7 +50,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions: { contents: read, id-token: write }
-    # Limited to release tags, so that a changed copy of this workflow on a branch cannot publish.
+    # The owner can limit it to release tags, so that a changed copy of this workflow on a branch cannot publish.
     environment: npm
     strategy:
       fail-fast: false
@@ -59,8 +62,12 @@ jobs:
         with: { name: packages, path: packages }
       # Only the first release needs the token. After it, npm trusts this workflow.
       - name: Publish a package
-        env: { PACKAGE: "${{ matrix.package }}", NODE_AUTH_TOKEN: "${{ secrets.NPM_TOKEN }}" }
-        run: npm publish "./packages/$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --provenance --access public
+        env:
+          PACKAGE: ${{ matrix.package }}
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          # npm refuses provenance from a private repository.
+          NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}
+        run: npm publish "./packages/$PACKAGE-${GITHUB_REF_NAME#v}.tgz" --access public
 
   image:
     needs: slow-tests
@@ -93,6 +100,7 @@ jobs:
           node scripts/build-image.mjs runner "$image" "packages/raft-chaos-${GITHUB_REF_NAME#v}.tgz"
           docker push "$image"
 
+  # Nothing waits for this job, because it fails until the owner has turned on Pages.
   site:
     needs: [npm, image]
     runs-on: ubuntu-latest
@@ -104,7 +112,7 @@ jobs:
         id: deploy
 
   github:
-    needs: site
+    needs: [npm, image]
     runs-on: ubuntu-latest
     timeout-minutes: 5
     permissions: { contents: write }
