@@ -22,6 +22,8 @@ jobs:
         run: sudo env "PATH=$PATH" .ci/run
 
   macos:
+    # A private repository pays about ten times as much for these minutes.
+    if: ${{ !github.event.repository.private }}
     runs-on: macos-latest
     timeout-minutes: 30
     steps:

@@ -1,6 +1,6 @@
 name: Slow tests
 # All slow tests, and the others with many more random cases.
-# The nightly and release workflows call this one.
+# The release workflow calls this one.
 on:
   workflow_call:
   workflow_dispatch:
@@ -26,14 +26,3 @@ jobs:
           sudo env "PATH=$PATH" .ci/setup
           sudo env "PATH=$PATH" npm ci
           sudo env "PATH=$PATH" CI=true RAFT_CHAOS_TEST_SCALE=20 npm run "$SCRIPT" -- --shard="$SHARD"
-
-  site:
-    runs-on: ubuntu-latest
-    timeout-minutes: 10
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with: { persist-credentials: false }
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
-      - name: Build the site, which fails on a dead link
-        run: npm ci && npm run docs

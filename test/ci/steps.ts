@@ -16,10 +16,16 @@ export interface Step {
   readonly env?: Readonly<Record<string, string>>;
 }
 
+interface Job {
+  readonly 'runs-on'?: string;
+  readonly 'timeout-minutes'?: number;
+  readonly strategy?: object;
+  readonly steps?: readonly Step[];
+}
+
 export interface Workflow {
-  readonly jobs: Readonly<
-    Record<string, { readonly steps?: readonly Step[]; readonly uses?: string; readonly needs?: string }>
-  >;
+  readonly on: { readonly schedule?: readonly { readonly cron: string }[] };
+  readonly jobs: Readonly<Record<string, Job>>;
 }
 
 interface Action {

@@ -1,0 +1,60 @@
+name: Suites
+# The suites that take up to hours, started by hand. test/verdicts/README.md describes the first five.
+run-name: ${{ inputs.suite }} on Node.js ${{ inputs.node }}
+on:
+  workflow_dispatch:
+    inputs:
+      suite:
+        description: The suite
+        type: choice
+        options: [short, accuracy, recovery, packages, found, mutants, benchmarks, kubernetes, site]
+      node:
+        description: The version of Node.js
+        default: "24"
+
+permissions: { contents: read }
+
+jobs:
+  suite:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: ${{ fromJSON(inputs.suite == 'accuracy' && '[1, 2, 3, 4, 5]' || '[1]') }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with: { persist-credentials: false, fetch-depth: 0 } # the benchmarks build their baseline's commit
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with: { node-version: "${{ inputs.node }}", package-manager-cache: false }
+      # The runner has Go, Rust and Chrome. micromamba installs Kubernetes and old versions of databases.
+      - name: Install the tools of the suites
+        run: |
+          sudo apt-get update
+          sudo apt-get install -y postgresql redis-server etcd-server clang lld wasi-libc libclang-rt-dev-wasm32
+          sudo systemctl stop etcd redis-server
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
+          npm ci && npm run redis
+      - name: Run the suite
+        env:
+          SUITE: ${{ inputs.suite }}
+          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
+          RAFT_CHAOS_CHROMIUM: /usr/bin/google-chrome
+        run: |
+          case $SUITE in
+            mutants) npm run mutants ;;
+            # A regression counts only if it shows twice in a row.
+            benchmarks) for _ in 1 2; do npm run bench -- --nightly runs/worse-ratios.json; done ;;
+            kubernetes) sudo env "PATH=$PATH" test/kubernetes/run.sh ;;
+            site) npm run docs ;;
+            *) npm run verdicts -- "$SUITE" --shard "$SHARD" ;;
+          esac
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: ${{ !cancelled() }}
+        with:
+          name: ${{ inputs.suite }}-${{ matrix.shard }}
+          path: |
+            runs
+            bench/results.json
+          retention-days: 14
