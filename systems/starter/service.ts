@@ -7,7 +7,7 @@ import { defineSystem } from 'raft-chaos';
 export default defineSystem({
   name: 'my-service',
   // A service must not fail a request without a fault, leave one unanswered, or drop one when it
-  // shuts down. For a cluster of replicas, start from `raft-chaos init --kind replicated`.
+  // shuts down. For a cluster of replicas, start from `raft-chaos init`.
   kind: 'service',
   nodes: 1,
 

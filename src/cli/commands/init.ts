@@ -13,15 +13,14 @@ const configFile = 'raft-chaos.config.ts';
 
 /** What each kind's starter defines, and the files that it needs besides its module. */
 const starters = {
+  replicated: { example: 'three etcd nodes in Docker', files: [] },
   service: { example: 'a small shop', files: ['example-service.mjs'] },
-  replicated: { example: 'etcd', files: [] },
 } as const;
 
-const kindHelp = 'a service, such as a web application, or a replicated system, such as etcd';
+const kindHelp = 'a replicated system, such as etcd, or a service, such as a web application';
 
 export function configure(command: Command): void {
-  // A service gets more checks, so a user who does not choose loses none.
-  command.addOption(new Option('--kind <kind>', kindHelp).choices(systemKinds).default('service'));
+  command.addOption(new Option('--kind <kind>', kindHelp).choices(systemKinds).default('replicated'));
   command.action(({ kind }: { readonly kind: SystemKind }) => {
     const terminal = new Terminal();
     // In a Compose project, the system is its services. Elsewhere it is an example to adapt.
@@ -51,12 +50,13 @@ export function configure(command: Command): void {
     }
     terminal.print(
       compose === undefined
-        ? `system.ts defines ${starters[kind].example} as an example. Adapt it to your system, then test it with \`raft-chaos run\`.`
+        ? `system.ts defines ${starters[kind].example} as an example. Test it with \`raft-chaos run\`, then adapt it to your system.`
         : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, start the project, then test it with \`raft-chaos run\`.`,
     );
+    // A service that is tested as a replicated system would miss checks without notice.
     if (command.getOptionValueSource('kind') === 'default') {
       terminal.print(
-        'It is tested as a service. For a cluster of replicas, such as etcd, delete these files and run `raft-chaos init --kind replicated`.',
+        'It is tested as a replicated system. For a service, such as a web application, delete these files and run `raft-chaos init --kind service`.',
       );
     }
   });

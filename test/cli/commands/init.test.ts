@@ -9,9 +9,11 @@ const packageDirectory = join(import.meta.dirname, '../../..');
 
 it('writes a configuration and a system, and never overwrites files', { tags: 'integration' }, async () => {
   await withDirectory(async (directory) => {
-    const first = await run(['init', '--kind', 'replicated'], {}, directory);
+    const first = await run(['init'], {}, directory);
     expect(first).toMatchObject({ status: 0, stderr: '' });
     expect(first.stdout).toContain('wrote system.ts');
+    expect(first.stdout).toContain('init --kind service');
+    expect(readFileSync(join(directory, 'system.ts'), 'utf8')).toContain("kind: 'replicated'");
     expect(readdirSync(directory).sort()).toEqual(['raft-chaos.config.ts', 'system.ts']);
     writeFileSync(join(directory, 'system.ts'), 'mine');
     const second = await run(['init'], {}, directory);
@@ -21,9 +23,9 @@ it('writes a configuration and a system, and never overwrites files', { tags: 'i
   });
 });
 
-it('by default writes a service that passes its checks', { tags: 'integration' }, async () => {
+it('writes a service that passes its checks', { tags: 'integration' }, async () => {
   await withDirectory(async (directory) => {
-    expect((await run(['init'], {}, directory)).stdout).toContain('--kind replicated');
+    await run(['init', '--kind', 'service'], {}, directory);
     const { status, stdout, stderr } = await run('run --backend sim --seed 1 --rate 10'.split(' '), {}, directory);
     expect(status, stdout + stderr).toBe(0);
     expect(readFileSync(join(directory, 'runs/latest/test.json'), 'utf8')).toContain('"kind": "service"');
@@ -47,7 +49,7 @@ networks: { frontend: {}, backend: {} }
 it('generates a system definition from a Compose file', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'docker-compose.yml'), `name: shop${shop}`);
-    expect(await run(['init'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
+    expect(await run(['init', '--kind', 'service'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
     mkdirSync(join(directory, 'node_modules'));
     symlinkSync(packageDirectory, join(directory, 'node_modules', 'raft-chaos'));
     const { definition: system } = await loadSystem(join(directory, 'system.ts'));
