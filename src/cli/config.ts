@@ -6,6 +6,7 @@ import type { Command, Option } from 'commander';
 import { UsageError, unknownNameError } from '../base/errors.ts';
 import { configFiles, envNameOf, givenTwice, parseOption } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
+import { shippedSystems } from '../system/shipped.ts';
 
 /**
  * The options that each command got from the default configuration file in the current folder.
@@ -83,7 +84,7 @@ function fillOption(command: Command, option: Option, configured: unknown): void
  * Returns the top-level options that apply to a command. That is all of them, except for `check`,
  * `replay` and `shrink`, whose `input` is a stored run or a history file. A stored run records its
  * `system`, `workload` and `nemesis`, so these three options apply to it only if they supply
- * user-defined code. They never apply to a history file.
+ * a module or a definition. They never apply to a history file.
  */
 function sharedConfig(config: Fields, command: string, input = ''): Fields {
   if (!['check', 'replay', 'shrink'].includes(command)) {
@@ -96,6 +97,9 @@ function sharedConfig(config: Fields, command: string, input = ''): Fields {
     statSync(input, { throwIfNoEntry: false })?.isDirectory() === true;
 
   const applies = (name: string, value: unknown): boolean => {
+    if (name === 'system' && shippedSystems.some((system) => system.name === value)) {
+      return isRun;
+    }
     const describesTest = ['system', 'workload', 'nemesis'].includes(name);
     // The run has its own system options too. `exportSystemOptions` confirms the configured ones.
     return describesTest ? isRun && [value].flat().some(isUserCode) : name !== 'option';

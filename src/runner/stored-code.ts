@@ -29,6 +29,7 @@ import type { SystemDefinition } from '../system/definition.ts';
 import { dependenciesOf } from '../system/dependencies.ts';
 import { existingNodesOf } from '../system/image.ts';
 import { restoreEnvironment, unconfirmedVariables } from '../system/module-environment.ts';
+import { findShippedSystem } from '../system/shipped.ts';
 import type { SystemOptions } from '../system/tuning.ts';
 import { workloads } from '../workload/workloads.ts';
 import type { storedCodeOptions } from './options.ts';
@@ -55,7 +56,8 @@ type GuardedOptions = { readonly [Name in (typeof guardedOptions)[number]]?: unk
  */
 export function requireNamedCode(stored: GuardedOptions, named: readonly GuardedOptions[], source: string): void {
   for (const name of guardedOptions) {
-    const normalize = (reference: string): string => (name === 'kubernetes' ? reference : resolve(reference));
+    const normalize = (reference: string): string =>
+      name !== 'kubernetes' && isModule(reference) ? resolve(reference) : reference;
     const allowed = named.flatMap((options) => referencesOf(options, name)).filter((each) => typeof each === 'string');
 
     for (const reference of referencesOf(stored, name)) {
@@ -82,7 +84,9 @@ function referencesOf(options: GuardedOptions, name: keyof GuardedOptions): read
     const code = [system, workload?.workload, ...nemeses.map((nemesis) => nemesis.definition ?? nemesis.name)];
     // A system's module may translate any other name of a workload into a module.
     const isAlias = workload !== undefined && !workloads.some((builtIn) => builtIn.name === workload.workload);
-    const userDefined = code.filter((each) => typeof each !== 'string' || isModule(each) || isAlias);
+    // Shipped modules count too: they download and execute what their options say.
+    const isShipped = typeof system === 'string' && findShippedSystem(system) !== undefined;
+    const userDefined = code.filter((each) => typeof each !== 'string' || isModule(each) || isAlias || isShipped);
     return [...userDefined, kubernetes].filter((each) => each !== undefined);
   });
 }

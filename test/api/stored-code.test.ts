@@ -8,12 +8,13 @@ import { serverOf, withService } from '../support/tiny-service.ts';
 
 describe('stored options', () => {
   const named = [
-    { system: './mine.ts' },
+    { system: ['./mine.ts', 'etcd'] },
     { workload: ['set', './load.ts'], nemesis: 'kill,./fault.ts', kubernetes: 'a/b' },
   ];
 
   it.each([
     { system: 'raft', workload: 'register:keys=2', nemesis: 'pause:for=0.5' },
+    { system: 'etcd' },
     { system: 'mine.ts', workload: './load.ts:keys=2', nemesis: ['./fault.ts:at=1'], kubernetes: 'a/b' },
   ])('may be %j', (stored) => {
     expect(() => requireNamedCode(stored, named, 'the file')).not.toThrow();
@@ -22,6 +23,8 @@ describe('stored options', () => {
   it.each([
     { system: './other.ts' },
     { system: './load.ts' },
+    { system: 'maelstrom' },
+    { system: './etcd' },
     { system: { name: 'inline', program: './other.js' } },
     { workload: './other.ts:keys=2' },
     { workload: 'an alias' },

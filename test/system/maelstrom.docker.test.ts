@@ -17,7 +17,7 @@ it.runIf(canRun)("runs a Maelstrom node from a user's folder, and shows its mess
       'test/verdicts/accuracy/maelstrom/ok-gossip.mjs',
       'test/verdicts/accuracy/maelstrom/node.mjs',
     ]);
-    const command = `node_modules/raft-chaos/dist/cli/main.js run --system node_modules/raft-chaos/systems/maelstrom.ts
+    const command = `node_modules/raft-chaos/dist/cli/main.js run --system maelstrom
       --option program=test/verdicts/accuracy/maelstrom/ok-gossip.mjs --workload broadcast
       --nodes 2 --rate 20 --nemesis partition:nodes=n1:at=1:for=3 --time-limit 6 --seed 1 --json`;
     const { stdout, stderr } = spawnSync(process.execPath, command.split(/\s+/), { cwd: project, encoding: 'utf8' });

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // Runs the same Raft as a node for Maelstrom's lin-kv workload:
 //
-//   npx raft-chaos run --system systems/maelstrom.ts --workload lin-kv --nodes 3 \
+//   npx raft-chaos run --system maelstrom --workload lin-kv --nodes 3 \
 //     --option program=examples/rafts/textbook/maelstrom.js
 
 import { mkdtempSync } from 'node:fs';

@@ -1,39 +1,32 @@
 import { join } from 'node:path';
 import { Argument, type Command } from 'commander';
 import { present } from '../../base/assert.ts';
-import { unknownNameError } from '../../base/errors.ts';
+import { ChaosError, unknownNameError } from '../../base/errors.ts';
 import { models } from '../../checker/linearizability/check.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { type NamedChecker, namedCheckers } from '../../controller/check/named-checkers.ts';
 import { scenariosOf, whyNot } from '../../controller/scenarios/choice.ts';
 import { builtInSystems } from '../../controller/spec/definitions.ts';
 import { scenarioContext } from '../../controller/spec/resolve.ts';
-import { loadCode } from '../../controller/spec/user-module.ts';
+import { loadCode, loadSystem } from '../../controller/spec/user-module.ts';
 import { findRuns, readVerdict, runsDepth } from '../../controller/store/run-list.ts';
 import { nemesisKinds } from '../../nemesis/spec.ts';
 import { timingOptions } from '../../nemesis/timing.ts';
 import { canBeSimulated, canRunInDocker } from '../../system/backends.ts';
-import { workloads } from '../../workload/workloads.ts';
+import type { SystemDefinition } from '../../system/definition.ts';
+import { describeNeeds, type ShippedSystem, shippedFileOf, shippedSystems } from '../../system/shipped.ts';
+import { supportedWorkloads, workloads } from '../../workload/workloads.ts';
 import { Terminal } from '../terminal.ts';
 
 interface ListItem {
   readonly name: string;
   readonly summary: string;
+  /** Sentences that are shown only with the options. */
+  readonly details?: readonly string[];
   readonly options?: Readonly<Record<string, string>>;
   /** The verdict of a run; null if it was not checked. */
   readonly valid?: Validity | null;
 }
-
-const systems: readonly ListItem[] = [
-  ...builtInSystems.map(({ name, options = {} }) => ({
-    name,
-    summary: 'built in; set its options with --option',
-    options: Object.fromEntries(
-      Object.entries(options).map(([key, option]) => [key, `${option.summary} (default: ${option.default})`]),
-    ),
-  })),
-  { name: './FILE.ts', summary: 'any other system: a module with `export default defineSystem({ ... })`' },
-];
 
 /**
  * Describes the built-in workloads' options by name. Several workloads may have the same option.
@@ -54,8 +47,11 @@ interface ListArgs {
   readonly json?: boolean;
 }
 
+/** `selected` is the name of the item that will be shown in full, if any. */
+type Lister = (args: ListArgs, selected?: string) => readonly ListItem[] | Promise<readonly ListItem[]>;
+
 /** The items of each topic. */
-const lists: Readonly<Record<string, (args: ListArgs) => readonly ListItem[] | Promise<readonly ListItem[]>>> = {
+const lists: Readonly<Record<string, Lister>> = {
   scenarios: listScenarios,
   nemeses: () =>
     nemesisKinds.map(({ name, summary, options }) => ({ name, summary, options: { ...options, ...timingOptions } })),
@@ -74,7 +70,7 @@ const lists: Readonly<Record<string, (args: ListArgs) => readonly ListItem[] | P
   models: () => models.map(withAliases),
   bugs: () =>
     builtInSystems.flatMap(({ tuning }) => tuning?.bugs ?? []).map(({ name, summary }) => ({ name, summary })),
-  systems: () => systems,
+  systems: listSystems,
   runs: listRuns,
 };
 
@@ -101,6 +97,49 @@ async function listScenarios({ system }: ListArgs): Promise<ListItem[]> {
   return items.sort((a, b) => Number(a.backends.length === 0) - Number(b.backends.length === 0));
 }
 
+/** Loads only the selected module: the others may lack their drivers, and loading is slow. */
+async function listSystems(_args: ListArgs, selected?: string): Promise<ListItem[]> {
+  const shipped = shippedSystems.map(async (system) => {
+    const needs = describeNeeds(system);
+    const summary = needs === '' ? system.summary : `${system.summary}; needs ${needs}`;
+    return { name: system.name, summary, ...(system.name === selected && (await describeModule(system))) };
+  });
+  return [
+    ...builtInSystems.map((system) => ({
+      name: system.name,
+      summary: 'the built-in Raft server, which also runs without Docker',
+      ...describeDefinition(system),
+    })),
+    ...(await Promise.all(shipped)),
+    { name: './FILE.ts', summary: 'your own system: `raft-chaos init` writes a module to start from' },
+  ];
+}
+
+async function describeModule(system: ShippedSystem): Promise<Pick<ListItem, 'details' | 'options'>> {
+  const source = `Module: ${shippedFileOf(system)}`;
+  try {
+    const { details, options } = describeDefinition((await loadSystem(system.name)).definition);
+    return { details: [source, ...details], options };
+  } catch (error) {
+    if (error instanceof ChaosError && error.code === 'not-installed') {
+      return { details: [source, `Its workloads and options are shown once its driver is installed. ${error.remedy}`] };
+    }
+    throw error;
+  }
+}
+
+function describeDefinition(system: SystemDefinition): Required<Pick<ListItem, 'details' | 'options'>> {
+  const names = supportedWorkloads(system).map(({ name }) => name);
+  const options = Object.entries(system.options ?? {}).map(([name, { summary, values, default: usual }]) => {
+    const choices = values === undefined ? '' : `one of ${values.join(', ')}; `;
+    return [name, `${summary} (${choices}default: ${usual === '' ? 'none' : usual})`] as const;
+  });
+  return {
+    details: [`Built-in workloads: ${names.join(', ')}`, 'Options, for --option NAME=VALUE:'],
+    options: Object.fromEntries(options),
+  };
+}
+
 function withAliases({ name, aliases = [], summary }: Pick<NamedChecker, 'name' | 'aliases' | 'summary'>): ListItem {
   return { name, summary: [summary, ...aliases].join('; or ') };
 }
@@ -120,7 +159,7 @@ export function configure(command: Command): void {
       const selected = await Promise.all(
         Object.entries(lists)
           .filter(([title]) => topic === undefined || title === topic)
-          .map(async ([title, list]) => [title, select(await list(args), title, name)] as const),
+          .map(async ([title, list]) => [title, select(await list(args, name), title, name)] as const),
       );
       if (args.json) {
         return terminal.printJson(Object.fromEntries(selected));
@@ -179,9 +218,11 @@ function printList(terminal: Terminal, topic: string, items: readonly ListItem[]
 }
 
 function printDetails(terminal: Terminal, items: readonly ListItem[]): void {
-  for (const { name, summary, options = {} } of items) {
+  for (const { name, summary, details = [], options = {} } of items) {
     terminal.print(name);
-    terminal.printText('  ', summary);
+    for (const text of [summary, ...details]) {
+      terminal.printText('  ', text);
+    }
     const width = Math.max(...Object.keys(options).map((option) => option.length)) + 1;
     for (const [option, description] of Object.entries(options)) {
       terminal.printText(`    ${`${option}=`.padEnd(width)}  `, description);

@@ -14,7 +14,7 @@ import type { Workload } from '../../workload/workload.ts';
 import { getWorkload, workloads } from '../../workload/workloads.ts';
 import type { RunSpec } from './run-spec.ts';
 
-/** The systems that `--system` knows by name. The first is the default. */
+/** The systems that need no module. The first is the default. */
 export const builtInSystems: readonly [SystemDefinition, ...SystemDefinition[]] = [raft];
 
 /**

@@ -5,6 +5,7 @@ import { asChaosError, UsageError } from '../../base/errors.ts';
 import { withWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { isInPackage } from '../../system/program.ts';
+import { notInstalledError, type ShippedSystem, shippedFileOf } from '../../system/shipped.ts';
 
 /**
  * This package's modules, keyed by import specifier and by file. User modules receive these
@@ -21,9 +22,10 @@ export async function harnessModules(): Promise<ReadonlyMap<string, object>> {
 
 /**
  * Loads the default export of a user's TypeScript, JavaScript or JSON module. `option` is the
- * command-line option that specified it. Throws a UsageError if the module cannot be loaded.
+ * command-line option that specified it. `alias` maps import specifiers to files. Throws a
+ * UsageError if the module cannot be loaded.
  */
-export async function loadModule(option: string, path: string): Promise<unknown> {
+export async function loadModule(option: string, path: string, alias: Record<string, string> = {}): Promise<unknown> {
   const file = resolve(path);
   if (!existsSync(file)) {
     throw new UsageError('no-module', `${option} ${path}: there is no such file`, { remedy: 'Check the path.' });
@@ -42,7 +44,7 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   try {
     // Apply the path aliases of tsconfig.json only to the user's code, not to installed packages.
     const tsconfigPaths = /\.[cm]?tsx?$/.test(file) && !isInPackage(file);
-    const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths });
+    const loader = createJiti(file, { fsCache, virtualModules, tsconfigPaths, alias });
     loaded = await withWatchdog(() => loader.import<object>(file));
   } catch (thrown) {
     if (thrown instanceof UsageError) {
@@ -62,6 +64,27 @@ export async function loadModule(option: string, path: string): Promise<unknown>
   throw new UsageError('bad-module', `${option} ${path} has no default export`, {
     remedy: `Add \`export default ${defineFunctions[option] ?? 'defineWorkload'}({ ... })\`.`,
   });
+}
+
+/**
+ * Loads the default export of a shipped module. Its driver comes from the project in the current
+ * folder if that has it, because raft-chaos itself may be installed elsewhere, such as globally.
+ */
+export async function loadShippedModule(system: ShippedSystem): Promise<unknown> {
+  const file = shippedFileOf(system);
+  if (system.driver === undefined) {
+    return loadModule('--system', file);
+  }
+
+  const { createJiti } = await import('jiti');
+  const { name, specifier = name } = system.driver;
+  const url = [resolve('package.json'), file]
+    .map((importer) => createJiti(importer, { fsCache: false }).esmResolve(specifier, { try: true }))
+    .find((found) => found !== undefined);
+  if (url === undefined) {
+    throw notInstalledError(system);
+  }
+  return loadModule('--system', file, { [specifier]: fileURLToPath(url) });
 }
 
 /** The function that an error suggests for the module of each option. */

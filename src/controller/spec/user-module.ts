@@ -4,9 +4,9 @@
 
 import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { UsageError } from '../../base/errors.ts';
+import { UsageError, unknownNameError } from '../../base/errors.ts';
 import { getOrCreate } from '../../base/multimap.ts';
-import { badOption, type ValuesOf } from '../../base/options.ts';
+import type { ValuesOf } from '../../base/options.ts';
 import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
 import type { NemesisKind, NemesisSpec, UserNemeses } from '../../nemesis/nemesis.ts';
@@ -17,16 +17,20 @@ import type { Dependency, SystemDefinition } from '../../system/definition.ts';
 import { dependenciesOf } from '../../system/dependencies.ts';
 import { recordEnvironment } from '../../system/module-environment.ts';
 import { withRaftLibrary } from '../../system/raft-library.ts';
+import { findShippedSystem, shippedFileOf, shippedSystems } from '../../system/shipped.ts';
 import { defineWorkload } from '../../workload/define-workload.ts';
 import type { Workload, WorkloadOptions } from '../../workload/workload.ts';
 import { getWorkload, workloads } from '../../workload/workloads.ts';
 import { inlineModule } from './command.ts';
 import { builtInSystems, type Definitions } from './definitions.ts';
-import { harnessModules, loadModule } from './load-module.ts';
+import { harnessModules, loadModule, loadShippedModule } from './load-module.ts';
 import type { codeOptions, NemesisChoice, WorkloadChoice } from './run-options.ts';
 
 export interface LoadedSystem {
-  /** The path of the module, or `<name>` for an inline definition. Null for a built-in system. */
+  /**
+   * The path of the module, the name of a shipped one, or `<name>` for an inline definition. Null
+   * for a built-in system.
+   */
   readonly module: string | null;
   readonly definition: SystemDefinition;
 }
@@ -70,7 +74,7 @@ export function definitionsOf({ system, workload, userNemeses }: LoadedCode): De
 }
 
 /**
- * Looks up a system by name, or loads it from a module that contains
+ * Looks up a built-in or shipped system by name, or loads it from a module that contains
  * `export default defineSystem({ ... })`.
  */
 export async function loadSystem(system: string | SystemDefinition = builtInSystems[0].name): Promise<LoadedSystem> {
@@ -81,12 +85,15 @@ export async function loadSystem(system: string | SystemDefinition = builtInSyst
   if (definition !== undefined) {
     return { module: null, definition };
   }
-  if (!isModule(system)) {
-    throw badOption('--system', system, 'raft, or the path of a module, such as ./etcd.ts');
+  const shipped = findShippedSystem(system);
+  if (shipped === undefined && !isModule(system)) {
+    const names = [...builtInSystems, ...shippedSystems].map(({ name }) => name);
+    throw unknownNameError('bad-option', 'system', system, names, 'For your own, give a path, such as ./system.ts.');
   }
   // Load the module, and record which environment variables it reads.
-  const loaded = await recordEnvironment(resolve(system), () => loadModule('--system', system));
-  return prepareSystem(loaded as SystemDefinition, system, resolve(system));
+  const file = shipped ? shippedFileOf(shipped) : resolve(system);
+  const load = () => (shipped ? loadShippedModule(shipped) : loadModule('--system', system));
+  return prepareSystem((await recordEnvironment(file, load)) as SystemDefinition, system, file);
 }
 
 /**

@@ -29,6 +29,7 @@ import { withDriverErrors } from '../../system/driver-errors.ts';
 import { describeKind } from '../../system/kind.ts';
 import { recordedEnvironment } from '../../system/module-environment.ts';
 import type { SystemObserver } from '../../system/observer.ts';
+import { requirePrograms } from '../../system/shipped.ts';
 import { createCluster } from '../backend.ts';
 import { searchNodeLogs } from '../check/check-logs.ts';
 import { checkRun } from '../check/check-run.ts';
@@ -142,8 +143,9 @@ export async function executeStoredRun(request: StoredRunRequest): Promise<Store
 async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const { options, interrupt } = request;
   const runId = randomUUID();
-  const folder = createRunFolder(request.runsDirectory, folderName(request.options), new Date());
   const system = systemOf(options, request);
+  requirePrograms(options.system, system);
+  const folder = createRunFolder(request.runsDirectory, folderName(request.options), new Date());
   // Record the error events of the database drivers that the clients use. The callback is not
   // called before the run has begun, and by then `recorder` exists.
   const instrumented = capabilitiesOf(options).seesEvents

@@ -82,7 +82,8 @@ async function planTests(request: ManifestRequest, seed: number) {
     nightlySeed: isJob(values) ? undefined : seed,
     pastRuns: ledger.nights,
     hasDocker: await wantsContainers(values),
-    onUnavailable: ({ message }) => obstacles.add(`Some tests cannot run: ${message}.`),
+    onUnavailable: ({ message, remedy = '' }) =>
+      obstacles.add(`Some tests cannot run: ${message}. ${remedy}`.trimEnd()),
   };
   const regular = await expandTests(values.tests, plan);
   const named = [options, defaults, ...(values.tests ?? [])];

@@ -15,6 +15,7 @@ import type { RunRequest } from '../../controller/spec/run-request.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import { canBeSimulated } from '../../system/backends.ts';
 import { existingNodesOf } from '../../system/image.ts';
+import { requirePrograms } from '../../system/shipped.ts';
 import { countRecentRuns } from '../many/recent-nightlies.ts';
 import type { PastNightly } from '../many/summary.ts';
 import type { TestCase } from '../many/test-case.ts';
@@ -142,6 +143,7 @@ export async function createTestCase(
     const remedy = 'Move the definition to a module and pass its path.';
     throw new UsageError('bad-test', 'nightly runs do not support inline definitions', { remedy });
   }
+  requirePrograms(example.system, request.system.definition);
 
   const described = describeTest(request, example, {
     options,

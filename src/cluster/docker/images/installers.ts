@@ -6,6 +6,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { ChaosError } from '../../../base/errors.ts';
+import { type HostProgram, hostPrograms } from '../../../base/real/host-programs.ts';
 
 export interface Installer {
   /** A progress message. */
@@ -20,20 +21,17 @@ export interface Installer {
 }
 
 interface Tool {
-  readonly command: 'micromamba' | 'go';
-  readonly url: string;
+  readonly command: HostProgram;
   readonly remedy: string;
 }
 
 const micromamba: Tool = {
   command: 'micromamba',
-  url: 'https://mamba.readthedocs.io',
   remedy: 'Check the package names and versions: `micromamba search -c conda-forge NAME` lists them.',
 };
 
 const go: Tool = {
   command: 'go',
-  url: 'https://go.dev/dl',
   remedy: 'Check the package and its version: `go list -m -versions MODULE` lists them.',
 };
 
@@ -89,14 +87,14 @@ export function goInstaller(target: string, architecture: string): Installer {
   };
 }
 
-async function runTool({ command, url, remedy }: Tool, args: readonly string[], options: ExecFileOptions = {}) {
+async function runTool({ command, remedy }: Tool, args: readonly string[], options: ExecFileOptions = {}) {
   try {
     await promisify(execFile)(command, args, { ...options, maxBuffer: 2 ** 26 });
   } catch (cause) {
     const { code, stderr = '', stdout = '' } = cause as { code?: unknown; stderr?: string; stdout?: string };
     if (code === 'ENOENT') {
       throw new ChaosError('no-installer', `the image needs ${command}, which is not installed`, {
-        remedy: `Install it (${url}), or use an image that contains the program.`,
+        remedy: `Install it (${hostPrograms[command].url}), or use an image that contains the program.`,
         cause,
       });
     }
