@@ -12,7 +12,7 @@ import { nameIncidents } from '../checker/incidents.ts';
 import { tellPowerCuts } from '../checker/lead-up.ts';
 import { isProtocolRule } from '../checker/protocol.ts';
 import type { Anomaly, FaultRecord, Finding, Results } from '../checker/verdict.ts';
-import { type CheckLine, groupChecks, listChecks } from '../report/digest.ts';
+import { type CheckLine, groupChecks, listChecks } from '../report/check-lines.ts';
 import { markSimulated } from '../report/format.ts';
 import type { CheckedRun } from '../runner/run-result.ts';
 import type { Take } from './layout.ts';

@@ -5,30 +5,20 @@
 // *reached* if that situation was seen. A *gap* is something that the run did not test.
 
 import { shellQuote, shellSplit } from '../base/escape.ts';
-import { abbreviate, formatCount, formatList, plural } from '../base/format.ts';
+import { formatCount, formatList, plural } from '../base/format.ts';
 import { addToList } from '../base/multimap.ts';
-import { anomalyKind, countAnomalies } from '../checker/anomaly-kinds.ts';
 import { isPlainAction } from '../checker/health/actions.ts';
 import { describeUnexplained } from '../checker/health/failed-requests.ts';
 import { notTried } from '../checker/health/fault-coverage.ts';
-import { finalRestartIndex, hasFinalPowerCut } from '../checker/health/final-restart.ts';
 import { describeOutage, faultsNear } from '../checker/health/outages.ts';
 import { findIncidents, formatWait, type Incident } from '../checker/incidents.ts';
-import {
-  type CheckerResult,
-  checkMarks,
-  checkOutcome,
-  type HardCaseRecord,
-  type Results,
-  warningsOf,
-} from '../checker/verdict.ts';
+import { checkOutcome, type HardCaseRecord, type Results, warningsOf } from '../checker/verdict.ts';
 import { countEpisodes } from '../controller/check/coverage.ts';
 import { rulesOf } from '../controller/kinds.ts';
 import { isShrunk, machinesOf, type RunSpec } from '../controller/spec/run-spec.ts';
-import { eventsOf, isEventEnd } from '../history/events.ts';
-import { declarationOf, faultEventOf } from '../history/fault-events.ts';
-import type { Operation } from '../history/operation.ts';
+import { eventsOf } from '../history/events.ts';
 import { nodeNemesisKinds } from '../nemesis/spec.ts';
+import { type CheckLine, generalChecks, isBroadcastCheck, listChecks } from './check-lines.ts';
 import type { RunData } from './input.ts';
 
 /** A run in a few lines, for people. The wording may change. */
@@ -40,17 +30,7 @@ export interface RunDigest {
   /** Such as `11 elections, 4 timed failovers of at most 0.7 s`. */
   readonly activity: string;
   /** All checks, by the names that every output uses. */
-  readonly checks: readonly {
-    readonly outcome: boolean | 'unknown' | 'untested';
-    readonly name: string;
-    readonly text: string;
-    /** Replaces `text` in a summary. */
-    readonly brief?: string;
-    /** The kinds of anomalies that it found. */
-    readonly kinds: readonly string[];
-    /** Why a summary should quote it even if it passed. A `routine` check is only named. */
-    readonly role: 'guarantee' | 'caveat' | 'recovery' | 'routine';
-  }[];
+  readonly checks: readonly CheckLine[];
   /** A line for each kind of error that neither a fault nor the final restart explains. */
   readonly errors: readonly string[];
   /**
@@ -71,8 +51,6 @@ export interface RunDigest {
   /** A command that tests more. */
   readonly nextCommand: string;
 }
-
-export type CheckLine = RunDigest['checks'][number];
 
 export function describeUnlisted(faults: readonly string[]): string[] {
   return faults.length === 0 ? [] : [`faults that the system does not list in "survives" (${faults.join(', ')})`];
@@ -182,173 +160,6 @@ function describeFaults(faults: Results['faults']): string {
     return `under ${plural(faults.length, 'fault')} of ${others.length + 1} kinds${note}`;
   }
   return `under ${plural(faults.length, `${kind} fault`)}${note}`;
-}
-
-/** The checks that are only named if they pass. */
-const routineChecks = new Set([
-  'protocol',
-  'crashes',
-  'progress',
-  'recovery',
-  'errors',
-  'shutdowns',
-  'subscriptions',
-  'logs',
-  'faults',
-  'sanity',
-]);
-
-/** The checks that `checkRun` adds to those of the workload. */
-const generalChecks = new Set([...routineChecks, 'run', 'events', 'replicas', 'results', 'finalChecks', 'drivers']);
-
-const isBroadcastCheck = ({ stats }: CheckerResult): boolean => stats?.['endReads'] !== undefined;
-
-/** The one list of checks that all outputs show. `run` adds to their texts, but changes no name. */
-export function listChecks({ checkers }: Results, run?: RunData): CheckLine[] {
-  const operations = run?.operations ?? [];
-  return Object.entries(checkers).flatMap(([name, check]): CheckLine | CheckLine[] => {
-    if (name === 'total-order' && isBroadcastCheck(check)) {
-      return totalOrderLines(check, operations, run?.test.options.nodes.length ?? Infinity);
-    }
-    const outcome = checkOutcome(check);
-    const line = { outcome, name, text: check.reason, kinds: [...new Set(check.anomalies.map(({ kind }) => kind))] };
-    if (outcome === true && check.hasCaveat) {
-      return { ...line, role: 'caveat' };
-    }
-    if (outcome === true && name === 'recovery' && finalRestartIndex(operations) >= 0) {
-      const event = hasFinalPowerCut(operations) ? 'power cut' : 'restart';
-      return {
-        ...line,
-        role: 'recovery',
-        brief: `the system served clients again, also after a final ${event} of all nodes`,
-      };
-    }
-    // The full reason defines each rule, which is too much for a summary of many.
-    if (name === 'protocol' && line.kinds.length > 2) {
-      return {
-        ...line,
-        role: 'routine',
-        brief: `Raft invariants violated: ${abbreviate(line.kinds, 2, String).join(', ')}`,
-      };
-    }
-    return { ...line, role: routineChecks.has(name) ? 'routine' : 'guarantee' };
-  });
-}
-
-interface CheckGroup {
-  readonly outcome: CheckLine['outcome'];
-  readonly label: string;
-  readonly names: string;
-}
-
-/** Such as `✗ failed: crashes · ✓ passed: progress, logs`. */
-export function summarizeChecks(checks: readonly CheckLine[]): string {
-  return groupChecks(checks)
-    .map(({ outcome, label, names }) => `${checkMarks[`${outcome}`]} ${label}: ${names}`)
-    .join(' · ');
-}
-
-/** Joins the names of the checks with the same outcome. */
-export function groupChecks(checks: readonly CheckLine[]): CheckGroup[] {
-  const labels = { false: 'failed', unknown: 'no verdict', true: 'passed', untested: 'not checked' };
-  return ([false, 'unknown', true, 'untested'] as const).flatMap((outcome) => {
-    const names = checks
-      .filter((check) => check.outcome === outcome)
-      .map(({ name, role }) => (role === 'caveat' ? `${name} (with a caveat)` : name));
-    return names.length === 0 ? [] : { outcome, label: labels[`${outcome}`], names: names.join(', ') };
-  });
-}
-
-/**
- * Splits the result of the total-order checker into three guarantees: total order, linearizability
- * and convergence. If one is violated, the others are shown as passed only if the order is intact
- * and every node's log was read to its end, in every final state.
- *
- * The checker runs on each final state. `check` is one result, and `otherFinalStates` are
- * the others that were not valid. `unlisted` counts, by kind, the anomalies omitted from
- * `anomalies`. `endReads` counts the `read-end` operations, which ask for the log's last position
- * and must be linearizable.
- */
-function totalOrderLines(check: CheckerResult, operations: readonly Operation[], nodeCount: number): CheckLine[] {
-  const { valid, reason, anomalies, unlisted = {}, stats = {}, otherFinalStates = [] } = check;
-  const violations = new Map<string, string[]>();
-  const guaranteeOf = (kind: string): string => anomalyKind(kind).guarantee ?? 'total-order';
-  const foundKinds = [...new Set(anomalies.map(({ kind }) => kind))];
-  for (const kind of foundKinds) {
-    const count = anomalies.filter((anomaly) => anomaly.kind === kind).length + (unlisted[kind] ?? 0);
-    addToList(violations, guaranteeOf(kind), countAnomalies(kind, count));
-  }
-  const laterKinds = [...new Set(otherFinalStates.flatMap(({ kinds }) => kinds))];
-  for (const name of laterKinds.map(guaranteeOf).filter((guarantee) => !violations.has(guarantee))) {
-    const kinds = laterKinds.filter((kind) => guaranteeOf(kind) === name);
-    violations.set(name, [`violated later in the run (anomalies: ${kinds.join(', ')})`]);
-  }
-
-  const isComplete = [check, ...otherFinalStates].every(
-    (result) => result.valid !== 'unknown' && result.stats?.['missing'] === 0 && result.stats['acknowledged'] !== 0,
-  );
-  const line = (name: string, text: string): Omit<CheckLine, 'kinds' | 'role'> => {
-    const found = violations.get(name);
-    if (found !== undefined) {
-      return { outcome: false, name, text: found.join(', ') };
-    }
-    if (violations.has('total-order')) {
-      return { outcome: 'unknown', name, text: 'no verdict, because the total order is violated' };
-    }
-    if (valid === true || isComplete) {
-      return { outcome: true, name, text };
-    }
-    if (valid === false) {
-      return { outcome: 'unknown', name, text: 'no violation was found, but some logs are incomplete' };
-    }
-    return { outcome: 'unknown', name, text: name === 'total-order' ? reason : 'no verdict, for the same reason' };
-  };
-
-  const nodes = plural(Number(stats['nodes']), 'node');
-  const messages = plural(Number(stats['acknowledged']), 'acknowledged message');
-  const reads = Number(stats['endReads']);
-  const deposed = countDeposedReads(operations);
-  const note = deposed === 0 ? '' : `; clients tried ${plural(deposed, 'read')} on an already replaced leader`;
-  const readers = Number(stats['nodes']) < nodeCount ? `the ${nodes} that clients read from` : 'every node';
-  return [
-    line('total-order', `${messages}, in one order on ${nodes}`),
-    ...(reads === 0 && !violations.has('linearizability')
-      ? []
-      : [line('linearizability', `${plural(reads, 'read')}, none stale${note}`)]),
-    line('convergence', `${readers} delivered all of the messages`),
-  ].map((each) => ({
-    ...each,
-    role: 'guarantee',
-    kinds: foundKinds.filter((kind) => guaranteeOf(kind) === each.name),
-  }));
-}
-
-/**
- * Counts the reads sent to a deposed leader: a node that was leader when a fault hit it, and was
- * replaced while that fault was still active.
- */
-function countDeposedReads(operations: readonly Operation[]): number {
-  const faultedLeaders = new Map<unknown, { readonly node: unknown; isDeposed: boolean }>();
-  let count = 0;
-  for (const operation of operations) {
-    const { type, f, node } = operation;
-    const { phase, fault } = faultEventOf(operation) ?? {};
-    if (phase === 'injecting') {
-      const { leader, hit = [] } = declarationOf(operation);
-      if (leader != null && hit.includes(leader)) {
-        faultedLeaders.set(fault, { node: leader, isDeposed: false });
-      }
-    } else if (phase === 'healing') {
-      faultedLeaders.delete(fault);
-    } else if (isEventEnd(operation, 'reaction') && operation.value.kind === 'elected') {
-      for (const faulted of faultedLeaders.values()) {
-        faulted.isDeposed = faulted.node !== operation.value.node;
-      }
-    } else if (type === 'invoke' && f === 'read-end') {
-      count += Number([...faultedLeaders.values()].some((faulted) => faulted.isDeposed && faulted.node === node));
-    }
-  }
-  return count;
 }
 
 /**

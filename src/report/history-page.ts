@@ -1,7 +1,7 @@
 import { plural } from '../base/format.ts';
 import { hasMeasurableTimes } from '../checker/figures.ts';
+import { listChecks } from './check-lines.ts';
 import { copyableCommand } from './command.ts';
-import { listChecks } from './digest.ts';
 import { renderDocument } from './document.ts';
 import { verdictLabel } from './format.ts';
 import { html } from './html.ts';

@@ -1,7 +1,7 @@
 import { describeOperationCounts } from '../checker/figures.ts';
 import { formatNemesis } from '../nemesis/spec.ts';
 import type { Explanation } from '../system/explanation.ts';
-import { listChecks } from './digest.ts';
+import { listChecks } from './check-lines.ts';
 import { findingFacts } from './finding-facts.ts';
 import { markSimulated } from './format.ts';
 import type { RunData } from './input.ts';

@@ -5,7 +5,8 @@
 import { findIncidents } from '../checker/incidents.ts';
 import { runFiles } from '../controller/store/run-folder.ts';
 import { diagramStyle } from '../model/sequence-diagram.ts';
-import { digestOf, summarizeChecks } from './digest.ts';
+import { summarizeChecks } from './check-lines.ts';
+import { digestOf } from './digest.ts';
 import { renderDocument } from './document.ts';
 import { diagramSection } from './explanation/diagram-section.ts';
 import { verdictLabel } from './format.ts';

@@ -7,7 +7,7 @@ import { describeEffect } from '../checker/health/faults.ts';
 import { describeImpact, describeOutage } from '../checker/health/outages.ts';
 import { checkMarks, type Results } from '../checker/verdict.ts';
 import type { Explanation } from '../system/explanation.ts';
-import { listChecks } from './digest.ts';
+import { listChecks } from './check-lines.ts';
 import { describeCause, findingFacts } from './finding-facts.ts';
 import { faultPeriod, markSimulated } from './format.ts';
 import type { RunData } from './input.ts';

@@ -1,4 +1,5 @@
-import { describeNotTested, groupChecks, type RunDigest } from '../digest.ts';
+import { groupChecks } from '../check-lines.ts';
+import { describeNotTested, type RunDigest } from '../digest.ts';
 import { type Content, type Html, html } from '../html.ts';
 import type { ReportInput } from '../input.ts';
 import { momentLink } from '../timeline/timeline.ts';
