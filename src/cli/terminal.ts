@@ -1,5 +1,5 @@
-import { createRequire } from 'node:module';
 import { stripVTControlCharacters, styleText } from 'node:util';
+import { Help } from 'commander';
 import { shortenError } from '../base/error-text.ts';
 import { escapeControl, escapeControlLines } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
@@ -201,11 +201,12 @@ const unbreakablePattern = /^ +|`[^`]*`|\d (?:m?s|%)(?!\w)/g;
 /** Stands in for a space at which no line may break. It is a private-use character. */
 const glue = '\ue000';
 
+/** Text is wrapped as commander wraps the help. */
+const wrapper = Object.assign(new Help(), { minWidthToWrap: 0 });
+
 function breakLine(line: string, columns: number): string[] {
-  // Loading wrap-ansi takes about 0.1 s, so only output with a long line pays for it.
-  const { default: wrapAnsi }: typeof import('wrap-ansi') = createRequire(import.meta.url)('wrap-ansi');
   const glued = line.replace(unbreakablePattern, (phrase) => phrase.replaceAll(' ', glue));
-  return wrapAnsi(glued, columns).replaceAll(glue, ' ').split('\n');
+  return wrapper.boxWrap(glued, columns).replaceAll(glue, ' ').split('\n');
 }
 
 export function verdictRow(valid: Validity | null, text: string): Row {
