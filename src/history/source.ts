@@ -24,7 +24,7 @@ export class FileSource {
 
   /** Yields the bytes from the start. Throws a `bad-history` UsageError for a damaged gzip file. */
   *chunks(): Generator<Uint8Array, undefined> {
-    if (this.#decompressedFd === null && this.#isGzip()) {
+    if (this.#decompressedFd === null && this.isGzip()) {
       for (const _ of this.#unreadChunks()) {
         // Read a pipe to its end, so that its temporary copy is complete.
       }
@@ -44,7 +44,7 @@ export class FileSource {
   }
 
   /** Checks for gzip's two magic bytes, because a pipe has no file extension. */
-  #isGzip(): boolean {
+  isGzip(): boolean {
     const head: number[] = [];
     for (const chunk of this.#rawChunks()) {
       head.push(...chunk.subarray(0, 2));

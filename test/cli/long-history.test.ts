@@ -2,6 +2,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
 import { check } from '../../src/api/index.ts';
 import { run, withDirectory, writeFiles } from './command-line.ts';
@@ -22,5 +23,17 @@ it('a long history is valid in a small heap, and unknown in one that is too smal
     vi.stubEnv('NODE_OPTIONS', heapOf(16));
     const result = await check(path).finally(vi.unstubAllEnvs);
     expect(result).toMatchObject({ status: 2, valid: 'unknown', error: { code: 'out-of-memory' } });
+  });
+});
+
+it('a small compressed file that does not fit into the heap is unknown too', async () => {
+  await withDirectory(async (directory) => {
+    const calls =
+      '{"type":"invoke","process":0,"f":"write","value":1}\n{"type":"ok","process":0,"f":"write","value":1}\n';
+    writeFiles(directory, { 'history.gz': gzipSync(calls.repeat(500_000)) });
+
+    const { status, stdout } = await run(['check', join(directory, 'history.gz')], { NODE_OPTIONS: heapOf(16) });
+    expect(status).toBe(2);
+    expect(stdout).toMatch(/UNKNOWN.*--max-old-space-size/);
   });
 });

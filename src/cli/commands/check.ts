@@ -1,10 +1,11 @@
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { Command } from 'commander';
 import type { CheckResult } from '../../api/check/check.ts';
 import { type CheckOptions, checkOptions } from '../../api/check/options.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
+import { FileSource } from '../../history/source.ts';
 import type { ProgressEvent } from '../../runner/progress.ts';
 import { exitStatus } from '../../runner/status.ts';
 import { helpText } from '../help.ts';
@@ -49,19 +50,31 @@ export function configure(command: Command, exit: Exit): void {
 }
 
 /**
- * A file counts as small if its size is at most this fraction of the heap limit: 1 MB for a heap of
- * 4 GB. Loading it cannot exhaust the heap, and the checkers limit the memory of their searches.
+ * A file counts as small if its size is at most this fraction of the heap limit: 20 MB for a heap
+ * of 4 GB. Loading it cannot exhaust the heap, and the checkers limit the memory of their searches.
  */
-const smallFileShare = 1 / 4000;
+const smallFileShare = 1 / 200;
+
+/** A compressed file is never small, because its size says little about that of its history. */
+function isSmallFile(path: string): boolean {
+  const input = statSync(path);
+  if (!input.isFile() || input.size > smallFileShare * getHeapStatistics().heap_size_limit) {
+    return false;
+  }
+  const source = new FileSource(path);
+  try {
+    return !source.isGzip();
+  } finally {
+    source.close();
+  }
+}
 
 /**
  * Checks a small file in this process, which is faster. Anything else gets a subprocess, so that
  * running out of memory can be reported.
  */
 async function check(path: string, options: CheckOptions, emit: (event: ProgressEvent) => void): Promise<CheckResult> {
-  const input = statSync(path, { throwIfNoEntry: false });
-  const maxBytes = smallFileShare * getHeapStatistics().heap_size_limit;
-  if (input === undefined || (input.isFile() && input.size <= maxBytes)) {
+  if (!existsSync(path) || isSmallFile(path)) {
     const { checkRunOrFile } = await import('../../api/check/check.ts');
     return checkRunOrFile(path, options, { interrupt: new Interrupt(), emit });
   }
