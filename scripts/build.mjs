@@ -4,6 +4,7 @@
 //   dist/           src/, compiled module by module
 //   dist/types/     its type declarations
 //   dist/commonjs/  the entry points for `require`
+//   dist/bundle/    the modules of `check FILE` in a few files, which load faster
 //   dist/browser/   the scripts and styles of the HTML pages
 //   dist/examples/  the examples, which Node.js 20 cannot run as TypeScript
 //
@@ -22,7 +23,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { basename, dirname, join, posix } from 'node:path';
+import { basename, dirname, join, posix, relative, sep } from 'node:path';
 
 process.chdir(join(import.meta.dirname, '..'));
 
@@ -71,6 +72,7 @@ async function build() {
   writeEntryPoints();
   await bundlePages();
   await bundleProbe();
+  await bundleCheck();
   compile('examples/tsconfig.build.json');
   removeStaleOutput('dist');
 
@@ -85,15 +87,14 @@ async function build() {
 /** Hashes the names, sizes and modification times of all files that the build reads. */
 function hashInputs() {
   const inputs = [
-    'package.json',
-    'package-lock.json',
     'tsconfig.json',
     'tsconfig.build.json',
     'scripts/build.mjs',
     ...listFiles('src'),
     ...listFiles('examples').filter((path) => /\.(ts|json)$/.test(path)),
   ];
-  const hash = createHash('sha256');
+  // Every `npm install` writes the lock file again, so only its content counts.
+  const hash = createHash('sha256').update(readFileSync('package.json')).update(readFileSync('package-lock.json'));
   for (const path of inputs) {
     const { size, mtimeMs } = statSync(path);
     hash.update(`${path} ${size} ${mtimeMs}\n`);
@@ -167,6 +168,51 @@ async function bundleProbe() {
     platform: 'node',
     output: { file: 'dist/node/probe/preload.cjs', format: 'cjs' },
   });
+}
+
+/**
+ * Bundles the command line for `check FILE`; src/cli/main.ts says when it is used. The imports that
+ * lead to the rest of the harness stay imports, because such a check executes none of their code.
+ */
+async function bundleCheck() {
+  const rolldown = await import('rolldown');
+  const harness =
+    /\/(commands\/(?!check)[\w-]+|folder|worker|load-module|config-names|run-options|secret-options)\.js$/;
+  const dir = 'dist/bundle';
+  const fromBundle = (/** @type {string} */ file) => relative(dir, file).replaceAll(sep, '/');
+
+  /** @type {import('rolldown').Plugin} */
+  const relocate = {
+    name: 'relocate',
+    resolveId: (path, importer = '') =>
+      harness.test(path) ? { id: fromBundle(join(dirname(importer), path)), external: true } : null,
+    // Modules find their files and subprocesses relative to their own URL, so each keeps it.
+    transform: (code, file) =>
+      code.replaceAll('import.meta.url', `new URL(${JSON.stringify(fromBundle(file))}, import.meta.url).href`),
+  };
+  const { output } = await rolldown.build({
+    input: 'dist/cli/execute.js',
+    platform: 'node',
+    makeAbsoluteExternalsRelative: false,
+    plugins: [relocate],
+    output: {
+      dir,
+      cleanDir: true,
+      // CommonJS loads faster than ES modules. Names stay, for stack traces.
+      format: 'cjs',
+      exports: 'named',
+      entryFileNames: '[name].cjs',
+      chunkFileNames: '[name].cjs',
+      minify: { mangle: false, compress: false },
+    },
+  });
+
+  const modules = output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []));
+  const packages = new Set(modules.flatMap((path) => /^.*node_modules[\\/][^\\/]+/.exec(path) ?? []));
+  for (const folder of packages) {
+    const license = readdirSync(folder).find((name) => name.startsWith('LICENSE'));
+    cpSync(`${folder}/${license}`, `${dir}/LICENSE-${basename(folder)}.txt`);
+  }
 }
 
 /**

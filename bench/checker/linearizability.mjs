@@ -5,7 +5,8 @@
  *
  * The two take turns for some rounds, and a figure is the median of the rounds. In a turn, a new
  * process checks the history several times: `first` includes JIT compilation, and `best` is the
- * warm time. Parsing is timed separately. Porcupine (`bench/checker/porcupine`, which needs Go)
+ * warm time. Parsing is timed separately. `whole` is the time of one more process from its start to
+ * its exit: for us, that of `raft-chaos check`. Porcupine (`bench/checker/porcupine`, which needs Go)
  * gets the same operations and a timeout in seconds. It is skipped if it timed out on a much
  * smaller history.
  */
@@ -86,7 +87,21 @@ function compare() {
       return;
     }
     print(`load average: ${loadavg()[0].toFixed(1)}; Node ${process.version}; milliseconds`);
-    print(row('history', 'verdict', 'read', 'first', 'best', 'Porcupine first', 'best', 'ours/its first', 'best/best'));
+    print(
+      row(
+        'history',
+        'verdict',
+        'read',
+        'first',
+        'best',
+        'Porcupine first',
+        'best',
+        'ours/its first',
+        'best/best',
+        'whole',
+        'Porcupine whole',
+      ),
+    );
     for (const { words, ours, peer } of results) {
       print(rowOf(words, ours, peer));
     }
@@ -113,16 +128,20 @@ function compareOn({ words, model, unaided = false }, porcupine, path) {
   const theirTurns = [];
   let gaveUp = unaided;
   for (let round = 0; round < rounds; round++) {
-    ourTurns.push(measure(path, model));
+    const command = [join(root, 'dist/cli/main.js'), 'check', path, '--model', model];
+    ourTurns.push({ ...measure(path, model), whole: timeProcess(process.execPath, command) });
     if (gaveUp) {
       continue;
     }
-    theirTurns.push(theirs(porcupine, path, model));
-    gaveUp = theirTurns.at(-1).verdict === 'Unknown';
+    const turn = theirs(porcupine, path, model);
+    gaveUp = turn.verdict === 'Unknown';
+    if (!gaveUp) {
+      theirTurns.push({ ...turn, whole: timeProcess(porcupine, [model, '1', `${timeoutSeconds}`, path]) });
+    }
   }
   const medians = (turns, ...names) =>
     Object.fromEntries(names.map((name) => [name, median(turns.map((turn) => turn[name]))]));
-  const ours = { verdict: ourTurns[0].verdict, ...medians(ourTurns, 'read', 'first', 'best') };
+  const ours = { verdict: ourTurns[0].verdict, ...medians(ourTurns, 'read', 'first', 'best', 'whole') };
   if (ours.verdict === 'unknown') {
     throw new Error(`${words}: our checker reached no verdict`);
   }
@@ -132,7 +151,7 @@ function compareOn({ words, model, unaided = false }, porcupine, path) {
   if (ours.verdict !== String(theirTurns[0].verdict === 'Ok')) {
     throw new Error(`${words}: the verdicts differ`);
   }
-  return { words, ours, peer: medians(theirTurns, 'first', 'best') };
+  return { words, ours, peer: medians(theirTurns, 'first', 'best', 'whole') };
 }
 
 /**
@@ -198,6 +217,16 @@ function theirs(porcupine, path, model) {
   return lines(run(porcupine, [model, `${checksPerTurn}`, `${timeoutSeconds}`, path]))[0];
 }
 
+/** The milliseconds until a command has reached its verdict and exited. */
+function timeProcess(command, args) {
+  const startedMs = performance.now();
+  const { status } = spawnSync(command, args, { stdio: 'ignore' });
+  if (status !== 0 && status !== 1) {
+    throw new Error(`${command} ${args.join(' ')}: exit status ${status}`);
+  }
+  return performance.now() - startedMs;
+}
+
 function run(command, args, into) {
   const stdout = into === undefined ? 'pipe' : openSync(into, 'w');
   const done = spawnSync(command, args, { encoding: 'utf8', stdio: ['ignore', stdout, 'pipe'], maxBuffer: 1 << 28 });
@@ -227,6 +256,8 @@ function rowOf(name, ours, porcupineResult) {
     porcupineResult.gaveUp ? '' : number(porcupineResult.best),
     ratio(ours.first, porcupineResult.first),
     ratio(ours.best, porcupineResult.best),
+    number(ours.whole),
+    number(porcupineResult.whole),
   );
 }
 

@@ -57,7 +57,11 @@ wrote Porcupine's models.`,
       if (peer.gaveUp) {
         return [{ ...unwatched(cost(`${name}: cold`, 'ms', ours.first, 1000 * porcupineTimeoutS)), timedOut: true }];
       }
-      return [cost(`${name}: cold`, 'ms', ours.first, peer.first), cost(`${name}: warm`, 'ms', ours.best, peer.best)];
+      return [
+        cost(`${name}: cold`, 'ms', ours.first, peer.first),
+        cost(`${name}: warm`, 'ms', ours.best, peer.best),
+        cost(`${name}: whole process`, 'ms', ours.whole, peer.whole),
+      ];
     });
     return { peer: `Porcupine ${versionIn('checker/porcupine/go.mod', /porcupine v(\S+)/)}`, figures };
   },

@@ -1,5 +1,7 @@
 export function formatCount(count: number): string {
-  return count.toLocaleString('en-US');
+  // The first call of `toLocaleString` loads locale data, which takes a fifth of a small check's
+  // time.
+  return Number.isSafeInteger(count) ? String(count).replace(/\B(?=(\d{3})+$)/g, ',') : count.toLocaleString('en-US');
 }
 
 /** Formats a count with a singular or plural noun, such as `3 faults` or `1 fault`. */

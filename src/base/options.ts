@@ -152,8 +152,6 @@ export function flagOf(name: string): string {
   return `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
-export const configFiles = ['ts', 'mts', 'js', 'mjs', 'json'].map((extension) => `raft-chaos.config.${extension}`);
-
 /**
  * Converts an option's name to its environment variable, such as `timeLimit` to
  * `RAFT_CHAOS_TIME_LIMIT`.

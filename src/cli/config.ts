@@ -3,8 +3,9 @@
 
 import { existsSync, statSync } from 'node:fs';
 import type { Command, Option } from 'commander';
+import { configFiles } from '../base/config-files.ts';
 import { UsageError, unknownNameError } from '../base/errors.ts';
-import { configFiles, envNameOf, givenTwice, parseOption } from '../base/options.ts';
+import { envNameOf, givenTwice, parseOption } from '../base/options.ts';
 import { type Fields, isRecord, isText, recordOf } from '../base/value-checks.ts';
 import { shippedSystems } from '../system/shipped.ts';
 

@@ -1,5 +1,5 @@
 // The command line as a whole. Each command has a module, such as commands/run.ts, and a line in
-// `summaries` below. This file loads only the modules that are needed, and turns errors into exit
+// `commands` below. This file loads only the modules that are needed, and turns errors into exit
 // statuses.
 
 import { Command, CommanderError } from 'commander';
@@ -21,23 +21,49 @@ interface CommandModule {
   configure(command: Command, exit: Exit): void;
 }
 
-/**
- * Command descriptions. They live here because command modules are loaded lazily: loading them all
- * takes half a second.
- */
-const summaries: Readonly<Record<string, string>> = {
-  init: 'create raft-chaos.config.ts and system.ts, to start testing your own system',
-  run: 'run a workload against a cluster while injecting faults, check the history, and write a report',
-  nightly: 'run tests until the time budget ends, and group failures',
-  check: 'check a stored run or a history file',
-  export: 'convert a history to EDN, for Elle and Knossos, or to JSON lines',
-  replay: 'replay a stored run: exactly if it was simulated, otherwise with the same episodes',
-  shrink: 'find a smaller run, or a part of a history, with the same failure',
-  report: 'regenerate the report.html, junit.xml and summary.md of a stored run',
-  serve: 'browse stored runs, and watch a run in progress',
-  model: 'model-check the Raft protocol or your own model',
-  list: 'list nemeses, workloads, checkers, models, planted bugs, systems and runs',
-  doctor: 'check that this machine can run tests',
+interface LazyCommand {
+  readonly summary: string;
+  load(): Promise<CommandModule>;
+}
+
+/** The modules are loaded lazily, because loading them all takes half a second. */
+const commands: Readonly<Record<string, LazyCommand>> = {
+  init: {
+    summary: 'create raft-chaos.config.ts and system.ts, to start testing your own system',
+    load: () => import('./commands/init.ts'),
+  },
+  run: {
+    summary: 'run a workload against a cluster while injecting faults, check the history, and write a report',
+    load: () => import('./commands/run.ts'),
+  },
+  nightly: {
+    summary: 'run tests until the time budget ends, and group failures',
+    load: () => import('./commands/nightly.ts'),
+  },
+  check: { summary: 'check a stored run or a history file', load: () => import('./commands/check.ts') },
+  export: {
+    summary: 'convert a history to EDN, for Elle and Knossos, or to JSON lines',
+    load: () => import('./commands/export.ts'),
+  },
+  replay: {
+    summary: 'replay a stored run: exactly if it was simulated, otherwise with the same episodes',
+    load: () => import('./commands/replay.ts'),
+  },
+  shrink: {
+    summary: 'find a smaller run, or a part of a history, with the same failure',
+    load: () => import('./commands/shrink.ts'),
+  },
+  report: {
+    summary: 'regenerate the report.html, junit.xml and summary.md of a stored run',
+    load: () => import('./commands/report.ts'),
+  },
+  serve: { summary: 'browse stored runs, and watch a run in progress', load: () => import('./commands/serve.ts') },
+  model: { summary: 'model-check the Raft protocol or your own model', load: () => import('./commands/model.ts') },
+  list: {
+    summary: 'list nemeses, workloads, checkers, models, planted bugs, systems and runs',
+    load: () => import('./commands/list.ts'),
+  },
+  doctor: { summary: 'check that this machine can run tests', load: () => import('./commands/doctor.ts') },
 };
 
 const statusHelp = `
@@ -66,7 +92,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
     if (!(error instanceof CommanderError)) {
       return reportError(args, error);
     }
-    await load(Object.keys(summaries));
+    await load(Object.keys(commands));
     return reportError(args, withSuggestion(program, error));
   }
   return status;
@@ -98,7 +124,7 @@ function createProgram(): Command {
  */
 function addLazyCommands(program: Command, exit: Exit): (names: readonly string[]) => Promise<void> {
   const unloaded = new Map<string, Command>();
-  for (const [name, summary] of Object.entries(summaries)) {
+  for (const [name, { summary }] of Object.entries(commands)) {
     unloaded.set(name, program.command(name).description(summary).addHelpText('after', examplesOf(name)));
   }
 
@@ -107,7 +133,7 @@ function addLazyCommands(program: Command, exit: Exit): (names: readonly string[
       const command = unloaded.get(name);
       if (command !== undefined) {
         unloaded.delete(name);
-        const module = (await import(`./commands/${name}.ts`)) as CommandModule;
+        const module = await commands[name]!.load();
         module.configure(command, exit);
       }
     }

@@ -1,8 +1,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Command, Option } from 'commander';
+import { configFiles } from '../../base/config-files.ts';
 import { UsageError, writeError } from '../../base/errors.ts';
-import { configFiles } from '../../base/options.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { type SystemKind, systemKinds } from '../../system/kind.ts';
 import { composeFiles, generateSystemSource } from '../compose-system.ts';

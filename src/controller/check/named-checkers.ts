@@ -2,10 +2,10 @@
 // An option that the chosen checker does not use is refused, because ignoring it could give a wrong
 // verdict.
 
-import { createRequire } from 'node:module';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import type { StreamChecker } from '../../checker/analyze.ts';
 import { type Checker, independently } from '../../checker/compose.ts';
+import { checkListAppend, checkRwRegister } from '../../checker/elle/check.ts';
 import { checkLogs } from '../../checker/health/log-patterns.ts';
 import { invariants } from '../../checker/invariants/registry.ts';
 import { checkLinearizability, getModel, models } from '../../checker/linearizability/check.ts';
@@ -111,13 +111,13 @@ export const namedCheckers: readonly NamedChecker[] = [
     name: 'list-append',
     summary: 'transactions that read and append to lists show no forbidden anomaly',
     options: ['partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
-    ...ofTransactions('checkListAppend'),
+    ...ofTransactions(checkListAppend),
   },
   {
     name: 'rw-register',
     summary: 'transactions that read and write registers show no forbidden anomaly',
     options: ['initial', 'partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
-    ...ofTransactions('checkRwRegister'),
+    ...ofTransactions(checkRwRegister),
   },
 ];
 
@@ -194,22 +194,14 @@ function logChecker({ logs: nodeLogs, logPatterns }: CheckerOptions): Checker {
   });
 }
 
-/**
- * Loads the transaction checkers lazily, because they make up a third of all checker code. Uses
- * `require` because checking is synchronous.
- */
-function loadElle(): typeof import('../../checker/elle/check.ts') {
-  return createRequire(import.meta.url)('../../checker/elle/check.js');
-}
-
 function ofLog({ functions }: Pick<NamedChecker, 'functions'>, check: StreamChecker) {
   return { functions, options: [], checker: () => check, streamChecker: () => check };
 }
 
-function ofTransactions(name: 'checkListAppend' | 'checkRwRegister') {
+function ofTransactions(check: typeof checkListAppend) {
   const create = (request: CheckerOptions): StreamChecker => {
     const options = { ...request, budget: createBudget(request) };
-    return (history) => loadElle()[name](history, options);
+    return (history) => check(history, options);
   };
   return {
     functions: ['txn'],

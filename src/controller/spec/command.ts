@@ -2,17 +2,10 @@
 
 import { existsSync } from 'node:fs';
 import { inspect } from 'node:util';
+import { configFiles } from '../../base/config-files.ts';
 import { unknownNameError } from '../../base/errors.ts';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
-import {
-  argsOf,
-  configFiles,
-  envNameOf,
-  flagOf,
-  formatOptions,
-  optionNames,
-  type ValuesOf,
-} from '../../base/options.ts';
+import { argsOf, envNameOf, flagOf, formatOptions, optionNames, type ValuesOf } from '../../base/options.ts';
 import { type Fields, isRecord } from '../../base/value-checks.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
