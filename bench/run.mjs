@@ -1,7 +1,10 @@
-// Runs the benchmarks of runner/sections.mjs, and writes docs/benchmarks.md and bench/results.json.
-// Exits with 1 if one could not be measured. `--nightly` also compares with the committed results,
-// and exits with 1 on a regression. FILE is what one nightly run leaves for the next. `--only`
-// measures one section, and keeps the results of the others.
+// Runs the benchmarks of runner/sections.mjs, prints their figures, and writes bench/results.json
+// and the table of speeds in docs/evidence.md. Exits with 1 if one could not be measured. Takes up
+// to half an hour, and needs Linux, Go, Rust, etcd, Chromium and GNU time.
+//
+// `--only` measures one section, and keeps the results of the others. `--against` names the commit
+// that the simulator is compared with. `--nightly` also compares with the committed results, and
+// exits with 1 on a regression. FILE is what one nightly run leaves for the next.
 //
 //   npm run bench -- [--against REF] [--only TITLE]
 //   npm run bench -- --nightly FILE
@@ -11,11 +14,11 @@ import { availableParallelism, cpus, loadavg } from 'node:os';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { git, root } from './runner/commands.mjs';
-import { pageOf } from './runner/page.mjs';
 import { compareWithBaseline } from './runner/regressions.mjs';
 import { sections } from './runner/sections.mjs';
+import { linesOf, withSpeedTable } from './runner/tables.mjs';
 
-const pageFile = 'docs/benchmarks.md';
+const pageFile = 'docs/evidence.md';
 const resultsFile = 'bench/results.json';
 const { values } = parseArgs({
   options: { against: { type: 'string' }, nightly: { type: 'string' }, only: { type: 'string' } },
@@ -48,7 +51,7 @@ const conditions = {
 const results =
   values.only === undefined ? { ...conditions, sections: sections.map(measure) } : measureOnly(values.only);
 writeFileSync(join(root, resultsFile), `${JSON.stringify(results, null, 2)}\n`);
-writeFileSync(join(root, pageFile), pageOf(results));
+writeFileSync(join(root, pageFile), withSpeedTable(readFileSync(join(root, pageFile), 'utf8'), results));
 print(`Wrote ${pageFile} and ${resultsFile}`);
 for (const { title, problem } of results.sections) {
   if (problem !== undefined) {
@@ -59,7 +62,7 @@ if (isNightly) {
   checkForRegressions(values.nightly);
 }
 
-/** The section records its own conditions, because those of the page do not apply to it. */
+/** The section records its own conditions, because those of the whole file do not apply to it. */
 function measureOnly(title) {
   const earlier = JSON.parse(readFileSync(join(root, resultsFile), 'utf8'));
   const updated = sections.map((section) =>
@@ -82,7 +85,9 @@ function measure(section) {
   }
   print(`${title} (after ${Math.round(process.uptime())} s)`);
   try {
-    return { title, ...section.measure({ against }) };
+    const measured = { title, ...section.measure({ against }) };
+    linesOf(measured).forEach(print);
+    return measured;
   } catch (error) {
     process.stderr.write(`${error.stack}\n`);
     return {
@@ -108,7 +113,7 @@ function checkForRegressions(stateFile) {
     print('No ratio is worse by half than its baseline');
   } else if (baseline.cores !== results.cores) {
     print(
-      `warning: the baseline is from ${baseline.cores} cores and this run from ${results.cores}, which changes ratios. See "Regressions" in ${pageFile}`,
+      `warning: the baseline is from ${baseline.cores} cores and this run from ${results.cores}, which changes ratios. To take the baseline from this machine, commit ${resultsFile} and ${pageFile}`,
     );
   }
   for (const { name, ratio, expected, isRepeated } of worse) {

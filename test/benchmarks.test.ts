@@ -108,8 +108,8 @@ describe('quoted speeds', () => {
     expect(speedsIn('Clients send 100 operations a second, and time out after 4 s.')).toEqual([]);
   });
 
-  it('are only in docs/benchmarks.md', () => {
-    const pages = [...pagePaths, 'CHANGELOG.md'].filter((path) => path !== 'docs/benchmarks.md');
+  it('are only in docs/evidence.md', () => {
+    const pages = [...pagePaths, 'CHANGELOG.md'].filter((path) => path !== 'docs/evidence.md');
     expect(pages.flatMap((path) => speedsIn(pageAt(path)).map((found) => `${path}: ${found}`))).toEqual([]);
   });
 });

@@ -45,7 +45,6 @@ const historyFields = matchSources('history', /const \{ ([\w, ]*) \} = fields;/g
   fields.split(', '),
 );
 const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
-const plantedFile = join(root, 'scripts/mutants/planted.mjs');
 const variables = matchSources('cluster', /environment\['(\w+)'\]/g);
 const raftErrors = [
   ...matchSources('raft', /new RaftError\(\s*'([\w-]+)'/g),
@@ -92,9 +91,6 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       without(/^strong-/, table('| model |', 2)),
       consistencyModelNames.filter((name) => !/^strong-/.test(name)),
     ],
-  },
-  'docs/mistakes.md': {
-    mistakes: [table('| mistake |'), captured(readFileSync(plantedFile, 'utf8'), /^ {4}name: '([\w-]+)'/gm)],
   },
   'docs/raft/model-checker.md': {
     'properties that always hold': [

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
@@ -96,49 +96,15 @@ describe('subjects', () => {
     await withDirectory(async (folder) => expect(existsSync(await plant(folder))).toBe(true));
   });
 
-  it('replace only the rows of the page that were measured again', async () => {
-    const { writeSubjectRow } = await load('page');
-    const original = readFileSync(join(root, 'docs/mistakes.md'), 'utf8');
-    await withDirectory(async (folder) => {
-      const page = join(folder, 'mistakes.md');
-      const write = (subject: string, name: string, traces: string, seed: number) =>
-        writeSubjectRow(page, subject, ['a', 'b'], { name, traces, summary: '', trials: [{ verdict: 'valid', seed }] });
-      writeFileSync(page, original);
-      write('first', 'b', 'no', 1);
-      write('second', 'b', 'no', 2);
-      write('first', 'b', 'yes', 3);
-      write('first', 'a', 'no', 4);
-      write('first', 'b', 'no', 5);
-
-      const written = readFileSync(page, 'utf8');
-      const [, added = ''] = written.split(original.slice(original.indexOf('\n## ')));
-      expect(added.match(/(?<=seed )\d/g)).toEqual(['4', '3', '5', '2']);
-    });
-  });
-
-  it('lead the page with a dated result, in which a failed control is no find', async () => {
-    const { writeSubjectRow } = await load('page');
-    await withDirectory(async (folder) => {
-      const page = join(folder, 'mistakes.md');
-      const verdicts = { none: ['invalid'], late: ['valid', 'invalid'], missed: ['unknown', 'error'] };
-      for (const [name, ofSeeds] of Object.entries(verdicts)) {
-        const trials = ofSeeds.map((verdict, seed) => ({ verdict, seed }));
-        writeSubjectRow(page, 'hashicorp', Object.keys(verdicts), { name, traces: 'yes', summary: 'a | b', trials });
-      }
-      expect(readFileSync(page, 'utf8')).toMatch(/\*\*1 of 2\*\* with traces, .* was not valid\*\* \| \d{4}-/);
-    });
-  });
-
-  it('are invalid with a mistake, and valid without it', { tags: 'slow' }, async ({ skip }) => {
+  it('are invalid with a mistake, and valid without it', { tags: 'slow' }, ({ skip }) => {
     skip(!needsLinux('/proc'));
-    await withDirectory(async (folder) => {
-      const page = join(folder, 'mistakes.md');
-      const command = ['scripts/mutants/main.mjs', '--subject', 'library-app', '--page', page];
-      for (const args of [['local-read'], ['none', '--cpu-s', '1']]) {
-        const { status, stdout, stderr } = spawnSync(process.execPath, [...command, ...args], { cwd: root });
-        expect(status, `${stdout}${stderr}`).toBe(0);
-      }
-      expect(readFileSync(page, 'utf8')).toMatch(/^\| `none` .*\| valid .*\n\| `local-read` .*\| invalid /m);
-    });
+    const measure = (...args: readonly string[]) => {
+      const command = ['scripts/mutants/main.mjs', '--subject', 'library-app', ...args];
+      const { status, stdout, stderr } = spawnSync(process.execPath, command, { cwd: root, encoding: 'utf8' });
+      expect(status, stdout + stderr).toBe(0);
+      return stdout;
+    };
+    expect(measure('local-read')).toMatch(/^local-read .*: invalid \(seed .*\n# found 1 of 1$/m);
+    expect(measure('none', '--cpu-s', '1')).toMatch(/^none .*: valid \(seed .*\n# found 0 of 0$/m);
   });
 });

@@ -9,6 +9,9 @@
  * its exit: for us, that of `raft-chaos check`. Porcupine (`bench/checker/porcupine`, which needs Go)
  * gets the same operations and a timeout in seconds. It is skipped if it timed out on a much
  * smaller history.
+ *
+ * Porcupine is a general search, and checks keys in parallel. Ours uses one thread, and has fast
+ * paths for unique writes and for queues, so those histories compare algorithms.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';

@@ -1,6 +1,7 @@
 // Compares our model checker with raft-lite's (Rust, Stateright) in alternating runs on the same
 // machine: states per second, and time to reach the same depth. Needs cargo, and `npm run build`.
-// Both may use all cores.
+// Both may use all cores. Each checks its own Raft, and our state space is smaller, so the rates
+// are a fairer comparison than the times.
 //
 // States are those generated: the initial one, and one for each step, whether or not it was known
 // already. Ours does not count steps that change nothing, such as an old vote that is received.

@@ -20,6 +20,9 @@
  * The bare disk is measured in every round too: one small write with its fdatasync. Elections count
  * from the first to the last message of a case.
  *
+ * The load generator shares the cores with the servers, and there is no network latency. A Go node
+ * can use all cores, while ours runs JavaScript on one, so more cores may favour the peer.
+ *
  * With the link `tls`, the peers of both systems encrypt their traffic, and the clients of neither.
  */
 import { fork } from 'node:child_process';

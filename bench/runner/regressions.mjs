@@ -2,7 +2,7 @@
  * A ratio is worse by half if, relative to the peer, we need at least this many times as long as in
  * the baseline.
  */
-export const tolerance = 1.5;
+const tolerance = 1.5;
 
 /**
  * Compares a nightly run with the baseline. Both are lists of sections, as in bench/results.json.

@@ -1,4 +1,4 @@
-// The sections of docs/benchmarks.md. Each runs one benchmark, and turns its result into figures:
+// The sections of bench/results.json. Each runs one benchmark, and turns its result into figures:
 //
 //   name      unique in its section
 //   unit      of `ours` and `peer`
@@ -12,7 +12,7 @@ import { median } from '../raft/machine.mjs';
 import { withCheckout } from './checkout.mjs';
 import { git, output, resultOf, root } from './commands.mjs';
 
-export const rounds = 3;
+const rounds = 3;
 
 const rounded = (number) => Number(number.toPrecision(3));
 
@@ -42,13 +42,6 @@ const linearizability = {
   title: 'Linearizability checker',
   script: 'checker/linearizability.mjs',
   tools: { go: 'Go' },
-  about: `Both check the same generated histories and must reach the same verdict. Unless a row says otherwise, ten clients read, write and
-compare-and-set one register. **Cold** is the first check in a new process, which for us includes JIT compilation; **warm** is the best of four.
-Process startup and parsing are not timed.
-
-Porcupine is a general search, written in Go, and checks keys in parallel. Ours uses one thread, and has
-[fast paths](../src/checker/linearizability/README.md) for unique writes and for queues, so those rows compare algorithms. We chose the histories and
-wrote Porcupine's models.`,
   measure() {
     const args = ['--rounds', `${rounds}`, '--timeout', `${porcupineTimeoutS}`, ...Object.keys(histories)];
     const results = resultOf(this.script, args);
@@ -71,13 +64,6 @@ const raft = {
   title: 'Raft library',
   script: 'raft/compare.mjs',
   tools: { etcd: 'etcd (the Debian package is `etcd-server`)' },
-  about: `Three processes on one machine and one disk. Each write has 100 bytes, and is synced to disk on a majority before it is acknowledged. Each client
-keeps one request in flight at the leader. A turn measures two seconds, after a warm-up of five. On a busy machine that is too short for JIT
-compilation, which hurts only us.
-
-etcd does more for each write: it serves gRPC and stores the value in a B+ tree on disk, while our server has a minimal protocol and only
-counts and hashes the messages. So this compares a library with a whole database. The load generator shares the cores with the servers, gRPC costs
-it more, and there is no network latency. The 99th percentile of so short a turn is noisy, so the nightly run ignores it.`,
   measure() {
     const [version] = /\d\S+/.exec(output('etcd', ['--version']));
     return { peer: `etcd ${version}`, ...compareRaft(this.script, 'etcd') };
@@ -88,12 +74,6 @@ const hashicorp = {
   title: 'Raft library beside hashicorp/raft',
   script: 'raft/compare.mjs',
   tools: { go: 'Go' },
-  about: `This compares two libraries, under the same load as above. Both servers have the same protocol, client and state machine, the same snapshot
-threshold, and sync each write on a majority.
-
-We wrote [the peer's server](../bench/raft/hashicorp/main.go). It stores its log in raft-wal behind a \`LogCache\`, and has \`BatchApplyCh\`, the largest
-\`MaxAppendEntries\`, a \`BatchingFSM\`, the default pipelining and less frequent garbage collection. A Go node can use all cores, while ours runs
-JavaScript on one, so more cores may favour the peer. There are no rows for TLS, which hashicorp/raft leaves to the application.`,
   measure() {
     const [library, store] = [/raft v(\S+)/, /raft-wal v(\S+)/].map((it) => versionIn('raft/hashicorp/go.mod', it));
     return { peer: `hashicorp/raft ${library}, raft-wal ${store}`, ...compareRaft(this.script, 'hashicorp') };
@@ -111,6 +91,7 @@ function compareRaft(script, peerName) {
     return [
       rate(`${name}: throughput`, 'writes/s', ours.rate, peer.rate),
       cost(`${name}: median latency`, 'ms', ours.p50Ms, peer.p50Ms),
+      // The 99th percentile of so short a turn is noisy.
       unwatched(cost(`${name}: 99th percentile`, 'ms', ours.p99Ms, peer.p99Ms)),
       cost(`${name}: the servers' CPU time per write`, 'µs', ours.serversUs, peer.serversUs),
     ];
@@ -123,9 +104,6 @@ const overload = {
   title: 'Raft library under overload',
   script: 'raft/overload.mjs',
   tools: {},
-  about: `Three processes have the default timeouts, and a state machine that sleeps 10 ms per message: in a blocking \`apply\`, an
-async one, or an async \`applyBatch\`. Writes arrive at all nodes for 40 seconds, at a multiple of the measured capacity, whether or not earlier ones have ended.
-Each case runs once. The table has the writes that succeed in the last 20 seconds. The goal is a ratio of 0.9, with under 1 % of all outcomes unknown.`,
   measure() {
     const results = resultOf(this.script, []);
     const figures = results.map(({ kind, factor, capacity, completedPercent }) =>
@@ -146,10 +124,6 @@ const model = {
   title: 'Model checker',
   script: 'model/compare.mjs',
   tools: { cargo: 'Rust with cargo' },
-  about: `Both search three nodes breadth-first to depth 10 on all cores: raft-lite with Stateright, in Rust, and ours with \`--compat raft-lite\`.
-
-Each checks its own Raft implementation, so [the state spaces differ](../src/model/README.md), and ours is smaller. The times to the depth favour us for that
-reason; the rates are the fairer comparison of the engines. raft-lite's model does not use symmetry reduction, so its figure in that row is without it.`,
   measure() {
     const { rust, plain, symmetric } = resultOf(this.script, ['--rounds', `${rounds}`, '--depth', '10']);
     const figures = [
@@ -169,8 +143,6 @@ const simulator = {
   title: 'Simulator',
   script: 'simulator/throughput.mjs',
   tools: { git: 'git', tar: 'tar' },
-  about: `Five nodes of our Raft library run for 20 simulated seconds, with 200 operations a second and eleven kinds of faults. The history is not checked.
-No other simulator runs the same system, so the peer is an earlier commit of this one, built from git. A ratio near 1 means that nothing changed.`,
   measure({ against }) {
     const commit = git('rev-parse', '--short', '--verify', `${against}^{commit}`);
     const turns = withCheckout(commit, (checkout) => {
@@ -195,8 +167,6 @@ const swarms = {
   title: 'Swarms',
   script: 'simulator/swarm.mjs',
   tools: { '/usr/bin/time': 'GNU time' },
-  about: `**No peer in this run.** \`run --backend sim --seed 1\` runs once with 30 seeds of [the textbook Raft](../examples/rafts/textbook/raft.js), which is a Node.js
-program, and once with 80 of the built-in node. The CPU time is that of all its processes. An election is a term in which a node became the leader.`,
   measure() {
     const systems = {
       'the textbook Raft': ['--system', 'examples/rafts/textbook/system.ts', '30'],
@@ -216,8 +186,6 @@ const transactions = {
   title: 'Transaction checker',
   script: 'checker/append.mjs',
   tools: {},
-  about: `**No peer in this run.** The peer would be Elle, which this command does not run. Each history has 100,000 list-append transactions of 20 clients,
-and is checked once, in a new process. The one from snapshot isolation has anomalies, which the checker also explains. Parsing is not timed.`,
   measure() {
     const { serializable, snapshot } = resultOf(this.script, ['--rounds', '0']);
     const results = Object.entries({ serializable, 'snapshot isolation': snapshot });
@@ -233,8 +201,6 @@ const totalOrder = {
   title: 'Total order checker',
   script: 'checker/total-order.mjs',
   tools: {},
-  about: `**No peer in this run.** Ten clients broadcast 200,000 messages, and five nodes deliver them. The history is already in memory, and the time is the best
-of three checks.`,
   measure() {
     return { figures: resultOf(this.script, ['200000']).map(({ name, seconds }) => alone(name, 's', seconds)) };
   },
@@ -244,10 +210,6 @@ const report = {
   title: 'Report',
   script: 'report/open.mjs',
   tools: { [chromiumPath]: `Chromium (at ${chromiumPath}, or set \`RAFT_CHAOS_CHROMIUM\`)` },
-  about: `A new Chromium opens the report that \`check --report\` writes for 500,000 operations on 100 keys. The time ends with the first frame that lists
-operations. The list has only a part of so long a history, and the page has no logs.
-
-The peer is the same page with scripts disabled, which lists nothing. So the ratio is below 1, and shows what the scripts cost.`,
   measure() {
     const { oursMs, peerMs, bytes } = resultOf(this.script, ['--rounds', `${rounds}`, '500000']);
     const figures = [cost('500,000 operations: time to open', 'ms', oursMs, peerMs)];
@@ -259,8 +221,6 @@ const longRuns = {
   title: 'Long runs',
   script: 'simulator/long-runs.mjs',
   tools: { '/usr/bin/time': 'GNU time' },
-  about: `**No peer in this run.** \`run --backend sim --nemesis partition --seed 1\` runs once for each time limit, with its checks and its report. The CPU time is
-that of all its processes, and the peak memory is the resident size of the largest one. The disk space is that of the run's folder at the end.`,
   measure() {
     const runs = resultOf(this.script, ['150', '1200', '3600']);
     const figures = runs.flatMap(({ seconds, cpuS, peakMb, diskMb, reportMb }) => {
@@ -281,8 +241,6 @@ const eightHours = {
   title: 'Checking eight hours',
   script: 'report/long-run.mjs',
   tools: { '/usr/bin/time': 'GNU time' },
-  about: `**No peer in this run.** One simulated minute of \`run --nemesis partition\` is repeated for eight hours, with fresh messages and terms. \`check\` and then
-\`report\` each read that history, with Node.js's default heap. The run is valid, and has no traces or logs, which a real run's report also reads.`,
   measure() {
     const { operations, faults, reportMb, ...commands } = resultOf(this.script, ['8']);
     const figures = Object.entries(commands).flatMap(([name, { cpuS, peakMb }]) => [

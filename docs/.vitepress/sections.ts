@@ -42,8 +42,9 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'raft/model-checker.md': 'Model checker',
     'raft/from-raft-lite.md': 'Coming from raft-lite',
   },
-  'Track record': {
-    'found.md': 'Bugs of real systems',
+  Evidence: {
+    'evidence.md': 'What it finds and misses',
+    'found.md': 'Bugs found',
     'found/kafka.md': 'Report: Kafka',
     'found/nats.md': 'Reports: NATS',
     'found/npm.md': 'Reports: npm packages',
@@ -52,10 +53,6 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
     'found/sofajraft.md': 'Reports: SOFAJRaft',
     'found/vault.md': 'Report: Vault',
     'found/zookeeper.md': 'Reports: ZooKeeper',
-    'mistakes.md': 'Planted mistakes',
-    'reference/fault-table.md': 'Faults on five systems',
-    'benchmarks.md': 'Benchmarks',
-    'method.md': 'How we measured',
   },
 };
 

@@ -1,6 +1,5 @@
 // `npm run pictures [PAGE...]`: runs the commands of the README and the docs, and writes their
-// pictures and sample outputs. Needs Chromium and Docker. The pictures in docs/found/ belong to
-// `npm run verdicts -- found`.
+// pictures and sample outputs. Needs Chromium and Docker.
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,5 @@
 // Measures how soon the default swarm finds mutants of the Raft library, or which mistakes default
-// commands find in another system, and writes docs/mistakes.md. See `npm run mutants -- --help`.
+// commands find in another system, and prints the results. See `npm run mutants -- --help`.
 // Needs `npm run build`. Exits with 1 if a swarm misses a hand-written mistake of the library, or
 // if a run fails without any mutant.
 
@@ -8,13 +8,12 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { measure, print } from './measure.mjs';
 import { parseCommandLine } from './options.mjs';
-import { summarizeSingleRuns, writeMechanical, writeMistakes, writeSingleRuns } from './page.mjs';
 import { mistakes, root } from './planted.mjs';
-import { measureSingleRuns } from './single-runs.mjs';
+import { measureSingleRuns, summarizeSingleRuns } from './single-runs.mjs';
 import { measureSubject } from './subject.mjs';
 import { mutantOf } from './switches.mjs';
 
-/** Swarms rarely or never reach the situation that these need. The page says so too. */
+/** Swarms rarely or never reach the situation that these need. */
 const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all', 'stop-picks-longest-log'];
 
 /**
@@ -23,12 +22,12 @@ const knownMisses = ['configurations-compared-by-index', 'slow-leader-takes-all'
  */
 const handWrittenBudget = { maxEvents: 14_000_000, cpuS: 1800 };
 
-const { names, set, page = join(root, 'docs/mistakes.md'), ...options } = parseCommandLine();
+const { names, set, ...options } = parseCommandLine();
 const { firstSeeds = [1, 100_001, 200_001] } = options;
 
 const passed = await (options.subject === undefined
   ? measureLibrary()
-  : withFolder((folder) => measureSubject(folder, { ...options, names, page })));
+  : withFolder((folder) => measureSubject(folder, { ...options, names })));
 process.exitCode = passed ? 0 : 1;
 
 async function measureLibrary() {
@@ -49,30 +48,19 @@ async function measureLibrary() {
 async function measureHandWritten(mutants) {
   const budget = options.cpuS === undefined ? handWrittenBudget : {};
   const { results, alarms } = await measure(root, mutants, { ...budget, ...options, firstSeeds });
-  if (!options.keepGoing) {
-    writeMistakes(page, results);
-  }
   const missed = results.filter(({ tallies }) => tallies.some(({ finds }) => finds.length === 0));
   return alarms.length === 0 && missed.every(({ name }) => knownMisses.includes(name));
 }
 
 async function measureMechanical(mutants, total) {
-  const settings = { cpuS: 60, ...options, firstSeeds };
-  const { results, alarms } = await measure(root, mutants, settings);
-  // Mutants that someone has named are no longer a sample.
-  const writesPage = !options.keepGoing && names.length === 0;
-  if (writesPage) {
-    writeMechanical(page, results, { ...settings, total });
-  }
+  print(`# sample ${options.sample}: ${mutants.length} of ${total} mechanical mutants`);
+  const { results, alarms } = await measure(root, mutants, { cpuS: 60, ...options, firstSeeds });
 
   if (options.singleRuns) {
     const found = results.filter(({ tallies }) => tallies.some(({ finds }) => finds.length > 0));
     const single = { ...options, seed: firstSeeds[0], dockerCount: options.docker ?? 0 };
     const rows = await withFolder((folder) => measureSingleRuns(folder, found, single));
     print(`# ${summarizeSingleRuns(rows)}`);
-    if (writesPage) {
-      writeSingleRuns(page, rows, single);
-    }
   }
   return alarms.length === 0;
 }

@@ -10,7 +10,7 @@ const subjects = readdirSync(new URL('./subjects', import.meta.url))
  *
  * @returns {{ names: string[], sample: number, size: number, groups: number, subject: string | undefined,
  *   set?: string, firstSeeds: number[] | undefined, cpuS: number | undefined, keepGoing?: boolean,
- *   page?: string, singleRuns?: boolean, docker?: number, jobs?: number, runsDir?: string }}
+ *   singleRuns?: boolean, docker?: number, jobs?: number, runsDir?: string }}
  */
 export function parseCommandLine() {
   const integers = (text) => text.split(',').map(positiveInteger);
@@ -35,8 +35,7 @@ export function parseCommandLine() {
     .option('--sample <seed>', 'selects the mechanical mutants', positiveInteger, 1)
     .option('--size <n>', 'the size of the sample', positiveInteger, 100)
     .option('--groups <n>', 'shared runs per seed: fewer cost less, and mask more', positiveInteger, 3)
-    .addOption(new Option('--keep-going', 'print finds per CPU second, and write no page').conflicts('page'))
-    .option('--page <file>', 'instead of docs/mistakes.md')
+    .option('--keep-going', 'continue after a find, and print finds per CPU second')
     .option('--single-runs', 'give each mechanical mutant that is found one simulated `run --nemesis partition`')
     .option('--docker <n>', 'repeat this many of the single runs in Docker', positiveInteger)
     .option(

@@ -1,5 +1,6 @@
 // Estimates what one swarm for each mutant would find, at little more than the cost of one swarm,
-// by letting mutants share runs. The text in page.mjs explains the method and its limits.
+// by letting mutants share runs. A mutant counts as found only if a run fails with it alone, and
+// the same seed is valid without it. So sharing can delay or lose a find, but cannot invent one.
 
 import { seededRandom } from '#dist/base/random.js';
 import { overlap } from './switches.mjs';

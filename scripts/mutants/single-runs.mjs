@@ -35,6 +35,17 @@ export async function measureSingleRuns(folder, mutants, { seed, dockerCount, jo
   return rows;
 }
 
+/** Errors are counted separately, because the machine may have caused them. */
+export function summarizeSingleRuns(results) {
+  const tally = (rows, backend) => {
+    const count = (verdict) => rows.filter((row) => row[backend].verdict === verdict).length;
+    return `${count('invalid')} of ${rows.length} (errors instead of a verdict: ${count('error')})`;
+  };
+  const both = results.filter(({ docker }) => docker !== undefined);
+  const comparison = ` In Docker: ${tally(both, 'docker')}. The same mutants in the simulator: ${tally(both, 'sim')}.`;
+  return `Invalid in the simulator: ${tally(results, 'sim')}.${both.length > 0 ? comparison : ''}`;
+}
+
 /** Returns the copy's `dist`. A mechanical mutant has exactly one edit. */
 function buildWith({ edits: [{ file, start, end, text }] }, copy) {
   const dist = copyBuild(root, copy);

@@ -1,5 +1,5 @@
 // Measures which mistakes default commands find in a subject: a system that uses only documented
-// fields. docs/method.md explains the method.
+// fields. A Node.js program gets a swarm for each mistake, and any other a plain run in Docker.
 //
 // A module in subjects/ exports `mistakes`, each with a `name` and a `summary`. Its function
 // `plant(folder)` resolves to the path of a system module. That system has the option `mistake`,
@@ -11,7 +11,6 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { loadSystem } from '#dist/controller/spec/user-module.js';
 import { print } from './measure.mjs';
-import { subjectRowOf, writeSubjectRow } from './page.mjs';
 import { root } from './planted.mjs';
 import { inParallel, runTrial } from './trial.mjs';
 
@@ -19,10 +18,10 @@ const dist = join(root, 'dist');
 const control = { name: 'none', summary: 'the correct version' };
 
 /**
- * Prints and writes each row as soon as it is known. Resolves to false if the correct version is
+ * Prints each mistake's result as soon as it is known. Resolves to false if the correct version is
  * not valid, or if a trial ends with an error.
  */
-export async function measureSubject(folder, { subject, names, page, jobs = 1, firstSeeds, cpuS }) {
+export async function measureSubject(folder, { subject, names, jobs = 1, firstSeeds, cpuS }) {
   const { mistakes, plant } = await import(`./subjects/${subject}.mjs`);
   const all = [control, ...mistakes];
   const known = all.map(({ name }) => name);
@@ -48,8 +47,7 @@ export async function measureSubject(folder, { subject, names, page, jobs = 1, f
         break;
       }
     }
-    print(subjectRowOf(row));
-    writeSubjectRow(page, subject, known, row);
+    print(`${name}${traces ? ` with traces=${traces}` : ''} (${row.summary}): ${trials.map(describeTrial).join('; ')}`);
   });
 
   for (const traces of traceValues) {
@@ -63,6 +61,12 @@ export async function measureSubject(folder, { subject, names, page, jobs = 1, f
 
 function isFound({ trials }) {
   return trials.at(-1).verdict === 'invalid';
+}
+
+function describeTrial({ verdict, seed, runs, unknown, cpuS, summary, anomaly, scenario, cause }) {
+  const cost = runs === undefined ? '' : `, runs: ${runs}, unknown: ${unknown}, CPU s: ${cpuS.toFixed(1)}`;
+  const details = { valid: [], invalid: [`${anomaly} (${scenario})`, cause] }[verdict] ?? [summary];
+  return [`${verdict} (seed ${seed}${cost})`, ...details].filter(Boolean).join(': ');
 }
 
 function dockerMethod(seeds = [1, 2], cpuS = undefined) {

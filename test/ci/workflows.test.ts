@@ -139,23 +139,18 @@ it.each([
   }
 });
 
-it('mutation testing lists each mutant in the table, and fails if one survives', { tags: 'slow' }, async () => {
-  await withDirectory(async (directory) => {
-    const page = join(directory, 'mistakes.md');
-    const plant = (...args: readonly string[]) =>
-      spawnSync(process.execPath, ['scripts/mutants/main.mjs', '--first-seeds', '1', '--page', page, ...args], {
-        cwd: join(import.meta.dirname, '../..'),
-      });
-    const found = plant('--cpu-s', '20', 'accepts-before-durable');
-    expect(found.status, String(found.stderr)).toBe(0);
-    const row = /^\| `accepts-before-durable` \| .* \| 1 of 1 \| [\d,]+ \| [\d.]+ \| \w.* \|$/m;
-    expect(readFileSync(page, 'utf8')).toMatch(row);
-    // One second may find one of these, but not all.
-    const rare = ['snapshot-chunks-mixed', 'new-member-rejected', 'stale-log-kept'];
-    expect(plant('--cpu-s', '1', ...rare).status).toBe(1);
-    expect(readFileSync(page, 'utf8')).toMatch(row);
-    expect(readFileSync(page, 'utf8')).toContain('| 0 of 1 | > ');
-  });
+it('mutation testing prints the result of each mutant, and fails if one survives', { tags: 'slow' }, () => {
+  const plant = (...args: readonly string[]) =>
+    spawnSync(process.execPath, ['scripts/mutants/main.mjs', '--first-seeds', '1', ...args], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+  const found = plant('--cpu-s', '20', 'accepts-before-durable');
+  expect(found.status, found.stderr).toBe(0);
+  expect(found.stdout).toMatch(/^found accepts-before-durable after \d+ events.*^# found 1 of 1;/ms);
+  // One second may find one of these, but not all.
+  const rare = plant('--cpu-s', '1', 'snapshot-chunks-mixed', 'new-member-rejected', 'stale-log-kept');
+  expect(rare).toMatchObject({ status: 1, stdout: expect.stringMatching(/^survived /m) });
 });
 
 describe('a nightly run in CI', { tags: 'slow' }, () => {

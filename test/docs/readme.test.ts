@@ -15,8 +15,11 @@ describe('the README', () => {
   });
 
   it('lists only systems with new bugs', () => {
-    const [, newBugs = ''] = pageAt('docs/found.md').split('\n## ');
-    const systems = captured(newBugs, /^### ([^,\n]+)/gm);
+    const newBugs =
+      pageAt('docs/found.md')
+        .split('\n## ')
+        .find((section) => section.startsWith('New bugs')) ?? '';
+    const systems = captured(newBugs, /^- \[(.+?)\]/gm);
     const listed = captured(pageAt('README.md'), /^- \*\*(.+?)\*\*:/gm);
     expect(listed).not.toEqual([]);
     expect(systems).toEqual(expect.arrayContaining(listed));

@@ -13,11 +13,6 @@ export function writeSuite(source: string): string {
   return folder;
 }
 
-/** The source of the suite `found`, with its results and its page in its own folder. */
-export const foundSuite = `
-import { FoundSuite } from '${new URL('found/suite.mjs', import.meta.url)}';
-export default new FoundSuite({ resultsFolder: import.meta.dirname, docsFolder: import.meta.dirname });`;
-
 export function runSuite(folder: string, args: readonly string[] = [], env = process.env) {
   const runner = join(import.meta.dirname, 'run.mjs');
   return spawnSync(process.execPath, [...v8Flags, runner, folder, '--runs-dir', folder, ...args], {

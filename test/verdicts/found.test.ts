@@ -1,18 +1,20 @@
-import { cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { needsChromium } from '../support/needs.ts';
-import { pageAt, rowsOf } from '../support/pages.ts';
-import { foundSuite, runSuite, writeSuite } from './fixtures.ts';
+import { runSuite, writeSuite } from './fixtures.ts';
 
-const results = join(import.meta.dirname, '../../docs/found/results');
-const pages = ['found.md', 'method.md'];
+const results = join(import.meta.dirname, 'found/results');
+const importSuite = `import suite from '${new URL('found/suite.mjs', import.meta.url)}';`;
 
-/** The suite with only those seeds for which it has a stored run, so that nothing is started. */
-const storedSuite = `${foundSuite.replace('export default', 'const suite =')}
+/** Where the runner tells the suite in `folder` to record its runs. */
+const suiteDirOf = (folder: string) => join(folder, basename(folder));
+
+/** The suite with only those seeds for which it has a recorded run, so that nothing is started. */
+const recordedSuite = `${importSuite}
 import { existsSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 for (const testCase of suite.cases) {
-  const file = new URL(testCase.row.name + '.json', import.meta.url);
+  const file = join(import.meta.dirname, basename(import.meta.dirname), testCase.row.name + '.json');
   const runs = existsSync(file) ? JSON.parse(readFileSync(file))[testCase.part] : [];
   testCase.seeds = runs
     .filter(({ seed, command }) => command === testCase.command && (testCase.part === 'bug' || testCase.seeds.includes(seed)))
@@ -20,40 +22,34 @@ for (const testCase of suite.cases) {
 }
 export default suite;`;
 
-/** Changes the stored runs of one part of the row `lowdb`, and writes the page from them. */
+/** The cells of the row `lowdb` in the printed table. */
+const cellsIn = (stdout: string) => /^lowdb {2,}(.*)/m.exec(stdout)?.[1]?.split(/ {2,}/);
+
+/** Changes the recorded runs of one part of the row `lowdb`, and runs the suite on them. */
 function runWithEdit(part: string, change: object, filters = ['lowdb']) {
-  const folder = writeSuite(storedSuite);
+  const folder = writeSuite(recordedSuite);
   const stored = JSON.parse(readFileSync(join(results, 'lowdb.json'), 'utf8'));
   stored[part] = stored[part].map((run: object) => ({ ...run, ...change }));
-  writeFileSync(join(folder, 'lowdb.json'), JSON.stringify(stored));
-  return { ...runSuite(folder, filters), page: pages.map((page) => readFileSync(join(folder, page), 'utf8')).join('') };
+  mkdirSync(suiteDirOf(folder));
+  writeFileSync(join(suiteDirOf(folder), 'lowdb.json'), JSON.stringify(stored));
+  const { status, stdout, stderr } = runSuite(folder, filters);
+  return { status, stderr, cells: cellsIn(stdout) };
 }
 
-it('has written both pages from the stored runs', () => {
-  const folder = writeSuite(storedSuite);
-  cpSync(results, folder, { recursive: true });
-  expect(runSuite(folder)).toMatchObject({ status: 0, stderr: '' });
-  for (const page of pages) {
-    expect(readFileSync(join(folder, page), 'utf8')).toBe(pageAt(`docs/${page}`));
-  }
-});
-
-it('has a command for every measured row, and the bugs without a report first', () => {
-  const sections = pageAt('docs/found.md').split('\n## ').slice(1, 4);
-  const rows = rowsOf(pageAt('docs/method.md'), '| stored runs |');
-  expect(sections.join().match(/^npx raft-chaos run /gm)).toHaveLength(rows.length);
-  expect(sections.map((section) => section.includes('[draft report]'))).toEqual([true, false, false]);
+it('passes with the published results', () => {
+  const folder = writeSuite(recordedSuite);
+  cpSync(results, suiteDirOf(folder), { recursive: true });
+  const { status, stdout, stderr } = runSuite(folder);
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  expect(cellsIn(stdout)).toEqual(['3 of 3', '2 of 2', 'found', '1 of 1']);
 });
 
 it.each([
-  ['bug', { kinds: 'no-progress' }, '| 0 of '],
-  ['control', { valid: 'unknown' }, 'unknown**'],
-  ['defaultControl', { valid: false }, '| no |'],
-])('fails if the runs of the part %s have %j', (part, change, cell) => {
-  const { status, stderr, page } = runWithEdit(part, change);
-  expect(status).toBe(1);
-  expect(stderr).toMatch(new RegExp(`^lowdb/${part}`));
-  expect(page).toContain(cell);
+  ['bug', { kinds: 'no-progress' }, ['0 of 3', '2 of 2', 'found', '1 of 1']],
+  ['control', { valid: 'unknown' }, ['3 of 3', '0 of 2', 'found', '1 of 1']],
+  ['defaultControl', { valid: false }, ['3 of 3', '2 of 2', 'missed', '0 of 1']],
+])('fails if the runs of the part %s have %j', (part, change, cells) => {
+  expect(runWithEdit(part, change)).toEqual({ status: 1, stderr: expect.stringMatching(`^lowdb/${part}`), cells });
 });
 
 it('fails if default runs find too few rows', () => {
@@ -61,34 +57,23 @@ it('fails if default runs find too few rows', () => {
 });
 
 it('does not credit a default run whose control is unknown', () => {
-  const { status, page } = runWithEdit('defaultControl', { valid: 'unknown' });
-  expect(status).toBe(0);
-  expect(page).toContain('| no |');
+  const cells = ['3 of 3', '2 of 2', 'missed', '0 of 1'];
+  expect(runWithEdit('defaultControl', { valid: 'unknown' })).toMatchObject({ status: 0, cells });
 });
 
-it.each([
-  [true, '; safe |'],
-  ['unknown', '; unknown in a default run |'],
-  [false, '; **not safe** |'],
-])('calls a control safe only if its default runs are valid: %s', (valid, cell) => {
-  expect(runWithEdit('defaultControl', { valid }).page).toContain(cell);
+it('does not count the runs of another command', () => {
+  expect(runWithEdit('bug', { command: 'raft-chaos run' }).cells?.[0]).toBe('not run');
 });
 
-it('does not show the runs of another command', () => {
-  expect(runWithEdit('bug', { command: 'raft-chaos run' }).page).not.toContain('lowdb');
-});
+it('reproduces a published row, and does not repeat finished runs', { tags: 'slow' }, () => {
+  const folder = writeSuite(`${importSuite}\nexport default suite;`);
+  const first = runSuite(folder, ['lowdb/bug']);
+  expect(first).toMatchObject({ status: 0, stderr: '' });
+  expect(first.stdout.match(/^npx raft-chaos run .* --seed \d+$/gm)).toHaveLength(3);
+  expect(readFileSync(/^Report: (.*)/m.exec(first.stdout)?.[1] ?? '', 'utf8')).toContain('INVALID');
 
-const chromium = needsChromium();
-
-it.runIf(chromium)('measures a simulated row, and does not repeat finished runs', { tags: 'slow' }, () => {
-  const folder = writeSuite(foundSuite);
-  const env = { ...process.env, RAFT_CHAOS_CHROMIUM: String(chromium) };
-  expect(runSuite(folder, ['lowdb/bug'], env)).toMatchObject({ status: 0, stderr: '' });
-  expect(existsSync(join(folder, 'found/lowdb.webp'))).toBe(true);
-
-  const resumed = runSuite(folder, ['lowdb'], env);
+  const resumed = runSuite(folder, ['lowdb']);
   expect(resumed).toMatchObject({ status: 0, stderr: '' });
   expect(resumed.stdout.match(/^lowdb\/bug, .* 0 s\)/gm)).toHaveLength(3);
-  const page = readFileSync(join(folder, 'method.md'), 'utf8');
-  expect(page).toMatch(/\| [1-3] of 3, \d+ s \| 2 of 2 valid \(10 simulations each\); safe \| yes \|/);
+  expect(cellsIn(resumed.stdout)).toEqual([expect.stringMatching(/^[1-3] of 3$/), '2 of 2', 'found', '1 of 1']);
 });

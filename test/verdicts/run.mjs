@@ -4,11 +4,14 @@
 //
 // The default export of `suite.mjs` has:
 //
-//   cases                         as case.mjs describes them
-//   run(testCase, seed, runsDir)  optional, in place of `runCommand`; returns null to skip a seed
-//   finish(results)               optional; returns the problems of the suite as a whole
-//   concurrency                   optional; how many cases run at once
-//   notes                         optional; lines to print before the results
+//   cases         as case.mjs describes them
+//   run(testCase, seed, runsDir, suiteDir)
+//                 optional, in place of `runCommand`; returns null to skip a seed. The case's
+//                 `runsDir` is inside `suiteDir`
+//   finish(results, suiteDir)
+//                 optional; returns the problems of the suite as a whole
+//   concurrency   optional; how many cases run at once
+//   notes         optional; lines to print before the results
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -33,6 +36,7 @@ if (!existsSync(suiteFile)) {
   refuse(usage);
 }
 const { default: suite } = await import(pathToFileURL(suiteFile).href);
+const suiteDir = resolve(values['runs-dir'], basename(suiteFolder));
 
 const waiting = shardOf(selectCases());
 const results = [];
@@ -44,7 +48,7 @@ await Promise.all(Array.from({ length: suite.concurrency ?? 1 }, runWaitingCases
 for (const backend of new Set(results.map(({ testCase }) => testCase.backend))) {
   printMatrix(backend);
 }
-const problems = [...results.flatMap(describeWrongRuns), ...(suite.finish?.(results) ?? [])];
+const problems = [...results.flatMap(describeWrongRuns), ...(suite.finish?.(results, suiteDir) ?? [])];
 print(`\nProblems: ${problems.length}. Time: ${Math.round(process.uptime())} s.`);
 // Simulated programs may leave handles open, so the process would not end by itself.
 process.stderr.write(problems.map((problem) => `${problem}\n`).join(''), () =>
@@ -108,9 +112,8 @@ async function runCase(testCase) {
 }
 
 async function runSeed(testCase, seed) {
-  const runsDir = resolve(values['runs-dir'], basename(suiteFolder), testCase.name);
   try {
-    return await (suite.run ?? runCommand)(testCase, seed, runsDir);
+    return await (suite.run ?? runCommand)(testCase, seed, join(suiteDir, testCase.name), suiteDir);
   } catch (error) {
     return { seed, valid: null, kinds: '', summary: error.message };
   }

@@ -59,7 +59,7 @@ function packagesOf({ module, simulations }) {
  * settings, and `default` and `defaultControl` have none. The two controls differ from the others
  * only by the system's options, unless the row has `controlSettings`.
  */
-export function commandOf(row, part) {
+function commandOf(row, part) {
   if (part === 'control' && row.controlSettings !== undefined) {
     return commandOf({ ...row, settings: row.controlSettings }, 'bug');
   }
@@ -77,7 +77,7 @@ export function commandOf(row, part) {
   ].join(' ');
 }
 
-export function optionArgs(options) {
+function optionArgs(options) {
   return Object.entries(options).map(([name, value]) => `--option ${name}=${value}`);
 }
 

@@ -1,6 +1,6 @@
 // Gives versions of etcd and of Raft libraries one nightly run each, matches the invalid runs with
-// public bugs, and writes both track records in docs/found.md. A nightly run that is already in the
-// runs folder is only read again: delete the case's folder to measure anew.
+// public bugs, and prints which were found. A nightly run that is already in the runs folder is only
+// read again: delete the case's folder to measure anew.
 //
 // A case also has:
 //
@@ -9,24 +9,28 @@
 //   isFrozen          whether its result is stored once, and never measured again
 //   loadFind()        for a control, in place of `rows`: returns the find whose run it repeats
 //   module            for a control, its `--system`, if that differs from the find's
+//
+// A record is a list of bugs that is counted together. It has a `title`, its nightly `cases`, and
+// `bugs()`, which returns for each bug its `name`, and its `find` or else why it was a `miss`.
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { root, runCommand } from '../case.mjs';
-import found from '../found/suite.mjs';
-import { etcdCases, etcdProblems } from './etcd/section.mjs';
-import { controlCases, libraryCases, libraryProblems } from './libraries/section.mjs';
+import { etcdCases, etcdProblems, etcdRecord } from './etcd/cases.mjs';
+import { controlCases, libraryCases, libraryProblems, libraryRecords } from './libraries/cases.mjs';
 import { matchNightly } from './match.mjs';
-import { loadResult, portedCommand, storeResult } from './results.mjs';
-import { sealedCases } from './sealed/section.mjs';
-import { unseenCases } from './unseen/section.mjs';
+import { loadResult, storeResult } from './results.mjs';
+import { sealedCases, sealedRecord } from './sealed/cases.mjs';
+import { unseenCases, unseenRecord } from './unseen/cases.mjs';
 
 const cases = [...etcdCases, ...libraryCases, ...controlCases, ...unseenCases, ...sealedCases].map((testCase) => ({
   ...testCase,
   backend: 'docker',
   seeds: [1],
 }));
+
+export const records = [unseenRecord, sealedRecord, ...libraryRecords, etcdRecord];
 
 export default { cases, run, finish };
 
@@ -41,7 +45,9 @@ function runControl(testCase, runsDir) {
     return null;
   }
   const repeated = module ? find.command.replace(/--system \S+/, `--system ${module}`) : find.command;
-  const command = `${portedCommand(repeated).replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
+  // Stored commands stay as they were run, and older ones have an option that no longer exists.
+  const ported = repeated.replace(/--episodes \d+/, '--scenario random');
+  const command = `${ported.replaceAll(/ --(seed |option version=)\S+/g, '')} --option version=${version}`;
   const result = runCommand({ command }, find.seed, runsDir);
   const { valid, summary, folder } = result;
   // A valid run says little unless it reached the situation of the bug.
@@ -68,7 +74,16 @@ function runNightly(testCase, seed, runsDir) {
   return { seed, valid, kinds: '', summary };
 }
 
-function finish() {
-  found.finish([]);
+function finish(results) {
+  const isChosen = ({ name }) => results.some(({ testCase }) => testCase.name === name);
+  records.filter((record) => record.cases.some(isChosen)).forEach(printRecord);
   return [...etcdProblems(), ...libraryProblems()];
+}
+
+function printRecord(record) {
+  const bugs = record.bugs();
+  console.log(`\n${record.title}: found ${bugs.filter(({ find }) => find).length} of ${bugs.length}`);
+  for (const { name, find, miss } of bugs) {
+    console.log(find ? `  found   ${name}. In minute ${find.minute}.` : `  missed  ${name}. ${miss ?? ''}`);
+  }
 }

@@ -1,5 +1,5 @@
-// Ten public bugs of three Raft libraries. docs/method.md says how they were chosen, and lists
-// every change to their signatures.
+// Ten public bugs of three Raft libraries. We knew those of hashicorp/raft, and the others were
+// chosen without knowledge of the scenarios.
 //
 //   system      the folder in examples/rafts
 //   signature   what tells this bug from the others, in words
@@ -17,7 +17,7 @@ export const libraries = {
 export const rows = [
   {
     system: 'hashicorp-raft',
-    report: '[#695](https://github.com/hashicorp/raft/issues/695)',
+    report: 'https://github.com/hashicorp/raft/issues/695',
     title: "A heartbeat races with the leader's loop, and logs diverge",
     signature:
       'safety is violated, and two nodes replicate in one term, or store different entries of one index and term',
@@ -29,7 +29,7 @@ export const rows = [
   },
   {
     system: 'hashicorp-raft',
-    report: '[#696](https://github.com/hashicorp/raft/issues/696)',
+    report: 'https://github.com/hashicorp/raft/issues/696',
     title: 'An interrupted leadership transfer never ends',
     signature: 'after all faults, a leader keeps refusing with `leadership transfer in progress`',
     find: signatures.stuckTransfer,
@@ -40,7 +40,7 @@ export const rows = [
   },
   {
     system: 'hashicorp-raft',
-    report: '[#697](https://github.com/hashicorp/raft/issues/697)',
+    report: 'https://github.com/hashicorp/raft/issues/697',
     title: 'A follower with stale entries installs snapshots for ever',
     signature: 'a follower stays behind, and keeps rejecting the entries after a snapshot that ends inside its log',
     find: signatures.endlessSnapshots,
@@ -50,7 +50,7 @@ export const rows = [
   },
   {
     system: 'openraft',
-    report: '[#1802](https://github.com/databendlabs/openraft/issues/1802)',
+    report: 'https://github.com/databendlabs/openraft/issues/1802',
     title: 'A leader commits an entry that no quorum has',
     signature: 'more than three nodes, which agree on the members, lose or replace a committed entry',
     find: signatures.committedWithoutQuorum,
@@ -63,7 +63,7 @@ export const rows = [
   },
   {
     system: 'openraft',
-    report: '[#1808](https://github.com/databendlabs/openraft/issues/1808)',
+    report: 'https://github.com/databendlabs/openraft/issues/1808',
     title: 'A snapshot leaves an uncommitted membership in force',
     signature: 'nodes disagree about the members, in a run with a catch-up by snapshot',
     find: signatures.staleMembersAfterSnapshot,
@@ -73,7 +73,7 @@ export const rows = [
   },
   {
     system: 'openraft',
-    report: '[fd5c657f](https://github.com/databendlabs/openraft/commit/fd5c657f2d08844b7917e599badb4d75875a9611)',
+    report: 'https://github.com/databendlabs/openraft/commit/fd5c657f2d08844b7917e599badb4d75875a9611',
     title: 'A follower that restarts during a snapshot transfer never catches up',
     signature: 'a follower stays behind, while its leader repeats `snapshot segment id mismatch`',
     find: signatures.repeatedChunk,
@@ -84,7 +84,7 @@ export const rows = [
   },
   {
     system: 'openraft',
-    report: '[#1828](https://github.com/databendlabs/openraft/issues/1828)',
+    report: 'https://github.com/databendlabs/openraft/issues/1828',
     title: 'A follower behind a fully purged log is sent nothing',
     signature:
       'a follower stays behind without that error, after a snapshot, and with no write since another node restarted',
@@ -95,7 +95,7 @@ export const rows = [
   },
   {
     system: 'sofajraft',
-    report: '[#1188](https://github.com/sofastack/sofa-jraft/pull/1188)',
+    report: 'https://github.com/sofastack/sofa-jraft/pull/1188',
     title: 'A truncated membership entry returns after a restart',
     signature: 'a restarted node disagrees about the members, or logs `Did you forget to call truncateSuffix`',
     find: signatures.staleMembersAfterRestart,
@@ -106,7 +106,7 @@ export const rows = [
   },
   {
     system: 'sofajraft',
-    report: '[#605](https://github.com/sofastack/sofa-jraft/issues/605)',
+    report: 'https://github.com/sofastack/sofa-jraft/issues/605',
     title: 'A retried snapshot request blocks the follower',
     signature: 'a follower stays behind, and has logged `interrupted by retry installling request`',
     find: signatures.retriedSnapshot,
@@ -119,7 +119,7 @@ export const rows = [
   },
   {
     system: 'sofajraft',
-    report: '[#1049](https://github.com/sofastack/sofa-jraft/issues/1049)',
+    report: 'https://github.com/sofastack/sofa-jraft/issues/1049',
     title: 'The only voter serves a stale read after a restart',
     signature: 'a stale read follows a crash of the only voter, and no write is lost',
     find: signatures.staleReadOfOnlyVoter,

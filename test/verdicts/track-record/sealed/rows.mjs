@@ -1,5 +1,5 @@
 // The twelve bugs of the second blind test. Somebody who did not know the search chose them, and
-// wrote their signatures in words, in docs/found/track-record/sealed/bugs.json.gz.
+// wrote their signatures in words, in bugs.json.gz.
 //
 // A version's bugs stay sealed until its nightly run has begun. Then each gets a row here:
 //

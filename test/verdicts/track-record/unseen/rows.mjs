@@ -1,4 +1,4 @@
-// Ten public bugs, chosen without knowledge of the search. docs/method.md has their results.
+// The ten public bugs of the first blind test, chosen without knowledge of the search.
 // Each was verified by reading the source of its version and its fix. None was reproduced first.
 //
 //   module      the value of `--system`
@@ -9,7 +9,7 @@
 //   signature   what tells this bug from the others, in words
 //   find        the same as a function of an invalid run (signatures.mjs)
 //   caveat      what to consider before counting a find or a miss
-//   miss        why the first nightly run missed the bug
+//   miss        why the first nightly run missed the bug, or why its match does not count
 import * as signatures from './signatures.mjs';
 
 const etcd34 = { system: 'etcd', module: 'systems/etcd.ts', version: '3.4.3' };
@@ -22,7 +22,7 @@ const pysyncobj = { system: 'pysyncobj', module: 'test/verdicts/track-record/uns
 export const rows = [
   {
     ...etcd34,
-    report: '[#11613](https://github.com/etcd-io/etcd/pull/11613)',
+    report: 'https://github.com/etcd-io/etcd/pull/11613',
     title: 'Defragmentation reuses the file of an interrupted one',
     fixedIn: '3.4.4',
     control: '3.4.7',
@@ -34,7 +34,7 @@ export const rows = [
   },
   {
     ...etcd34,
-    report: '[#11888](https://github.com/etcd-io/etcd/pull/11888)',
+    report: 'https://github.com/etcd-io/etcd/pull/11888',
     title: 'A follower saves its commit index before the snapshot, and cannot restart',
     fixedIn: '3.4.8',
     control: '3.4.9',
@@ -45,7 +45,7 @@ export const rows = [
   },
   {
     ...etcd34,
-    report: '[#11817](https://github.com/etcd-io/etcd/pull/11817)',
+    report: 'https://github.com/etcd-io/etcd/pull/11817',
     title: 'A snapshot that arrives during a compaction deadlocks the follower',
     fixedIn: '3.4.8',
     control: '3.4.9',
@@ -56,7 +56,7 @@ export const rows = [
   },
   {
     ...etcd35,
-    report: '[#13494](https://github.com/etcd-io/etcd/issues/13494)',
+    report: 'https://github.com/etcd-io/etcd/issues/13494',
     title: 'A node that finishes installing a snapshot at its start reads the closed database',
     fixedIn: '3.5.2',
     control: '3.5.2',
@@ -67,7 +67,7 @@ export const rows = [
   },
   {
     ...nats,
-    report: '[#6943](https://github.com/nats-io/nats-server/pull/6943)',
+    report: 'https://github.com/nats-io/nats-server/pull/6943',
     title: 'A follower accepts an incomplete catch-up from an old leader',
     fixedIn: '2.11.5',
     control: '2.11.5',
@@ -80,7 +80,7 @@ export const rows = [
   },
   {
     ...nats,
-    report: '[#7040](https://github.com/nats-io/nats-server/pull/7040)',
+    report: 'https://github.com/nats-io/nats-server/pull/7040',
     title: 'A follower that restarts during a catch-up becomes the leader without the messages',
     fixedIn: '2.11.7',
     control: '2.11.7',
@@ -91,7 +91,7 @@ export const rows = [
   },
   {
     ...nats,
-    report: '[#7095](https://github.com/nats-io/nats-server/pull/7095)',
+    report: 'https://github.com/nats-io/nats-server/pull/7095',
     title: 'A follower deletes its whole log instead of truncating it to its snapshot',
     fixedIn: '2.11.7',
     control: '2.11.7',
@@ -104,7 +104,7 @@ export const rows = [
   },
   {
     ...pysyncobj,
-    report: '[#161](https://github.com/bakwc/PySyncObj/pull/161)',
+    report: 'https://github.com/bakwc/PySyncObj/pull/161',
     title: "A connection that breaks as it opens kills the library's thread",
     fixedIn: '0.3.11',
     control: '0.3.11',
@@ -115,7 +115,7 @@ export const rows = [
   },
   {
     ...pysyncobj,
-    report: '[#189](https://github.com/bakwc/PySyncObj/issues/189)',
+    report: 'https://github.com/bakwc/PySyncObj/issues/189',
     title: "A late response to a forwarded command kills the library's thread",
     fixedIn: '0.3.15',
     control: '0.3.15',
@@ -127,7 +127,7 @@ export const rows = [
   },
   {
     ...pysyncobj,
-    report: '[#201](https://github.com/bakwc/PySyncObj/issues/201)',
+    report: 'https://github.com/bakwc/PySyncObj/issues/201',
     title: 'A restart forgets the term and the vote',
     fixedIn: '0.3.16',
     control: '0.3.16',

@@ -1,12 +1,10 @@
 // Injects each disk, power and clock fault into one node of five systems in Docker, under load, and
-// writes docs/reference/fault-table.md: the evidence, the time to inject and to heal each fault,
-// and the launcher's overhead. With names, only the rows of these systems are regenerated. Needs
+// prints the evidence, the time to inject and to heal each fault, and the launcher's overhead. Needs
 // `npm run build`; takes about two minutes for each system; exits with 1 if a node does not serve
 // again after a fault.
 //
-//   node scripts/docs/fault-table.mjs [--page FILE] [etcd|redis|postgres|mongodb|raft ...]
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { availableParallelism, loadavg } from 'node:os';
+//   node bench/docker/faults.mjs [etcd|redis|postgres|mongodb|raft ...]
+import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -49,37 +47,26 @@ const costMs = 6000;
 const faultMs = 4000;
 const servedWithinMs = 60_000;
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: { page: { type: 'string', default: join(root, 'docs/reference/fault-table.md') } },
-});
+const { positionals } = parseArgs({ allowPositionals: true });
 const unknown = positionals.filter((name) => !Object.hasOwn(systems, name));
 if (unknown.length > 0) {
   throw new Error(`no such system: ${unknown.join(', ')}`);
 }
 const { docker } = await connectEngine();
 const log = (line) => process.stderr.write(`${line}\n`);
-const page = existsSync(values.page) ? readFileSync(values.page, 'utf8') : '';
-const [faultSection, costSection = ''] = page.split('\n## ');
-const faultRows = rowsOf(faultSection);
-const costRows = rowsOf(costSection);
+const print = (line) => process.stdout.write(`${line}\n`);
 
 for (const name of positionals.length > 0 ? positionals : Object.keys(systems)) {
-  const rows = [];
-  const costs = [];
-  for (const faults of Object.values(groups)) {
+  for (const [intercepted, faults] of Object.entries(groups)) {
     await underLoad(name, Object.values(faults), async (run) => {
-      costs.push(await measureCost(run));
+      print(
+        `${name}, intercepting ${intercepted}: ${await measureCost(run)} (load average ${loadavg()[0].toFixed(0)})`,
+      );
       for (const [fault, spec] of Object.entries(faults)) {
-        rows.push(rowOf([name, fault, ...(await measureFault(run, spec))]));
-        log(rows.at(-1));
+        print(`  ${fault.padEnd(8)} ${await measureFault(run, spec)}`);
       }
     });
   }
-  faultRows.set(name, rows);
-  costRows.set(name, [rowOf([name, ...costs, loadavg()[0].toFixed(0)])]);
-  log(costRows.get(name)[0]);
-  writePage();
 }
 // Database drivers keep their connections open.
 process.exit();
@@ -153,7 +140,8 @@ async function measureCost({ runId, successes }) {
   const afterMs = await usedMs();
   const writes = successes.slice(first);
   const tookMs = writes.map(({ begunMs, endMs }) => endMs - begunMs).sort((a, b) => a - b);
-  return `${((afterMs - beforeMs) / writes.length).toFixed(1)} / ${tookMs[writes.length >> 1].toFixed(1)}`;
+  const cpuMs = (afterMs - beforeMs) / writes.length;
+  return `${cpuMs.toFixed(1)} ms of CPU for each write, median latency ${tookMs[writes.length >> 1].toFixed(1)} ms`;
 }
 
 /**
@@ -178,14 +166,14 @@ async function measureFault({ cluster, successes }, spec) {
   if (served() === undefined) {
     process.exitCode = 1;
   }
-  const servedAfter = served() === undefined ? 'never' : (served().endMs - healedMs).toFixed(0);
+  const servedAfter = served() === undefined ? 'never' : `after ${(served().endMs - healedMs).toFixed(0)} ms`;
   // The next fault needs a node that has written since its start.
   await sleep(1000);
 
   const evidence = [...injected.evidence, ...healed.evidence].join('\n');
   log(evidence);
-  const effect = injected.effective || healed.effective ? '' : '**none seen**: ';
-  return [`${effect}${summarizeEvidence(evidence)}`, applyMs, undoMs, servedAfter];
+  const effect = injected.effective || healed.effective ? '' : 'no effect seen: ';
+  return `${effect}${summarizeEvidence(evidence)}; injected in ${applyMs} ms, healed in ${undoMs} ms, next write ${servedAfter}`;
 }
 
 /**
@@ -234,37 +222,4 @@ function summarizeEvidence(evidence) {
     message ? `"${message}"` : /exited with (?!137)\d+/.exec(evidence)?.[0],
   ];
   return parts.filter(Boolean).join(', ');
-}
-
-function rowOf(cells) {
-  return `| ${cells.join(' | ')} |`;
-}
-
-/** The rows of a table, by system. */
-function rowsOf(section) {
-  const lines = section.split('\n');
-  return new Map(Object.keys(systems).map((name) => [name, lines.filter((line) => line.startsWith(`| ${name} |`))]));
-}
-
-function writePage() {
-  writeFileSync(
-    values.page,
-    `# Disk, power and clock faults on five systems
-
-\`node scripts/docs/fault-table.mjs\` generated this page on ${availableParallelism()} cores. Each fault hit a single node in Docker for ${faultMs / 1000} s, under ${rate} operations a second.
-Times are milliseconds. **recovery** is the time from healing to the next acknowledged write. **none seen** means that the node did not notice the fault.
-
-| system | fault | evidence | inject | heal | recovery |
-| --- | --- | --- | --- | --- | --- |
-${[...faultRows.values()].flat().join('\n')}
-
-## Cost
-
-Milliseconds per write while no fault is active: CPU time of node and agent / median latency. A load above the number of cores inflates all latencies.
-
-| system | plain | with \`disk\` or \`power\` | with \`clock\` | load average |
-| --- | --- | --- | --- | --- |
-${[...costRows.values()].flat().join('\n')}
-`,
-  );
 }

@@ -1,6 +1,6 @@
-// The cases of the blind test, and its tables in docs/method.md.
-import { verdictNames } from '../../case.mjs';
-import { describeFind, loadResult, nightlyTable, table } from '../results.mjs';
+// The cases of the first blind test.
+import { basename } from 'node:path';
+import { loadResult } from '../results.mjs';
 import { rows } from './rows.mjs';
 
 /** Only the first result is untuned, so it is never replaced. */
@@ -8,7 +8,7 @@ function caseOf({ system, module, version }) {
   return {
     name: `unseen/${system}-${version}`,
     is: 'broken',
-    accepts: { miss: 'the table explains each miss' },
+    accepts: { miss: 'its row explains each miss' },
     command: `raft-chaos nightly --system ${module} --option version=${version} --budget 20m`,
     version,
     rows: rows.filter((row) => row.system === system && row.version === version),
@@ -24,7 +24,7 @@ const findOf = (row) => loadResult(caseOf(row))?.finds[row.title];
  */
 function controlOf(row) {
   return {
-    name: `control/pysyncobj-${/\d+/.exec(row.report)}`,
+    name: `control/pysyncobj-${basename(row.report)}`,
     is: 'correct',
     command: 'the command in its stored result',
     version: 'patched',
@@ -35,14 +35,13 @@ function controlOf(row) {
 
 export const unseenCases = [...nightlyCases, ...rows.filter(findOf).map(controlOf)];
 
-export function unseenTables() {
-  const lines = rows.map((row) => [`${row.system} ${row.version}, ${row.report}: ${row.title}`, describeResult(row)]);
-  return { unseenBugs: table(['bug', 'first result'], lines), unseenRuns: nightlyTable(nightlyCases) };
-}
-
-function describeResult(row) {
-  const control = loadResult(controlOf(row));
-  const verdict = control === undefined ? 'not measured' : verdictNames.get(control.valid);
-  const match = findOf(row) && `Matched in ${describeFind(findOf(row))}. Control: ${verdict}.`;
-  return [row.miss ?? '**Found.**', match ?? []].flat().join(' ');
-}
+export const unseenRecord = {
+  title: 'The first blind test',
+  cases: nightlyCases,
+  bugs: () =>
+    rows.map((row) => ({
+      name: `${row.system} #${basename(row.report)}: ${row.title}`,
+      find: row.miss === undefined ? findOf(row) : undefined,
+      miss: row.miss,
+    })),
+};

@@ -1,12 +1,11 @@
-// The cases of the second blind test, and its tables in docs/method.md.
+// The cases of the second blind test.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { root } from '../../case.mjs';
-import { describeFind, loadResult, nightlyTable, table } from '../results.mjs';
+import { loadResult } from '../results.mjs';
 import { rows, versions } from './rows.mjs';
 
-const { bugs } = JSON.parse(gunzipSync(readFileSync(join(root, 'docs/found/track-record/sealed/bugs.json.gz'))));
+const { bugs } = JSON.parse(gunzipSync(readFileSync(join(import.meta.dirname, 'bugs.json.gz'))));
 
 /** Only the first result is untuned, so it is never replaced. */
 function caseOf({ system, version, options = [] }) {
@@ -17,7 +16,7 @@ function caseOf({ system, version, options = [] }) {
   return {
     name: `sealed/${system}-${version}`,
     is: 'broken',
-    accepts: { miss: 'the table explains each miss' },
+    accepts: { miss: 'its row explains each miss' },
     command: `raft-chaos nightly --system systems/${system}.ts ${optionArgs} --budget 100m`,
     version,
     rows: unsealed,
@@ -28,13 +27,15 @@ function caseOf({ system, version, options = [] }) {
 /** A version without rows is no case yet, because its frozen result could have no find. */
 export const sealedCases = versions.map(caseOf).filter((testCase) => testCase.rows.length > 0);
 
-export function sealedTables() {
-  const lines = sealedCases.filter(loadResult).flatMap((testCase) =>
-    testCase.rows.map(({ system, version, ticket, url, title, miss }) => {
-      const find = loadResult(testCase).finds[title];
-      const result = find === undefined ? miss : `**Found** in ${describeFind(find)}: ${find.evidence}.`;
-      return [`${system} ${version}, [${ticket}](${url}): ${title}`, result];
-    }),
-  );
-  return { sealedBugs: table(['bug', 'first result'], lines), sealedRuns: nightlyTable(sealedCases) };
-}
+export const sealedRecord = {
+  title: 'The second blind test',
+  cases: sealedCases,
+  bugs: () =>
+    sealedCases.flatMap((testCase) =>
+      testCase.rows.map(({ ticket, title, miss }) => ({
+        name: `${ticket}: ${title}`,
+        find: loadResult(testCase)?.finds[title],
+        miss,
+      })),
+    ),
+};
