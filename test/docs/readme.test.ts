@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { shellQuote } from '../../src/base/escape.ts';
 import { withDirectory, writeFiles } from '../cli/command-line.ts';
 import { captured, pageAt, root } from '../support/pages.ts';
 import { preparation, readme, runInClone, runStep, stepsOf } from './readme-commands.ts';
@@ -55,7 +56,8 @@ describe('the commands of the README', { tags: 'slow' }, () => {
   it('install the package, with which docs/tutorials/find-the-cause.md works', async () => {
     await withDirectory(async (project) => {
       writeFiles(project, { 'package.json': '{}' });
-      const installed = await runStep({ ...install, script: install.script.replace('/path/to/clone', root) }, project);
+      const script = `npm pack ${shellQuote(root)}\n${install.script.replace('/path/to', '.')}`;
+      const installed = await runStep({ ...install, script }, project);
       expect(installed.status, installed.stderr).toBe(0);
       const verdicts = [];
       for (const step of stepsOf('docs/tutorials/find-the-cause.md')) {
