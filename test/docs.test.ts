@@ -6,7 +6,6 @@ import { consistencyModelNames } from '../src/checker/elle/models.ts';
 import { invariants } from '../src/checker/invariants/registry.ts';
 import { models } from '../src/checker/linearizability/check.ts';
 import { runFiles } from '../src/controller/store/run-folder.ts';
-import { machineLoad } from '../src/history/event-values.ts';
 import { raftProperties } from '../src/model/raft/properties.ts';
 import { defaultScope } from '../src/model/raft/scope.ts';
 import { shapes } from '../src/nemesis/faults/partition-shapes.ts';
@@ -59,9 +58,6 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
   '.github/CONTRIBUTING.md': {
     dependencies: [table('| dependency |'), Object.keys(manifest.dependencies)],
     'development dependencies': [table('| for development |'), Object.keys(manifest.devDependencies)],
-  },
-  'docs/guides/running.md': {
-    delays: [table('| field |'), Object.keys(machineLoad.entries)],
   },
   'docs/concepts/checkers.md': {
     models: [table('| model |'), models.flatMap(({ name, aliases = [] }) => [name, ...aliases])],

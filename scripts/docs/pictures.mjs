@@ -148,6 +148,7 @@ const pages = {
   'docs/concepts/checkers.md': updatePage,
   'docs/concepts/isolation.md': updatePage,
   'docs/concepts/verdicts.md': updatePage,
+  'docs/guides/nightly.md': updatePage,
   'docs/guides/running.md': updatePage,
   'docs/guides/simulator.md': updatePage,
   'docs/raft/model-checker.md': saveExplorer,
