@@ -38,7 +38,7 @@ export const workflows = readdirSync(join(root, '.github/workflows')).map((name)
 export const action = parse(readRepoFile('action.yml')) as Action;
 
 /** The YAML recipes in docs/guides/nightly.md. */
-export const [gitHubRecipe = '', gitLabRecipe = ''] = [
+export const [gitHubRecipe = '', gitLabRecipe = '', shardedJobs = ''] = [
   ...readRepoFile('docs/guides/nightly.md').matchAll(/^```yaml\n(.*?)^```$/gms),
 ].map(([, recipe]) => recipe);
 

@@ -14,6 +14,7 @@ import {
   readRepoFile,
   root,
   runStep,
+  shardedJobs,
   startScript,
   steps,
   type Workflow,
@@ -55,6 +56,7 @@ describe('workflows', () => {
       expect(await runLint(readRepoFile(file), file)).toEqual([]);
     }
     expect(await runLint(gitHubRecipe, 'recipe.yml')).toEqual([]);
+    expect(await runLint(gitHubRecipe.replace(/^jobs:.*/ms, shardedJobs), 'shards.yml')).toEqual([]);
     const misspelled = gitHubRecipe.replace('runs-on', 'run-on');
     expect(await runLint(misspelled, 'recipe.yml')).not.toEqual([]);
   });
@@ -70,9 +72,11 @@ describe('workflows', () => {
   });
 
   it('pass only declared inputs to the action', () => {
-    const recipeSteps = Object.values((parse(gitHubRecipe) as Workflow).jobs).flatMap((job) => job.steps ?? []);
+    const recipeSteps = [gitHubRecipe, shardedJobs]
+      .flatMap((recipe) => Object.values((parse(recipe) as Workflow).jobs))
+      .flatMap((job) => job.steps ?? []);
     const uses = [...steps, ...recipeSteps].filter((step) => step.uses === './' || step.uses?.includes('/raft-chaos@'));
-    expect(uses).toHaveLength(2);
+    expect(uses).toHaveLength(4);
     for (const step of uses) {
       expect(Object.keys(action.inputs)).toEqual(expect.arrayContaining(Object.keys(step.with ?? {})));
     }
@@ -91,10 +95,13 @@ describe('workflows', () => {
   });
 });
 
-it('the scheduled workflows leave a free account a quarter of its minutes', () => {
+it.each([
+  ['our workflows', workflows.map(readRepoFile)],
+  ["the guide's recipe", [gitHubRecipe]],
+])('the schedule of %s leaves a free account a quarter of its minutes', (_, sources) => {
   const freeMinutesPerMonth = 2000;
   let minutesPerDay = 0;
-  for (const { on, jobs } of workflows.map((file) => parse(readRepoFile(file)) as Workflow)) {
+  for (const { on, jobs } of sources.map((source) => parse(source) as Workflow)) {
     for (const { cron } of on.schedule ?? []) {
       expect(cron, 'a schedule starts at most once a day').toMatch(/^\d+ \d+ /);
       for (const job of Object.values(jobs)) {
