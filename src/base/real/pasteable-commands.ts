@@ -8,7 +8,7 @@ import { builtFolder } from './package-folder.ts';
 
 /** Matches a command after a colon or in backticks, and captures its arguments. */
 const commandPattern =
-  /(?<=`|: +)raft-chaos ((?:run|nightly|check|replay|shrink|report|serve|model|list|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*)/g;
+  /(?<=`|: +)raft-chaos ((?:run|nightly|check|replay|shrink|report|serve|model|list|init|doctor)\b(?:'[^'\n]*'|\\'|[^`'\n])*)/g;
 
 /** Rewrites the commands in a message so that they work in the shell that started this process. */
 export function withPasteableCommands(message: string): string {
