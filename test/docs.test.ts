@@ -154,12 +154,6 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       [...Object.keys(combinators), 'perKey'],
     ],
   },
-  'docs/tutorials/your-own-system.md': {
-    modules: [
-      (page) => captured(page, /\/systems\/(\w+)\.ts/g),
-      readdirSync(join(root, 'systems')).flatMap((name) => captured(name, /^(\w+)\.ts$/g)),
-    ],
-  },
   'src/checker/elle/README.md': {
     anomalies: [
       (page) => rowsOf(page, '| kind |').map(([name = '']) => name.trim()),

@@ -277,7 +277,7 @@ describe('a node:test test in TypeScript', { tags: 'slow' }, () => {
 const page = readFileSync(join(root, 'docs/tutorials/your-own-system.md'), 'utf8');
 const [, example = ''] = /```ts\n(import \{ test \} from 'node:test';.*?)```/s.exec(page) ?? [];
 const chaosTest = `
-${example.replace("system: './etcd.ts'", "backend: 'sim', nodes: 3").replace('20s', '1s')}
+${example.replace("system: './system.ts'", "backend: 'sim', nodes: 3").replace('20s', '1s')}
 ${subpaths.map(({ part, member }) => `import { ${member} } from 'raft-chaos/${part}';`).join('\n')}
 for (const part of [${subpaths.map(({ member }) => member)}]) if (typeof part !== 'function') throw new Error('a part is missing');
 `;

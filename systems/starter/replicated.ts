@@ -1,4 +1,4 @@
-import { defineSystem, type TestedNode } from 'raft-chaos';
+import { defineSystem } from 'raft-chaos';
 
 /**
  * The system that `raft-chaos run` tests. This example is etcd and runs unmodified. Adapt it to
@@ -52,14 +52,10 @@ export default defineSystem({
         const { kvs } = await node.post<{ kvs?: [{ value: string }] }>('/v3/kv/range', { key: encode(key) });
         return kvs === undefined ? null : Number(Buffer.from(kvs[0].value, 'base64').toString());
       },
-      write: (key, value) => put(node, key, value),
+      write: (key, value) => node.post('/v3/kv/put', { key: encode(key), value: encode(value) }),
     }),
   },
 });
-
-function put(node: TestedNode, key: string, value: number): Promise<unknown> {
-  return node.post('/v3/kv/put', { key: encode(key), value: encode(value) });
-}
 
 interface Status {
   readonly leader?: string;

@@ -6,8 +6,12 @@ import { root } from '../support/pages.ts';
 import { followTutorial } from './tutorial.ts';
 
 describe.runIf(await needsDocker()).concurrent('a reader can follow', () => {
-  it('your-own-system, with a run of 15 s instead of 30 s', async () => {
-    await followTutorial('your-own-system', { environment: { RAFT_CHAOS_TIME_LIMIT: '15', RAFT_CHAOS_SEED: '1' } });
+  it('your-own-system, with short runs', async () => {
+    await followTutorial('your-own-system', {
+      environment: { RAFT_CHAOS_TIME_LIMIT: '20', RAFT_CHAOS_SEED: '1' },
+      // The page's copy of the module has been saved, but a reader gets it from `init`.
+      substitutions: { 'npx raft-chaos init': 'rm system.ts && npx raft-chaos init' },
+    });
   });
 
   // The page's runs take half an hour, and pysyncobj does not fail in each.

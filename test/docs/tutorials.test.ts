@@ -1,6 +1,6 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { needsProgram } from '../support/needs.ts';
 import { captured, pageAt, root } from '../support/pages.ts';
 import { followTutorial, missingFrom, parseTutorial, tutorialAt } from './tutorial.ts';
@@ -33,16 +33,15 @@ it('quoted output may differ in numbers and line breaks, but not in words or ord
   expect(missingFrom(printed, 'reads\nlost\nwrites')).toEqual(['reads', 'writes']);
 });
 
-describe('your-own-raft', () => {
-  it.each(['pysyncobj/system.ts', 'pysyncobj/server.py'])('shows examples/rafts/%s as it is', (file) => {
-    expect(tutorialAt('your-own-raft').files[file]).toBe(pageAt(`examples/rafts/${file}`));
-  });
+it('your-own-system shows the module that init writes, without its comments', () => {
+  const starter = pageAt('systems/starter/replicated.ts').replaceAll(/^\n(?= +\/\/)|^ *(\/\/|\/?\*).*\n/gm, '');
+  expect(tutorialAt('your-own-system').files['system.ts']).toBe(starter);
+});
 
-  it('edits lines that the textbook Raft has', () => {
-    const removed = captured(pageAt('docs/tutorials/your-own-raft.md'), /^```diff\n-(.*\n)/gm);
-    const program = pageAt('examples/rafts/textbook/raft.js');
-    expect(removed.map((line) => program.includes(line))).toEqual([true, true]);
-  });
+it('your-own-raft edits lines that the textbook Raft has', () => {
+  const removed = captured(pageAt('docs/tutorials/your-own-raft.md'), /^```diff\n-(.*\n)/gm);
+  const program = pageAt('examples/rafts/textbook/raft.js');
+  expect(removed.map((line) => program.includes(line))).toEqual([true, true]);
 });
 
 it.runIf(needsProgram('python3', '--version'))('a reader can follow check-a-history', { tags: 'slow' }, async () => {
