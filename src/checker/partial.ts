@@ -3,7 +3,7 @@
 // An excerpt lacks three things: the state at its start, the calls that began earlier, and its
 // continuation. An earlier call that completes in the excerpt is an *orphan*. One that timed out
 // before it leaves no trace, yet may take effect at any time. An anomaly counts only if none of
-// these can explain it. "Excerpts" in docs/reference/history-format.md is the specification.
+// these can explain it. See "Excerpts" in docs/reference/history-format.md.
 
 import { plural } from '../base/format.ts';
 import type { CheckerResult } from './verdict.ts';
