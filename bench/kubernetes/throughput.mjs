@@ -1,5 +1,5 @@
-// Compares two shards of a Job with a local swarm on two cores, on the same seeds. They must reach
-// 0.8 of its runs per second. It needs an idle machine with two cores, and the cluster of
+// Compares two shards of a Job with a local nightly run on two cores, on the same seeds. They must
+// reach 0.8 of its runs per second. It needs an idle machine with two cores, and the cluster of
 // test/kubernetes/cluster.sh. Usage: npm run build && node bench/kubernetes/throughput.mjs [SEEDS].
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -22,15 +22,16 @@ const node = (script, ...args) =>
     stdio: 'pipe',
     maxBuffer: 2 ** 28,
   });
-const swarm = (...args) =>
-  JSON.parse(node('dist/cli/main.js', 'run', '--backend=sim', '--seed=1', `--seeds=${seeds}`, '--json', ...args));
+const flags = ['--backend=sim', '--seed=1', `--seeds=${seeds}`, '--budget=2h', '--json'];
+const nightly = (folder, ...args) =>
+  JSON.parse(node('dist/cli/main.js', 'nightly', ...flags, `--nightly-dir=${join(directory, folder)}`, ...args));
 
 try {
   writeFileSync(join(directory, 'package.json'), '{}');
   const image = node('test/kubernetes/runner-image.mjs', directory);
-  const local = swarm();
+  const local = nightly('local');
   assert.equal(local.tests[0].counts.valid + local.tests[0].counts.inconclusive, Number(seeds));
-  const { folder } = swarm('--kubernetes', target, '--shards=2', '--runner-image', image);
+  const { folder } = nightly('job', '--kubernetes', target, '--shards=2', '--runner-image', image);
   // This excludes the start of the pods, but not that of their processes.
   const seconds = timeUsedMs(readNightly(folder).records) / 1000;
   const localSeconds = (Date.parse(local.endedAt) - Date.parse(local.startedAt)) / 1000;

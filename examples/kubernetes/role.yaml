@@ -1,7 +1,7 @@
 # The least rights that raft-chaos needs. Apply this in your namespace, and bind the Roles that you use:
 #   kubectl create rolebinding raft-chaos-jobs --role raft-chaos-jobs --serviceaccount NAMESPACE:ACCOUNT
 
-# Nightly runs and swarms with --shards.
+# Nightly runs with --shards.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -11,24 +11,19 @@ import type { CheckerResult } from './verdict.ts';
 export interface ExcerptOptions {
   /** Whether the history is an excerpt. */
   readonly partial?: boolean | undefined;
-  /**
-   * Whether the excerpt lacks only its start, and no earlier call takes effect after the last
-   * orphan has completed.
-   */
-  readonly cleanCut?: boolean | undefined;
 }
 
 /** These anomalies are judged by the last reads, so a later read could withdraw them. */
 const kindsOfTheEnd: readonly string[] = ['lost', 'vanished', 'not-converged'];
 
 /** Makes an excerpt's verdict unknown if its continuation could explain all its anomalies. */
-export function allowingForContinuation(result: CheckerResult, { partial, cleanCut }: ExcerptOptions): CheckerResult {
-  if (!partial || cleanCut || result.valid !== false) {
+export function allowingForContinuation(result: CheckerResult, { partial }: ExcerptOptions): CheckerResult {
+  if (!partial || result.valid !== false) {
     return result;
   }
   const kinds = [...result.anomalies.map(({ kind }) => kind), ...Object.keys(result.unlisted ?? {})];
   return kinds.every((kind) => kindsOfTheEnd.includes(kind))
-    ? asSuspicion(result, 'Reads after the excerpt may still find it; if the history ends here, pass --clean-cut')
+    ? asSuspicion(result, 'Reads after the excerpt may still find it')
     : result;
 }
 

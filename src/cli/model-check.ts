@@ -16,7 +16,7 @@ import { type CheckReport, reportJson, reportLines, vacuityWarnings } from './mo
 import { Terminal, withInterrupt } from './terminal.ts';
 
 /**
- * The default depth limit for an exhaustive search of the Raft model. Another Raft implementation,
+ * The default depth limit for a search of the Raft model. Another Raft implementation,
  * raft-lite, has a model checker with the same limit, so the results can be compared.
  */
 const defaultRaftDepth = 10;
@@ -33,20 +33,16 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   if (args.diagram !== undefined) {
     checkWritable(args.diagram);
   }
-  const hasDefaultDepth = args.model === undefined && args.search !== 'simulation';
-  const settings = resolveSearch(args, hasDefaultDepth ? defaultRaftDepth : null);
+  const settings = resolveSearch(args, args.model === undefined ? defaultRaftDepth : null);
 
   const startedMs = Date.now();
   const elapsedSeconds = (): number => (Date.now() - startedMs) / 1000;
-  const { strategy, depth, workers, walks, seed } = settings;
+  const { depth, workers } = settings;
   const result = await withInterrupt(terminal, (interrupt) => {
     interrupt.onForce(() => process.exit(exitStatus.unknown));
     return searchInParallel(model, source, {
       depth: depth ?? undefined,
-      strategy,
       workers,
-      walks,
-      seed,
       progress: progressLogger(terminal, elapsedSeconds),
       stop: createStopCheck(settings, elapsedSeconds, interrupt),
     });
@@ -66,25 +62,21 @@ export async function checkModel(args: CheckArguments): Promise<number> {
   }
 
   const diagramStatuses = args.diagram === undefined ? [] : [drawDiagram(terminal, report, args.diagram)];
-  return mergeStatuses([statusOfSearch(result, settings), ...diagramStatuses]);
+  return mergeStatuses([statusOfSearch(result), ...diagramStatuses]);
 }
 
 /**
  * Returns the exit status for a model-checking search: `invalid` if a property has a counterexample
  * (`violated`) or a required example does not exist (`never`), and `unknown` if the search was cut
  * short with a property still undecided (`open`). Otherwise it is `valid`. Reaching the requested
- * number of random walks, or the requested depth in a breadth-first search, does not count as being
- * cut short.
+ * depth does not count as being cut short.
  */
-function statusOfSearch(result: SearchResult<unknown, unknown>, { strategy }: SearchSettings): number {
+function statusOfSearch(result: SearchResult<unknown, unknown>): number {
   const outcomes = result.findings.map((finding) => outcomeOf(result, finding));
   if (outcomes.includes('violated') || outcomes.includes('never')) {
     return exitStatus.invalid;
   }
-  const isComplete =
-    result.stopReason === null ||
-    result.stopReason === 'walks' ||
-    (result.stopReason === 'depth' && strategy === 'bfs');
+  const isComplete = result.stopReason === null || result.stopReason === 'depth';
   return isComplete || !outcomes.includes('open') ? exitStatus.valid : exitStatus.unknown;
 }
 

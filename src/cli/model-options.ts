@@ -3,13 +3,13 @@
 import { availableParallelism, freemem } from 'node:os';
 import type { Command } from 'commander';
 import { parseDurationMs } from '../base/duration.ts';
+import { bytesType, parseOption } from '../base/options.ts';
 import { builtModule } from '../base/real/built-module.ts';
 import type { Model } from '../model/model.ts';
 import type { ModelSource } from '../model/parallel/messages.ts';
 import { createRaftModel, type RaftParameters, raftModule } from '../model/raft/source.ts';
-import type { Strategy } from '../model/search.ts';
 import { addScopeOptions, rejectOptionsExcept, resolveScope, type ScopeArguments } from './model-scope.ts';
-import { parseIntegerOption, parseMemoryBytes } from './option-values.ts';
+import { parseIntegerOption } from './option-values.ts';
 import { loadUserModel, userModelModule } from './user-model.ts';
 
 /** The model selection options, as parsed by commander. */
@@ -25,25 +25,18 @@ export interface ResolvedModel {
 }
 
 export interface SearchArguments {
-  readonly search: Strategy;
   readonly depth?: string;
   readonly workers?: string;
   readonly time?: string;
   readonly memory?: string;
-  readonly walks: string;
-  readonly seed: string;
 }
 
 /** The parsed `SearchArguments`. Null means no limit. */
 export interface SearchSettings {
-  readonly strategy: Strategy;
   readonly depth: number | null;
   readonly workers: number;
   readonly timeMs: number | null;
   readonly memoryBytes: number;
-  /** The number of random walks, for the strategy `simulation`. */
-  readonly walks: number;
-  readonly seed: number;
 }
 
 export function addModelOptions(command: Command): Command {
@@ -67,15 +60,12 @@ export async function resolveModel(args: ModelArguments): Promise<ResolvedModel>
 }
 
 export function resolveSearch(args: SearchArguments, defaultDepth: number | null): SearchSettings {
-  const { search, depth, workers, time, memory, walks, seed } = args;
+  const { depth, workers, time, memory } = args;
   return {
-    strategy: search,
     depth: depth === undefined ? defaultDepth : parseDepth(depth),
     workers: workers === undefined ? availableParallelism() : parseIntegerOption('--workers', workers, 1, 256),
     timeMs: time === undefined ? null : parseDurationMs(time, '--time'),
-    memoryBytes: memory === undefined ? Math.floor(freemem() * 0.75) : parseMemoryBytes(memory),
-    walks: parseIntegerOption('--walks', walks, 1, 1_000_000_000),
-    seed: parseIntegerOption('--seed', seed, 0, 0xffffffff),
+    memoryBytes: memory === undefined ? Math.floor(freemem() * 0.75) : parseOption('--memory', bytesType, memory),
   };
 }
 

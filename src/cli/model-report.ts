@@ -34,11 +34,10 @@ export function reportLines(report: CheckReport): string[] {
  * search was too small to be meaningful.
  */
 export function vacuityWarnings({ result, settings }: CheckReport): string[] {
-  const isRandom = settings.strategy === 'simulation';
-  const extent = isRandom ? 'on these walks' : 'up to this depth';
-  const remedy = isRandom ? 'more --walks or a greater --depth' : 'a greater --depth';
   const unreached = unreachedProperties(result);
-  const warnings = unreached.map((name) => `no example of ${name} ${extent}: the check may be vacuous; try ${remedy}`);
+  const warnings = unreached.map(
+    (name) => `no example of ${name} up to this depth: the check may be vacuous; try a greater --depth`,
+  );
 
   // raft-lite, another model-checked Raft, finds an example of Log Liveness at its default depth of
   // 10. Our model needs depth 14, because each disk sync is a step of its own. Tell users who
@@ -102,27 +101,23 @@ function unreachedProperties(result: SearchResult<unknown, unknown>): string[] {
  * Describes the search's coverage. If the search stopped early, the description starts with the
  * reason.
  */
-function describeCoverage({ result, settings }: CheckReport): string {
-  const { stopReason, completeDepth, strategy } = result;
-  const coverageNote = strategy === 'bfs' ? ` All states up to depth ${completeDepth} were visited.` : '';
+function describeCoverage({ result }: CheckReport): string {
+  const { stopReason, completeDepth } = result;
+  const coverageNote = `All states up to depth ${completeDepth} were visited`;
   switch (stopReason) {
     case null:
       return 'All states within the bounds were visited.';
     case 'depth':
-      return strategy === 'bfs'
-        ? `All states up to depth ${completeDepth} were visited; longer paths were not.`
-        : `Stopped at depth ${settings.depth}: no depth was searched exhaustively.`;
+      return `${coverageNote}; longer paths were not.`;
     case 'time':
     case 'memory':
-      return `Stopped at the ${stopReason} limit.${coverageNote || ' No depth was searched exhaustively.'}`;
+      return `Stopped at the ${stopReason} limit. ${coverageNote}.`;
     case 'interrupt':
-      return `Interrupted.${coverageNote}`;
+      return `Interrupted. ${coverageNote}.`;
     case 'too-large':
-      return `Stopped: the model has too many distinct local states and messages.${coverageNote}`;
+      return `Stopped: the model has too many distinct local states and messages. ${coverageNote}.`;
     case 'found':
-      return `Stopped at the first discovery.${coverageNote}`;
-    case 'walks':
-      return `${settings.walks} random walks: the search is not exhaustive.`;
+      return `Stopped at the first discovery. ${coverageNote}.`;
     default:
       return unreachable(stopReason);
   }

@@ -116,5 +116,5 @@ export function searchBreadthFirst<State, Action>(
 
   const { completeDepth } = levels;
   const findings = collectFindings(model, visited, expander.discoveries);
-  return { ...expander.counts, strategy: 'bfs', stopReason, completeDepth, findings };
+  return { ...expander.counts, stopReason, completeDepth, findings };
 }

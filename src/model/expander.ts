@@ -1,6 +1,5 @@
-// The step that breadth-first and depth-first search share: *expanding* a state, which means
-// generating its successors. The searches differ only in the order in which they take states from
-// the *frontier*, the states that are visited but not yet expanded.
+// The step of a search: *expanding* a state, which means generating its successors. The search
+// takes states from the *frontier*, the states that are visited but not yet expanded.
 //
 // An `eventually` property is *pending* on a path until it holds in one of the path's states. A
 // path that ends with a pending property is a counterexample to it.
@@ -233,7 +232,7 @@ const rootParent: Parent = { high: 0, low: 0, depth: 0, pending: 0 };
  * Whether a state is an example of a `sometimes` property, or a counterexample to an `always`
  * property.
  */
-export function isDecisive<State>(property: Property<State>, state: State): boolean {
+function isDecisive<State>(property: Property<State>, state: State): boolean {
   const holds = property.holds(state);
   return property.expectation === 'sometimes' ? holds === true : holds === false;
 }

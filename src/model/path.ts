@@ -72,7 +72,7 @@ export function pathTo<State, Action>(
 /**
  * Returns the path whose states have the given keys. Throws if there is none.
  */
-export function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
+function pathOfKeys<State, Action>(model: Model<State, Action>, keys: readonly string[]): Path<State, Action> {
   const bits = eventuallyBits(model.properties);
   const path = replay(model, keys, (state, pendingBefore) => {
     const pending = pendingProperties(model.properties, bits, state, pendingBefore ?? allBits(bits));
@@ -90,7 +90,7 @@ export function stateFingerprint<State, Action>(model: Model<State, Action>, sta
  * Returns a state's key as a hexadecimal string, given the bitmask of the `eventually` properties
  * that have not held yet.
  */
-export function stateKey<State, Action>(model: Model<State, Action>, state: State, pending: number): string {
+function stateKey<State, Action>(model: Model<State, Action>, state: State, pending: number): string {
   const key: Fingerprint = newFingerprint();
   model.fingerprint(state, key);
   addSalt(key, pending);

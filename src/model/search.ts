@@ -1,5 +1,4 @@
-// What all search strategies of the model checker share: their limits, their results, and how to
-// read a result.
+// What the model checker's searches share: their limits, their results, and how to read a result.
 //
 // A `sometimes` property claims that some reachable state satisfies it, so the search looks for an
 // example. For every other kind of property, the search looks for a counterexample.
@@ -8,10 +7,6 @@ import type { Discovery, SearchCounts } from './expander.ts';
 import type { Model, Property } from './model.ts';
 import { type Path, pathTo } from './path.ts';
 import type { VisitedSet } from './visited-set.ts';
-
-/** The search strategies: breadth-first, depth-first and random walks. */
-export const strategies = ['bfs', 'dfs', 'simulation'] as const;
-export type Strategy = (typeof strategies)[number];
 
 export interface SearchLimits {
   /**
@@ -32,22 +27,17 @@ export interface SearchProgress extends Readonly<SearchCounts> {
 /**
  * The reason a search stopped before visiting every state. `found` means that it found a
  * counterexample, or that all properties are `sometimes` properties and each has an example.
- * `walks` means that all random walks have finished. `too-large` means that the model has more
- * distinct node states and messages than it can number.
+ * `too-large` means that the model has more distinct node states and messages than it can number.
  */
-export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'walks' | 'too-large';
+export type StopReason = 'depth' | 'time' | 'memory' | 'interrupt' | 'found' | 'too-large';
 
 export interface SearchResult<State, Action> extends Readonly<SearchCounts> {
-  readonly strategy: Strategy;
   /**
    * The reason the search stopped early, or null if it visited every state within the model's
    * boundary, the limit that keeps the state space finite.
    */
   readonly stopReason: StopReason | null;
-  /**
-   * The path length, in states, up to which the search has visited every reachable state. It is 0
-   * if unknown, as with random walks or a depth-first search that stopped early.
-   */
+  /** The path length, in states, up to which the search has visited every reachable state. */
   readonly completeDepth: number;
   readonly findings: readonly PropertyResult<State, Action>[];
 }

@@ -245,7 +245,7 @@ function nextCommand(
     system.module === null && options.bug !== null && `--bug ${options.bug}`,
     ...given.systemOptions.map((name) => `--option ${shellQuote(`${name}=${system.options[name]}`)}`),
     ...['--nodes', '--latency', '--kubernetes', '--config'].map(keep),
-    ...['--op-timeout', '--recovery-timeout', '--quiet-time', '--final-restart'].map(keep),
+    ...['--op-timeout', '--recovery-timeout', '--final-restart'].map(keep),
     backend === 'sim' && '--backend sim',
     (!given.options.includes('nemeses') || untestedKinds.length === 0) &&
       `--seeds ${backend === 'sim' ? 100 : seriesLength}`,

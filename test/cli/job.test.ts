@@ -49,27 +49,22 @@ describe('--dry-run', () => {
     [`nightly ${job} --shard 1/2`, '--shard '],
     [`nightly ${job} --parallel 2`, '--parallel'],
     [`nightly ${job} --backend docker`, 'requires a simulated test'],
-    [`run ${job}`, 'requires a swarm'],
-    [`run ${job} --seeds 9 --backend docker`, 'requires a simulated test'],
-    [`run ${job} --seeds 50001`, '--shards 3 or more'],
-    [`run ${job} --seeds 9 --keep`, '--keep'],
-    [`run ${job} --seeds 9 --shrink 5`, '--shrink'],
   ])('refuses %s', async (args, message) => {
     const result = await runInProcess(args.split(' '));
     expect(result).toMatchObject({ status: 254, stderr: expect.stringContaining(message) });
   });
 });
 
-it.each([2, 401, 40_001])('the shards of a swarm run each of its %i seeds once', async (seeds) => {
-  const { tests, seed = 0 } = (await dryRun(`run --seed 7 --seeds ${seeds}`)).input;
+it.each([2, 401])('the shards of a Job run each of its %i seeds once', async (seeds) => {
+  const { tests, seed = 0, runsPerTest } = (await dryRun(`nightly --seed 7 --seeds ${seeds}`)).input;
   const all: number[] = [];
   for (const number of [1, 2]) {
-    const scheduler = new Scheduler(tests, seed, seeds, { number, count: 2 });
+    const scheduler = new Scheduler(tests, seed, runsPerTest ?? 0, { number, count: 2 });
     for (let run = scheduler.next('sim', Boolean); run !== null; run = scheduler.next('sim', Boolean)) {
       all.push(run.seed);
     }
   }
-  expect(all.sort((a, b) => a - b).join()).toBe(Array.from({ length: seeds }, (_, index) => 7 + index).join());
+  expect([all.length, new Set(all).size]).toEqual([seeds, seeds]);
 });
 
 describe("a shard's log", () => {
@@ -80,7 +75,7 @@ describe("a shard's log", () => {
   const logOf = (shard: StoredNightly) => ['progress', ...encodeShard(shard), ''].join('\n');
 
   async function shardOf(folder: string, number: number, runs: readonly RunRecord[] = passed): Promise<StoredNightly> {
-    const { input } = await dryRun('run --seeds 400');
+    const { input } = await dryRun('nightly --seeds 400');
     const manifest = { ...input, ...describeStart(), seed: 1, shard: { number, count: 2 }, isFinished: true as const };
     return { folder, manifest, records: runs.map((run, round) => ({ ...run, index: 2 * round + number - 1 })) };
   }

@@ -120,7 +120,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
 });
 
 it('a Job from --dry-run does not retry a shard with a bug, and is collected after it has ended', async () => {
-  const { stdout } = await expectStatus(command(`run ${jobFlags(1)} ${buggy} --seeds 20 --seed 5 --dry-run`), 0);
+  const { stdout } = await expectStatus(command(`nightly ${jobFlags(1)} ${buggy} --seeds 20 --seed 5 --dry-run`), 0);
   await admin.run(['apply', '--filename=-'], { input: stdout });
   await expect.poll(() => kubectl('get job raft-chaos'), pollOptions).toMatch(/\bFailed\b/);
   expect((await kubectl('get pods --output=name')).trim().split('\n')).toHaveLength(1);
@@ -128,9 +128,9 @@ it('a Job from --dry-run does not retry a shard with a bug, and is collected aft
   expect(failures).toHaveLength(1);
 });
 
-it("a swarm of the user's system is valid, but unknown without the log of one shard", async () => {
-  const swarm = `run ${jobFlags(2)} --system ./system.ts --nemesis none --time-limit 1 --rate 50 --seeds 201 --dry-run`;
-  await admin.run(['apply', '--filename=-'], { input: (await expectStatus(command(swarm), 0)).stdout });
+it("a Job of the user's system is valid, but unknown without the log of one shard", async () => {
+  const args = `nightly ${jobFlags(2)} --system ./system.ts --nemesis none --time-limit 1 --rate 50 --seeds 201 --dry-run`;
+  await admin.run(['apply', '--filename=-'], { input: (await expectStatus(command(args), 0)).stdout });
   const collect = () => command(`nightly collect raft-chaos --kubernetes ${target} --json`);
   expect((await recordOf(collect(), 0)).tests[0]?.counts.valid).toBe(201);
   await kubectl(`delete pod ${shardSelector(1)}`);
@@ -138,7 +138,7 @@ it("a swarm of the user's system is valid, but unknown without the log of one sh
 });
 
 it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
-  const swarm = command(`run ${jobFlags(1)} ${small} --seeds 25000`);
+  const nightly = command(`nightly ${jobFlags(1)} ${small} --seeds 25000`);
   const podName = () =>
     kubectl('get pods --field-selector=status.phase=Running --output=jsonpath={.items[*].metadata.name}');
   await expect.poll(() => logOf(1), pollOptions).toContain('running 1 test');
@@ -146,8 +146,8 @@ it('an evicted shard is retried, and Ctrl-C deletes the Job', async () => {
   const input = JSON.stringify({ apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } });
   await admin.run(['create', `--raw=/api/v1/namespaces/${namespace}/pods/${name}/eviction`, '--filename=-'], { input });
   await expect.poll(podName, pollOptions).not.toBeOneOf(['', name]);
-  swarm.kill('SIGINT');
-  await expectStatus(swarm, 2);
+  nightly.kill('SIGINT');
+  await expectStatus(nightly, 2);
 });
 
 it('a deleted pod reports the bug that it has found, even if its retry never does', async () => {

@@ -3,7 +3,6 @@ import { searchBreadthFirst } from '../../src/model/breadth-first.ts';
 import type { Property } from '../../src/model/model.ts';
 import { fingerprintsOf, pathOfFingerprints, stateFingerprint } from '../../src/model/path.ts';
 import { outcomeOf } from '../../src/model/search.ts';
-import { simulate } from '../../src/model/simulation.ts';
 import { graph, hanoi, lamps, slidingPuzzle } from './small-models.ts';
 
 const reaches = (target: number): Property<number> => ({
@@ -36,11 +35,6 @@ describe('eventually', () => {
 
   it('ignores cycles, which is a documented limit', () => {
     expect(outcome({ 0: [1], 1: [0] }, 2).outcome).toBe('holds');
-  });
-
-  it('is also checked by walks', () => {
-    const model = graph({ 0: [1, 2], 1: [3] }, [reaches(3)]);
-    expect(simulate(model, 1, 100).findings[0]?.path?.steps).toHaveLength(1);
   });
 });
 
@@ -90,29 +84,5 @@ describe('paths', () => {
         "745a91a6702883fa",
       ]
     `);
-  });
-});
-
-describe('walks', () => {
-  it('stop in the middle if they are long', () => {
-    const result = simulate(lamps(12), 1, 1000, { depth: 1_000_000, stop: () => 'time' });
-    expect(result.stopReason).toBe('time');
-    expect(result.states).toBeGreaterThan(0);
-    expect(result.states).toBeLessThan(5000);
-  });
-
-  it('continue across limit checks', () => {
-    const result = simulate(lamps(12), 1, 5, { depth: 3000 });
-    expect(result).toMatchObject({ states: 5 * 3000, depth: 3000, stopReason: 'walks' });
-  });
-
-  it('are the same for the same seed, and differ for another', () => {
-    const depths = (seed: number) => simulate(hanoi(3), seed, 50, { depth: 30 }).findings[0]?.path?.steps;
-    expect(depths(7)).toEqual(depths(7));
-    expect(simulate(hanoi(3), 1, 3).states).not.toBe(0);
-  });
-
-  it('never claim a complete search', () => {
-    expect(simulate(lamps(2), 1, 1000, { depth: 5 })).toMatchObject({ stopReason: 'walks', completeDepth: 0 });
   });
 });

@@ -18,38 +18,23 @@ const wide = async (parameters: Parameters) => {
   return { model: await loadModel(source), source, count: initial + parents * width };
 };
 
-function testOverflow(cases: readonly ['bfs' | 'dfs' | 'simulation', number][], options: TestOptions = {}): void {
-  it.each(cases)(
-    'stops the search and reports its findings so far: %s, %d workers',
-    options,
-    async (strategy, workers) => {
-      // The failing state is not the first one that any strategy expands.
+describe('a model that grows too large', () => {
+  for (const [workers, options] of [
+    [2, {}],
+    [1, { tags: 'slow' }],
+  ] satisfies [number, TestOptions][]) {
+    it(`stops the search and reports its findings so far: ${workers} workers`, options, async () => {
+      // The failing state is not the first one that is expanded.
       const { model, source } = await wide({ initial: 110_000, parents: 110_000, width: 2, failsAt: 250_001 });
       const seen = { name: 'seen', expectation: 'sometimes', holds: (state: unknown) => state === 7 } as const;
       const missing = { name: 'missing', expectation: 'sometimes', holds: () => false } as const;
-      const searched = { ...model, properties: [seen, missing] };
-      const result = await searchInParallel(searched, source, { strategy, workers, seed: 1, walks: 1000 });
+      const result = await searchInParallel({ ...model, properties: [seen, missing] }, source, { workers });
       expect(result.stopReason).toBe('too-large');
       expect(result.findings[1]?.path).toBeNull();
-      if (strategy === 'simulation') {
-        return;
-      }
       expect(result.unique).toBeGreaterThanOrEqual(110_000);
       expect(result.findings[0]?.path?.steps).toEqual([]);
-    },
-  );
-}
-
-describe('a model that grows too large', () => {
-  testOverflow([['bfs', 2]]);
-  testOverflow(
-    [
-      ['bfs', 1],
-      ['dfs', 2],
-      ['simulation', 2],
-    ],
-    { tags: 'slow' },
-  );
+    });
+  }
 });
 
 /** The visited set has an initial capacity of 262,144 states. */
@@ -64,14 +49,9 @@ describe.each([
     expect(searchBreadthFirst(model)).toMatchObject({ states: count, unique: count, stopReason: null });
   });
 
-  it.each([
-    ['bfs', 2],
-    ['dfs', 2],
-    ['bfs', 1],
-    ['bfs', 4],
-  ] as const)('is searched in parallel: %s, %d workers', async (strategy, workers) => {
+  it.each([2, 1, 4])('is searched in parallel: %d workers', async (workers) => {
     const { model, source, count } = await wide(parameters);
-    const result = await searchInParallel(model, source, { strategy, workers, seed: 1, walks: 1 });
+    const result = await searchInParallel(model, source, { workers });
     expect(result).toMatchObject({ states: count, unique: count, stopReason: null });
   });
 });

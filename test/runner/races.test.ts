@@ -58,6 +58,17 @@ describe('bursts', () => {
     expect(sizes.filter((size) => size === 2).length).toBeGreaterThan(8);
   });
 
+  it('start together on one key', { tags: 'integration' }, async () => {
+    const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 2000 }, 1);
+    const { operations } = await simulateRun({ ...spec, burst: 3 });
+    const calls = operations.filter(({ type, key, time = 0 }) => type === 'invoke' && key !== undefined && time < 2e9);
+    const followers = calls.filter(({ time = 0, key }, index) => {
+      const previous = calls[index - 1];
+      return previous?.key === key && time - (previous?.time ?? 0) < 1e6;
+    });
+    expect(followers.length).toBeGreaterThan(calls.length / 3);
+  });
+
   it('keep their keys as planned operations', { tags: 'integration' }, async () => {
     const spec = specOf({ backend: 'sim', nodeCount: 1, workload: 'register', nemeses: [], timeLimitMs: 600 }, 1);
     const plannedOperations: PlannedOperation[] = [];
@@ -120,7 +131,7 @@ describe.runIf(needsPostgres())('a swarm', () => {
   it('respects the database, `survives` and the options', () => {
     expect(drawnSpecOf(service(withRedis), 1)).toMatchObject({ burst: 4, nemeses: [] });
     expect(drawnSpecOf(service({ ...withServer, survives: ['kill'] }), 1)).toMatchObject({ burst: 4, nemeses: [] });
-    expect(drawnSpecOf({ ...service(withServer), burst: 9, rate: 7 }, 1)).toMatchObject({ burst: 9, rate: 7 });
+    expect(drawnSpecOf({ ...service(withServer), rate: 7 }, 1)).toMatchObject({ burst: 4, rate: 7 });
     expect(drawnSpecOf({ ...service(withServer), nemeses: ['kill'] }, 1).burst).toBeUndefined();
     expect(drawnSpecOf(service({}), 1).burst).toBeUndefined();
   });

@@ -65,7 +65,7 @@ describe.skipIf(!needsPostgres())('secrets in simulations', { timeout: 360_000 }
       const job = '--seeds 9 --kubernetes a/b --shards 2 --runner-image c --dry-run'.split(' ');
       const inTests = ['--tests', '[{ "option": ["password=FAKEinTest"] }]'];
       for (const args of [
-        ['run', ...passwordFlag],
+        ['nightly', ...passwordFlag],
         ['nightly', ...inTests],
       ]) {
         expect((await cli(0, [...args, ...job])).stdout).toContain('key: RAFT_CHAOS_OPTION_PASSWORD');

@@ -41,10 +41,7 @@ const defaultRun = ({ raft }: Runner) => expectVerdict(raft(''), true);
 
 /** One run that exercises every workload option. */
 const loadedRun = ({ raft }: Runner) =>
-  expectVerdict(
-    raft('--nodes 2 --workload set --rate 80 --time-limit 3 --concurrency 3 --readers 2 --quiet-time 2'),
-    true,
-  );
+  expectVerdict(raft('--nodes 2 --workload set --rate 80 --time-limit 3 --concurrency 3 --readers 2'), true);
 
 /** An option of the built-in node, which a user-defined system rejects. */
 const nodeOptionCase =
@@ -113,15 +110,6 @@ export const optionCases: Readonly<Record<string, Case>> = {
       expect(invocations(await loadedRun(runner)).length).toBeGreaterThan(2 * invocations(outcome).length);
     }
   },
-  '--burst': async ({ raft }) => {
-    const calls = invocations(await expectVerdict(raft('--workload register --burst 3'), true));
-    const followers = calls.filter(({ time = 0, key }, index) => {
-      const previous = calls[index - 1];
-      return time < 2e9 && previous?.key === key && time - (previous?.time ?? 0) < 5e6;
-    });
-    expect(followers.length).toBeGreaterThan(calls.filter(({ time = 0 }) => time < 2e9).length / 3);
-    await expectUsageError(raft('--burst 1'), '--burst');
-  },
   '--scenario': async ({ raft }) => {
     const outcome = await expectVerdict(raft('--scenario random --nemesis partition --time-limit 10'), true);
     expect(outcome.json['scenario']).toBe('random');
@@ -154,18 +142,10 @@ export const optionCases: Readonly<Record<string, Case>> = {
     const waitedS = seconds(outcome, 'recovery', 'info') - seconds(outcome, 'recovery');
     expect([waitedS >= 1, waitedS < 15]).toEqual([true, true]);
   },
-  '--quiet-time': async (runner) => {
-    const outcome = await loadedRun(runner);
-    expect(seconds(outcome, 'read') - seconds(outcome, 'recovery', 'info')).toBeGreaterThan(1.9);
-  },
   '--final-restart': async ({ raft }) => {
     expect((await raft('--final-restart none')).history().map(({ f }) => f)).not.toContain('final-restart');
     const outcome = await expectVerdict(raft('--final-restart all'), true);
     expect(seconds(outcome, 'recovery')).toBeGreaterThanOrEqual(seconds(outcome, 'final-restart'));
-  },
-  '--check-timeout': async ({ raft }) => {
-    const { stdout } = await expectVerdict(raft('--workload register --check-timeout 0'), 'unknown');
-    expect(stdout).toContain('the time limit was reached');
   },
   '--latency': simulatorOptionCase('--latency link=10ms..11ms,sync=30ms..31ms', async (outcome, { raft }) => {
     expect(latencyMs(outcome)).toBeGreaterThan(20 + 30);
@@ -206,12 +186,6 @@ export const optionCases: Readonly<Record<string, Case>> = {
     expect(JSON.stringify((await probe(failing, '--seeds 200 --shrink 0')).json)).not.toContain('"shrunk"');
     expect(JSON.stringify((await probe(failing, '--seeds 2 --shrink 5')).json)).toContain('"shrunk"');
   },
-  // test/cli/job.test.ts and test/kubernetes/jobs.kubernetes.test.ts have the effects of a Job's
-  // options.
-  '--shards': ({ raft }) => expectUsageError(raft('--shards 2'), '--shards'),
-  '--runner-image': ({ raft }) => expectUsageError(raft('--runner-image runner'), '--runner-image'),
-  '--pending-timeout': ({ raft }) => expectUsageError(raft('--pending-timeout 1'), '--pending-timeout'),
-  '--dry-run': ({ raft }) => expectUsageError(raft('--dry-run'), '--dry-run'),
   '--keep': {
     sim: async ({ raft }) => {
       await expectUsageError(raft('--keep'), '--keep');

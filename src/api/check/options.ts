@@ -12,7 +12,6 @@ import {
   flagOf,
   type InputOf,
   inGroup,
-  integerType,
   listType,
   type OptionTable,
   type OptionType,
@@ -27,7 +26,6 @@ import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
 import type { ReadOptions } from '../../history/history-builder.ts';
 import type { Workload } from '../../workload/workload.ts';
-import { readLogPatterns } from './log-pattern-file.ts';
 
 /**
  * Any value. A string is read as EDN or JSON if it can be, so `0` is a number and `"0"` a string.
@@ -66,11 +64,6 @@ export const checkerOptions = {
     type: booleanType,
     description: 'the file is an excerpt, so what happened before and after it is unknown',
   },
-  cleanCut: {
-    name: 'cleanCut',
-    type: booleanType,
-    description: 'with `--partial`: only the start is missing, and no call that began in the missing part timed out',
-  },
   initial: {
     name: 'initial',
     type: valueType,
@@ -87,27 +80,11 @@ export const checkerOptions = {
     type: choiceType(['value-differed', 'never-happened']),
     description: 'whether a failed cas or acquire saw a different value or never took place',
   },
-  globalVersions: {
-    name: 'globalVersions',
-    type: booleanType,
-    description: 'linearizability: all keys share one sequence of versions or fencing tokens',
-  },
-  total: {
-    name: 'totalAmount',
-    type: integerType(0),
-    description: 'bank: the total of all accounts',
-    defaultDescription: 'the total in the first read',
-  },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
   atLeastOnce: {
     name: 'atLeastOnce',
     type: booleanType,
     description: 'unordered-queue, total-queue: duplicates are allowed',
-  },
-  logPatterns: {
-    name: 'logPatterns',
-    type: stringType('file'),
-    description: 'logs: a JSON list of patterns that no node may print, as {"kind","pattern","except"}',
   },
   consistencyModels: {
     name: 'consistencyModels',
@@ -191,11 +168,9 @@ export type CheckValues = ValuesOf<typeof checkOptions>;
  * the file.
  */
 export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'format'> {
-  const { logPatterns, ...others } = withDefaults({ ...checkerOptions, ...limitOptions }, values);
+  const given = Object.entries(withDefaults({ ...checkerOptions, ...limitOptions }, values));
   // Drop boolean flags that are off. `initial` is not such a flag: `false` is a valid value for it.
-  const given = Object.entries(others).filter(([key, value]) => value !== false || key === 'initial');
-  const request = Object.fromEntries(given);
-  return logPatterns === undefined ? request : { ...request, logPatterns: readLogPatterns(logPatterns) };
+  return Object.fromEntries(given.filter(([key, value]) => value !== false || key === 'initial'));
 }
 
 export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {

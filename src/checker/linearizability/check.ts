@@ -15,7 +15,7 @@ import { type Anomaly, AnomalyCollector, type CheckerResult } from '../verdict.t
 import { type ObjectCalls, type Partitions, partitionHistory, type ResultRule } from './calls.ts';
 import { decidePart } from './decide.ts';
 import { findDoubleAcquire } from './double-acquire.ts';
-import { afterOrphans, amidUnseenCalls, withOrphans } from './excerpt.ts';
+import { amidUnseenCalls, withOrphans } from './excerpt.ts';
 import { describeProgress, describeViolation, formatKeySuffix, violationKind } from './explain.ts';
 import { defaultSemantics, type Semantics, type SequentialModel } from './model.ts';
 import { fifoQueue } from './models/containers.ts';
@@ -107,22 +107,11 @@ function checkExcerpt(
   model: SequentialModel,
   options: ResolvedOptions,
 ): CheckerResult {
-  const { semantics = defaultSemantics, budget, globalVersions = false, cleanCut } = options;
+  const { semantics = defaultSemantics, budget, globalVersions = false } = options;
   const parts = withOrphans(partitions.parts, history, semantics);
   const result = checkValuesAndVersions({ ...partitions, parts }, model, options);
   if (result.valid === true) {
     return { ...result, reason: `${result.reason}, from an unknown initial state` };
-  }
-
-  if (cleanCut) {
-    const rest = checkValuesAndVersions(
-      { ...partitions, parts: afterOrphans(partitions.parts, history) },
-      model,
-      options,
-    );
-    if (rest.valid === false) {
-      return rest;
-    }
   }
 
   // An unseen delete may restart a key's versions, but neither global ones nor a lock's tokens.
@@ -137,9 +126,7 @@ function checkExcerpt(
     return certain;
   }
 
-  const doubt = cleanCut
-    ? 'A call that was pending at the start of the excerpt may explain that; let the excerpt begin earlier'
-    : 'A call from before the excerpt may have taken effect late; if none timed out, pass --clean-cut';
+  const doubt = 'A call from before the excerpt may have taken effect late';
   return result.valid === false ? asSuspicion(result, doubt) : result;
 }
 

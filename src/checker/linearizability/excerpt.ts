@@ -1,10 +1,9 @@
 // Derives the problems that decide an excerpt, whose terms `../partial.ts` defines. The excerpt is
-// valid if `withOrphans` is linearizable, and invalid if one of the weaker problems is not.
+// valid if `withOrphans` is linearizable, and invalid if `amidUnseenCalls` is not.
 
 import { type Operation, orphansOf } from '../../history/operation.ts';
 import type { ObjectCalls } from './calls.ts';
 import { type Call, type CallRef, InvalidOpError, type Semantics, type SequentialModel } from './model.ts';
-import { windowFrom } from './weaken.ts';
 
 /**
  * Lets each part start in any state, and lets its orphans take effect until they complete. An
@@ -47,15 +46,6 @@ function orphanAction(orphan: Operation, model: SequentialModel, semantics: Sema
     }
     throw error;
   }
-}
-
-/** Starts each part in any state once the last orphan has completed, whatever the orphans did. */
-export function afterOrphans(parts: readonly ObjectCalls[], history: readonly Operation[]): ObjectCalls[] {
-  const start = (orphansOf(history).at(-1)?.index ?? -1) + 1;
-  return parts.map((part) => {
-    const { model } = part.problem;
-    return restrict(part, model, windowFrom(model, itemsOf(part), start));
-  });
 }
 
 /**

@@ -1,17 +1,14 @@
 import type { Command } from 'commander';
-import { parseDurationMs } from '../../base/duration.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { serveExplorer } from '../../model/explorer/server.ts';
 import { helpText } from '../help.ts';
 import { addModelOptions, type ModelArguments, resolveModel } from '../model-options.ts';
-import { parseIntegerOption, parseMemoryBytes } from '../option-values.ts';
+import { parseIntegerOption } from '../option-values.ts';
 import { serveUntilInterrupted } from '../terminal.ts';
 
 interface ExploreArguments extends ModelArguments {
   readonly port: string;
   readonly depth: string;
-  readonly time: string;
-  readonly memory: string;
 }
 
 /**
@@ -23,8 +20,6 @@ export function addExploreCommand(model: Command): void {
   addModelOptions(explore)
     .option('--port <number>', 'port to listen on at 127.0.0.1; 0 picks a free port', '7238')
     .option('--depth <count>', 'maximum path length of the background search, in states', '12')
-    .option('--time <duration>', 'time limit of the background search', '60')
-    .option('--memory <bytes>', 'memory limit of the background search, such as 2G', '1G')
     .addHelpText('after', helpText(help))
     .action((args: ExploreArguments) => exploreModel(args, formatExploreCommand(explore)));
 }
@@ -34,13 +29,12 @@ const help = `
 Press Ctrl-C to stop. To open a fingerprint path printed by \`raft-chaos model check\`, append #/ and the path to the URL.
 Both commands must have the same model options.`;
 
+/** The search only runs beside the page. `model check` is for longer ones. */
+const searchLimits = { timeMs: 60_000, memoryBytes: 1 << 30 };
+
 async function exploreModel(args: ExploreArguments, command: string): Promise<void> {
   const port = parseIntegerOption('--port', args.port, 0, 65535);
-  const bounds = {
-    depth: parseIntegerOption('--depth', args.depth, 1, 1_000_000),
-    timeMs: parseDurationMs(args.time, '--time'),
-    memoryBytes: parseMemoryBytes(args.memory),
-  };
+  const bounds = { depth: parseIntegerOption('--depth', args.depth, 1, 1_000_000), ...searchLimits };
   const { model } = await resolveModel(args);
   await serveUntilInterrupted(await serveExplorer(model, { port, bounds, command }));
 }

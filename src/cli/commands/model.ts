@@ -1,5 +1,4 @@
-import { type Command, Option } from 'commander';
-import { strategies } from '../../model/search.ts';
+import type { Command } from 'commander';
 import { examplesOf, helpText } from '../help.ts';
 import { type CheckArguments, checkModel } from '../model-check.ts';
 import { addModelOptions } from '../model-options.ts';
@@ -11,12 +10,9 @@ export function configure(command: Command, exit: Exit): void {
   addModelOptions(check.optionsGroup('Model:'))
     .optionsGroup('Search:')
     .option('--depth <count>', 'maximum path length in states, or none (default: 10 for Raft)')
-    .addOption(new Option('--search <strategy>', 'search strategy').choices(strategies).default('bfs'))
     .option('--workers <count>', 'number of search threads (default: one per core)')
     .option('--time <duration>', 'time limit (default: none)')
     .option('--memory <bytes>', 'memory limit, such as 2G (default: 75 % of free memory)')
-    .option('--walks <count>', 'number of random walks for --search simulation', '10000')
-    .option('--seed <number>', 'seed of the random walks', '0')
     .optionsGroup('Options:')
     .option('--diagram <file>', 'draw the counterexample, or else the last example, as a sequence diagram (SVG)')
     .option('--json', 'print one JSON document instead of text')

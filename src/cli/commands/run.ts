@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import type { RunsResult } from '../../api/run.ts';
 import { executeRuns } from '../../api/run.ts';
-import { dryRunOption, swarmJobOptions, wantsJob } from '../../runner/nightly/options.ts';
-import type { ChaosOptions } from '../../runner/options.ts';
+import { type ChaosOptions, runCommandOptions } from '../../runner/options.ts';
 import { callAndPrint } from '../call-api.ts';
 import { folderOptions } from '../config.ts';
 import { helpText } from '../help.ts';
@@ -16,17 +15,9 @@ scenarios standard and timed. With --backend sim and --seeds above 1, the runs u
 stored. Several seeds get the page and the JSON of a nightly run, in the folder seeds of --runs-dir.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command, { ...swarmJobOptions, ...dryRunOption })
+  addOptions(command, runCommandOptions)
     .addHelpText('after', helpText(help))
-    .action(async ({ dryRun, ...options }: WithJsonFlag<ChaosOptions> & { dryRun?: boolean }) => {
-      // Options such as `--shards` ask for the swarm to run as a Kubernetes Job.
-      if (wantsJob({ ...options, dryRun })) {
-        const { json, ...swarm } = options;
-        const { prepareSwarmJob } = await import('../../runner/nightly/kubernetes/prepare-job.ts');
-        const { executeJob } = await import('../job.ts');
-        return exit(await executeJob({ json, dryRun }, (context) => prepareSwarmJob(swarm, context)));
-      }
-
+    .action(async (options: WithJsonFlag<ChaosOptions>) => {
       // From the configuration or the environment, `shrink` applies only to swarms, and `parallel`
       // only to runs in containers.
       const applies = (name: string, otherBackend: string): boolean =>

@@ -187,10 +187,9 @@ function protocolCheck(spec: RunSpec, history: readonly Operation[]): Check {
   return describeStatusRules(history) !== null && { ...checkProtocol(history), hasCaveat: true };
 }
 
-/** The workload's checkers. A time limit in `limits` overrides the run's `checkTimeoutMs`. */
 function correctnessCheckers(spec: RunSpec, workload: Workload, limits: ResourceLimits): Record<string, Checker> {
   rejectUnusedLimits(workload, limits);
-  const checkers = workloadCheckers(workload, { timeMs: spec.checkTimeoutMs, ...limits }, spec.system);
+  const checkers = workloadCheckers(workload, limits, spec.system);
   return Object.fromEntries(
     Object.entries(checkers).map(([name, check]) => [name, atEachFinalState(check, isPrefixClosed(workload, name))]),
   );

@@ -1,5 +1,5 @@
 import type { RegisterOptions } from '../../checker/elle/check.ts';
-import type { LogPattern, NodeLog } from '../../checker/health/log-patterns.ts';
+import type { NodeLog } from '../../checker/health/log-patterns.ts';
 import type { InvariantOptions } from '../../checker/invariants/registry.ts';
 import { defaultSemantics, type Semantics } from '../../checker/linearizability/model.ts';
 import type { HistoryFormat } from '../../history/formats/format.ts';
@@ -15,11 +15,8 @@ export interface CheckerOptions
   /** The model to check linearizability against. Setting it also selects that checker. */
   readonly model?: string;
   readonly format: HistoryFormat;
-  /** The nodes' output, if the history belongs to a run, and the patterns to search for. */
+  /** The nodes' output, if the history belongs to a run. */
   readonly logs?: readonly NodeLog[];
-  readonly logPatterns?: readonly LogPattern[];
-  /** Whether all keys share one sequence of versions or fencing tokens. */
-  readonly globalVersions?: boolean;
 }
 
 /** Options that only some checkers support, mapped to their command-line flags. */
@@ -28,13 +25,9 @@ export const optionFlags = {
   initial: '--initial',
   nilRead: '--nil-read',
   failedCas: '--failed-cas',
-  globalVersions: '--global-versions',
   partial: '--partial',
-  cleanCut: '--clean-cut',
-  total: '--total-amount',
   negativeBalances: '--negative-balances',
   atLeastOnce: '--at-least-once',
-  logPatterns: '--log-patterns',
   consistencyModels: '--consistency-models',
   anomalies: '--anomalies',
   memoryBytes: '--memory',

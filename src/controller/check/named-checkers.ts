@@ -40,46 +40,24 @@ export const linearizability: NamedChecker = {
   name: 'linearizability',
   summary: 'each operation takes effect atomically, according to --model',
   functions: [],
-  options: [
-    'model',
-    'initial',
-    'nilRead',
-    'failedCas',
-    'globalVersions',
-    'partial',
-    'cleanCut',
-    'memoryBytes',
-    'timeMs',
-  ],
+  options: ['model', 'initial', 'nilRead', 'failedCas', 'partial', 'memoryBytes', 'timeMs'],
   checker: (request) => {
     const model = getModel(request.model!);
     const semantics = semanticsOf(request, model.semantics);
-    const { globalVersions, partial, cleanCut } = request;
+    const { partial } = request;
     if (partial && request.initial !== undefined) {
       throw new UsageError('bad-option', '--partial says that the initial state is unknown, but --initial gives it', {
         remedy: 'Remove one of them.',
       });
     }
-    return (history) =>
-      checkLinearizability(history, model, {
-        semantics,
-        globalVersions,
-        partial,
-        cleanCut,
-        budget: createBudget(request),
-      });
+    return (history) => checkLinearizability(history, model, { semantics, partial, budget: createBudget(request) });
   },
 };
 
 /** For each model, the options of the linearizability checker that it does not support. */
 const unsupportedByModel: Readonly<Record<string, readonly OptionName[]>> = {
   mutex: ['initial'],
-  counter: ['globalVersions'],
-  'kv-append': ['globalVersions'],
-  'multi-register': ['globalVersions'],
-  'fifo-queue': ['partial', 'globalVersions'],
-  log: ['globalVersions'],
-  set: ['globalVersions'],
+  'fifo-queue': ['partial'],
 };
 
 export const namedCheckers: readonly NamedChecker[] = [
@@ -102,21 +80,21 @@ export const namedCheckers: readonly NamedChecker[] = [
   ...invariants,
   {
     name: 'logs',
-    summary: 'the node logs of a run show no crash and no match of --log-patterns',
+    summary: 'the node logs of a run show no crash',
     functions: [],
-    options: ['logPatterns'],
+    options: [],
     checker: logChecker,
   },
   {
     name: 'list-append',
     summary: 'transactions that read and append to lists show no forbidden anomaly',
-    options: ['partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
+    options: ['partial', 'consistencyModels', 'anomalies', 'timeMs'],
     ...ofTransactions(checkListAppend),
   },
   {
     name: 'rw-register',
     summary: 'transactions that read and write registers show no forbidden anomaly',
-    options: ['initial', 'partial', 'cleanCut', 'consistencyModels', 'anomalies', 'timeMs'],
+    options: ['initial', 'partial', 'consistencyModels', 'anomalies', 'timeMs'],
     ...ofTransactions(checkRwRegister),
   },
 ];
@@ -162,9 +140,6 @@ export function supportsOption(checker: NamedChecker, { model }: CheckerOptions,
 
 /** Throws a `bad-option` UsageError for an option that the checker or its model would ignore. */
 export function rejectUnsupportedOptions(checker: NamedChecker, request: CheckerOptions): void {
-  if (request.cleanCut && !request.partial) {
-    throw new UsageError('bad-option', '--clean-cut describes an excerpt', { remedy: 'Add --partial, or remove it.' });
-  }
   const subject = checker === linearizability ? getModel(request.model!).name : checker.name;
 
   for (const option of Object.keys(optionFlags) as OptionName[]) {
@@ -185,9 +160,9 @@ export function flagsSupporting(f: string): readonly string[] {
   ];
 }
 
-function logChecker({ logs: nodeLogs, logPatterns }: CheckerOptions): Checker {
+function logChecker({ logs: nodeLogs }: CheckerOptions): Checker {
   if (nodeLogs !== undefined) {
-    return () => checkLogs(nodeLogs, logPatterns);
+    return () => checkLogs(nodeLogs);
   }
   throw new UsageError('no-logs', 'the logs checker requires node logs, which a history file does not have', {
     remedy: 'Pass a run folder, such as runs/latest.',

@@ -77,16 +77,14 @@ export type ClientCount = { readonly count: number } | { readonly perNode: numbe
 /** The latencies of simulated links, disk syncs and disk reads. */
 export type Latencies = Readonly<Record<'link' | 'sync' | 'read', Range>>;
 
-/** The options of a run that a scenario may set. docs/reference/options.md describes them. */
+/** The options of a run that a scenario may set. spec/run-options.ts describes them. */
 interface Settings {
   readonly timeLimitMs?: number;
   readonly rate?: number;
-  readonly burst?: number;
   readonly concurrency?: ClientCount;
   readonly readers?: ClientCount;
   readonly opTimeoutMs?: Range;
   readonly recoveryTimeoutMs?: number;
-  readonly quietTimeMs?: number;
   readonly finalRestart?: 'all' | 'none';
   readonly latencyUs?: Partial<Latencies>;
 }
@@ -100,6 +98,10 @@ export interface Plan extends Settings {
   readonly episodes?: number;
   /** Unless the user has set the time limit, the run goes on until each fault has had its turn. */
   readonly allowsOvertime?: true;
+  /** Between 2 and this many operations start at once on the same key. */
+  readonly burst?: number;
+  /** How long the recovered cluster is idle before the final reads. */
+  readonly quietTimeMs?: number;
   /** Replaces the system's number of nodes. */
   readonly nodeCount?: number;
   /** The name of the workload. By default, the seed may draw one. */

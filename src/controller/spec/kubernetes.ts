@@ -11,8 +11,8 @@ export function validateKubernetes(spec: RunSpec, system: SystemDefinition): voi
   const { name, image } = system;
 
   if (backend === 'sim' && kubernetes !== undefined) {
-    throw new UsageError('wrong-backend', 'simulated runs use --kubernetes only with --shards', {
-      remedy: 'Add --shards and --runner-image, or omit it.',
+    throw new UsageError('wrong-backend', 'simulated runs use --kubernetes only with `nightly --shards`', {
+      remedy: 'Omit it, or use `raft-chaos nightly` with --shards and --runner-image.',
     });
   }
   if (backend === 'docker' && isKubernetesPods(image) && !kubernetes?.endsWith(`/${image.kubernetes}`)) {

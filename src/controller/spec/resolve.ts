@@ -135,7 +135,7 @@ function completeSpec(
   checkSystem(system, { backend, module: labelOf(loaded), options, nodes: machines, workload });
 
   // How it is tested: the faults and the load.
-  const { nemeses, scenario, source, episodes, allowsOvertime } = plan;
+  const { nemeses, scenario, source, episodes, allowsOvertime, burst, quietTimeMs } = plan;
   const values = { ...plan, ...request };
   const nodes = nodesOf(values);
   const plain = withDefaults(plainOptions, values);
@@ -165,6 +165,8 @@ function completeSpec(
     ...(survivesFullRestart(context, chosenNemeses) && { finalRestart: 'all' }),
     ...finalPowerCutOf(context, nemeses),
     ...plain,
+    ...(burst && { burst }),
+    ...(quietTimeMs && { quietTimeMs }),
     ...(request.timeLimitMs === undefined && {
       ...(episodes && { episodes }),
       ...(allowsOvertime && { allowsOvertime }),

@@ -313,26 +313,11 @@ export const plainOptions = {
     description: 'the number of operations per second, summed over all clients',
     default: 100,
   },
-  burst: {
-    name: 'burst',
-    group: 'Load',
-    type: integerType(2, maxClients),
-    description:
-      'start operations in bursts: between 2 and this many start at once on the same key, if enough clients are idle',
-    defaultDescription: 'operations start one at a time',
-  },
   keepGoing: {
     name: 'keepGoing',
     group: 'Runs',
     type: booleanType,
     description: 'go on after a failure: a run until its time limit, and --seeds until the last seed',
-  },
-  quietTimeMs: {
-    name: 'quietTime',
-    group: 'Faults and checks',
-    type: durationType(0),
-    description: 'how long the recovered cluster is idle before the final reads',
-    defaultDescription: '0',
   },
   finalRestart: {
     name: 'finalRestart',
@@ -340,13 +325,6 @@ export const plainOptions = {
     type: choiceType(['all', 'none']),
     description: 'which nodes are killed and restarted after the final reads, which are then repeated',
     defaultDescription: 'all if the system is expected to survive that, or else none',
-  },
-  checkTimeoutMs: {
-    name: 'checkTimeout',
-    group: 'Faults and checks',
-    type: durationType(0),
-    description: "the time limit of the checkers' search, after which the verdict is unknown",
-    defaultDescription: 'none',
   },
   kubernetes: {
     name: 'kubernetes',

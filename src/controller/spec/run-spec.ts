@@ -207,6 +207,10 @@ const resolvedSchema = v.object({
   concurrency: v.pipe(count, v.minValue(1), v.maxValue(maxClients)),
   /** The number of read-only clients, in addition to the `concurrency` ordinary clients. */
   readers: count,
+  /** If set, between 2 and this many operations start at once on the same key. */
+  burst: v.exactOptional(v.pipe(count, v.minValue(2), v.maxValue(maxClients))),
+  /** How long the recovered cluster is idle before the final reads. */
+  quietTimeMs: v.exactOptional(v.pipe(v.number(), v.finite(), v.minValue(0))),
   /** The short and the long operation timeout. Half of each node's clients use the longer one. */
   opTimeoutMs: derivedOptions.opTimeoutMs.type.value,
   recoveryTimeoutMs: derivedOptions.recoveryTimeoutMs.type.value,

@@ -3,7 +3,6 @@
 // yet to be *expanded*, which means computing their successors.
 
 import type { Discovery, SearchCounts } from '../expander.ts';
-import type { WalkPaths } from '../simulation.ts';
 
 /** Describes how a thread creates its own copy of the model. */
 export interface ModelSource {
@@ -27,26 +26,25 @@ export interface ThreadData {
   readonly segments: readonly SharedArrayBuffer[];
   /** The maximum length of a path, in states. */
   readonly depth: number | undefined;
-  /** The seed of the thread's random walks. */
-  readonly seed: number;
+}
+
+/**
+ * Expand the states in `block`, starting at position `from`, or at the beginning if it is null. The
+ * thread packs the successor states into new blocks, and its reply includes only the blocks that
+ * are full. It keeps filling the last block in later tasks, until a `flush` task asks for it.
+ */
+export interface ExpandTask {
+  readonly type: 'expand';
+  readonly block: SharedArrayBuffer;
+  readonly from: number | null;
 }
 
 /**
  * A request to a thread. The thread sends a `Reply` to each request before it receives the next.
  */
 export type Task =
-  /**
-   * Expand the states in `block`, starting at position `from`, or at the beginning if it is null.
-   * The thread packs the successor states into new blocks, and its reply includes only the blocks
-   * that are full. It keeps filling the last block in later tasks, until a `flush` task asks for
-   * it.
-   */
-  | { readonly type: 'expand'; readonly block: SharedArrayBuffer; readonly from: number | null }
+  | ExpandTask
   | { readonly type: 'flush' }
-  /** Search depth-first from the states in a block, for a limited time. */
-  | { readonly type: 'dfs'; readonly block: SharedArrayBuffer; readonly from: null }
-  /** Perform random walks until `walks` of them have finished or the time slice runs out. */
-  | { readonly type: 'walk'; readonly walks: number }
   /**
    * Tells a worker thread to switch to the new shared memory after the set of visited states has
    * grown.
@@ -58,8 +56,6 @@ export interface Reply {
   readonly counts: SearchCounts;
   /** For each property, by index, the state that ends the best example or counterexample so far. */
   readonly discoveries: ReadonlyMap<number, Discovery>;
-  /** For each property, the shortest example or counterexample that a random walk has found. */
-  readonly walkPaths: WalkPaths;
   /** Buffers of newly discovered states that have yet to be expanded. */
   readonly blocks: readonly SharedArrayBuffer[];
   /**
@@ -67,8 +63,6 @@ export interface Reply {
    * from there once the set has grown. Null if the block is finished.
    */
   readonly resumeAt: number | null;
-  /** The number of completed random walks. */
-  readonly walks: number;
   /**
    * Whether the thread abandoned the task because the model's table of distinct actor states and
    * messages (`ComponentStore`) is full.

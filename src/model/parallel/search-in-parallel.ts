@@ -6,8 +6,7 @@
 // replied, the set grows, and the search continues.
 //
 // A *level* is all states at one depth, and `completeDepth` is the depth up to which no state was
-// missed. A *discovery* is a state that ends an example or a counterexample of a property. The
-// strategy `simulation` takes random walks through the model, and is unrelated to the simulator.
+// missed. A *discovery* is a state that ends an example or a counterexample of a property.
 
 import { LevelSearch } from '../breadth-first.ts';
 import { type Discovery, mergeCounts } from '../expander.ts';
@@ -20,28 +19,21 @@ import {
   type SearchProgress,
   type SearchResult,
   type StopReason,
-  type Strategy,
 } from '../search.ts';
-import { collectWalkFindings } from '../simulation.ts';
 import { VisitedSet } from '../visited-set.ts';
-import type { ModelSource, Task } from './messages.ts';
+import type { ExpandTask, ModelSource } from './messages.ts';
 import { ThreadPool } from './threads.ts';
 
 export interface ParallelOptions extends SearchLimits {
-  readonly strategy: Strategy;
   readonly workers: number;
-  /** The seed for the threads' random number generators. Used only by `simulation`. */
-  readonly seed: number;
-  /** The number of random walks. Used only by `simulation`. */
-  readonly walks: number;
 }
 
 /**
  * Runs a search on several threads. Each thread builds its own copy of `model` from `source`. The
  * threads share the visited set and pull blocks of states from a queue on the calling thread.
  *
- * A breadth-first search proceeds level by level and finds shortest paths. If several paths are
- * equally short, the one reported may vary from run to run.
+ * The search proceeds level by level and finds shortest paths. If several paths are equally
+ * short, the one reported may vary from run to run.
  */
 export async function searchInParallel<State, Action>(
   model: Model<State, Action>,
@@ -50,14 +42,7 @@ export async function searchInParallel<State, Action>(
 ): Promise<SearchResult<State, Action>> {
   const search = new ParallelSearch(model, source, options);
   try {
-    switch (options.strategy) {
-      case 'bfs':
-        return await search.breadthFirst();
-      case 'dfs':
-        return await search.depthFirst();
-      case 'simulation':
-        return await search.simulation();
-    }
+    return await search.breadthFirst();
   } finally {
     await search.terminate();
   }
@@ -75,8 +60,8 @@ class ParallelSearch<State, Action> {
   readonly #visited = VisitedSet.empty();
   readonly #source: ModelSource;
   /**
-   * The main thread's own share of the search. In a breadth-first search, it expands the first
-   * levels alone, until 100,000 states have been found and the worker threads take over.
+   * The main thread's own share of the search. It expands the first levels alone, until 100,000
+   * states have been found and the worker threads take over.
    */
   readonly #local: LevelSearch<State, Action>;
   #startedThreads: ThreadPool | null = null;
@@ -90,10 +75,8 @@ class ParallelSearch<State, Action> {
     this.#options = options;
     this.#source = source;
     this.#local = new LevelSearch(model, this.#visited, options.depth);
-    if (options.strategy !== 'simulation') {
-      // Put the model's initial states into the frontier.
-      this.#local.expander.seed();
-    }
+    // Put the model's initial states into the frontier.
+    this.#local.expander.seed();
   }
 
   async breadthFirst(): Promise<SearchResult<State, Action>> {
@@ -108,68 +91,7 @@ class ParallelSearch<State, Action> {
         await this.#expandLevelOnThreads();
       }
     }
-    return this.#result(this.#local.completeDepth);
-  }
-
-  /**
-   * Uses little memory and reaches long paths early, but they need not be the shortest. With a
-   * depth limit it may miss states, because one that a long path reached first is not expanded
-   * again.
-   */
-  async depthFirst(): Promise<SearchResult<State, Action>> {
-    this.#local.advance();
-    this.#queueLevel();
-    while (this.#queue.length > 0 && this.#stopReason === null) {
-      await this.#threads.run(
-        () => this.#nextTask('dfs'),
-        (_, reply) => {
-          this.#queue.push(...reply.blocks.map(toWorkItem));
-          this.#checkLimits();
-          if (isDecided(this.#model, this.#discoveries) && this.#queue.length > 0) {
-            this.#stopReason ??= 'found';
-          }
-        },
-      );
-      await this.#growIfFull();
-    }
-
-    if (this.#progress().depth >= this.#maxDepth) {
-      this.#stopReason ??= 'depth';
-    }
-    // A depth-first search that stopped early may have missed states at any depth.
-    const completeDepth = this.#stopReason === null ? this.#progress().depth : 0;
-    return this.#result(completeDepth);
-  }
-
-  async simulation(): Promise<SearchResult<State, Action>> {
-    let remaining = this.#options.walks;
-    await this.#threads.run<Task & { type: 'walk' }>(
-      () => {
-        if (remaining <= 0 || this.#stopReason !== null) {
-          return null;
-        }
-        const walks = Math.min(walksPerTask, remaining);
-        remaining -= walks;
-        return { type: 'walk', walks };
-      },
-      (task, reply) => {
-        // Walks that the thread did not finish are left for a later task.
-        remaining += task.walks - reply.walks;
-        this.#checkLimits();
-        if (isDecided(this.#model, this.#threads.walkPaths)) {
-          this.#stopReason ??= 'found';
-        }
-      },
-    );
-
-    const findings = collectWalkFindings(this.#model, this.#threads.walkPaths);
-    return {
-      ...this.#threads.counts,
-      strategy: 'simulation',
-      stopReason: this.#stopReason ?? 'walks',
-      completeDepth: 0,
-      findings,
-    };
+    return this.#result();
   }
 
   async terminate(): Promise<void> {
@@ -179,9 +101,9 @@ class ParallelSearch<State, Action> {
   /** The search's worker threads, started on first access. */
   get #threads(): ThreadPool {
     const { segments } = this.#visited;
-    const { depth, workers, seed } = this.#options;
+    const { depth, workers } = this.#options;
     const data = { source: this.#source, memory: this.#model.memory, segments, depth };
-    this.#startedThreads ??= new ThreadPool(workers, data, seed, this.#local.expander.discoveries);
+    this.#startedThreads ??= new ThreadPool(workers, data, this.#local.expander.discoveries);
     return this.#startedThreads;
   }
 
@@ -224,10 +146,10 @@ class ParallelSearch<State, Action> {
 
   /** Expands all states in a level on the worker threads. */
   async #expandLevelOnThreads(): Promise<void> {
-    this.#queueLevel();
+    this.#queue = this.#local.current.splice(0).map((block) => ({ block, from: null }));
     while (this.#queue.length > 0 && this.#stopReason === null) {
       await this.#threads.run(
-        () => this.#nextTask('expand'),
+        () => this.#nextTask(),
         (task, reply) => {
           this.#local.next.push(...reply.blocks);
           if (reply.resumeAt !== null) {
@@ -243,21 +165,16 @@ class ParallelSearch<State, Action> {
     await this.#threads.broadcast({ type: 'flush' }, ({ blocks }) => this.#local.next.push(...blocks));
   }
 
-  #queueLevel(): void {
-    this.#queue = this.#local.current.splice(0).map(toWorkItem);
-  }
-
   /**
    * Returns the next task for a thread. Returns null if there is no more work, the search must
    * stop, or the visited set needs to grow first.
    */
-  #nextTask<T extends 'expand' | 'dfs'>(type: T): (Task & { type: T }) | null {
+  #nextTask(): ExpandTask | null {
     if (this.#stopReason !== null || this.#visited.isFull) {
       return null;
     }
-    // Depth-first search takes the newest block, and breadth-first search the oldest.
-    const work = type === 'dfs' ? this.#queue.pop() : this.#queue.shift();
-    return work === undefined ? null : ({ type, ...work } as Task & { type: T });
+    const work = this.#queue.shift();
+    return work === undefined ? null : { type: 'expand', ...work };
   }
 
   async #growIfFull(): Promise<void> {
@@ -283,18 +200,12 @@ class ParallelSearch<State, Action> {
     return { ...counts, bytes: this.#queue.reduce((sum, { block }) => sum + block.byteLength, local.bytes) };
   }
 
-  #result(completeDepth: number): SearchResult<State, Action> {
+  #result(): SearchResult<State, Action> {
     const findings = collectFindings(this.#model, this.#visited, this.#discoveries);
     const { bytes: _, ...counts } = this.#progress();
-    return { ...counts, strategy: this.#options.strategy, stopReason: this.#stopReason, completeDepth, findings };
+    return { ...counts, stopReason: this.#stopReason, completeDepth: this.#local.completeDepth, findings };
   }
 }
-
-/**
- * The maximum number of random walks per task. A task also stops after a fixed number of states,
- * and its remaining walks are deferred to a later task.
- */
-const walksPerTask = 64;
 
 /**
  * The number of states that a search visits before it starts worker threads. Smaller searches stay
@@ -303,7 +214,3 @@ const walksPerTask = 64;
 const statesBeforeThreads = 100_000;
 /** The number of states that the main thread generates between limit checks. */
 const statesPerCheck = 16_384;
-
-function toWorkItem(block: SharedArrayBuffer): WorkItem {
-  return { block, from: null };
-}

@@ -2,17 +2,12 @@ import { Worker } from 'node:worker_threads';
 import { asChaosError } from '../../base/errors.ts';
 import { builtModule } from '../../base/real/built-module.ts';
 import { type Discovery, mergeCounts, recordDiscovery, type SearchCounts } from '../expander.ts';
-import type { WalkPaths } from '../simulation.ts';
 import type { Reply, Task, ThreadData } from './messages.ts';
 
 /** The worker threads of a model checker's search, and their merged results so far. */
 export class ThreadPool {
   /** The example or counterexample that was found for each property, by the property's index. */
   readonly discoveries: Map<number, Discovery>;
-  /**
-   * For each property, the shortest example or counterexample from random walks, as state hashes.
-   */
-  readonly walkPaths: WalkPaths = new Map();
   /**
    * Whether any thread found that the model's table of distinct actor states and messages
    * (`ComponentStore`) is full.
@@ -21,20 +16,12 @@ export class ThreadPool {
   readonly #threads: readonly Thread[];
 
   /**
-   * Starts `count` threads, each with its own seed. `discoveries` holds the examples and
-   * counterexamples that the main thread has found so far, by property index.
+   * Starts `count` threads. `discoveries` holds the examples and counterexamples that the main
+   * thread has found so far, by property index.
    */
-  constructor(
-    count: number,
-    data: Omit<ThreadData, 'seed'>,
-    seed: number,
-    discoveries: ReadonlyMap<number, Discovery>,
-  ) {
+  constructor(count: number, data: ThreadData, discoveries: ReadonlyMap<number, Discovery>) {
     this.discoveries = new Map(discoveries);
-    this.#threads = Array.from(
-      { length: count },
-      (_, index) => new Thread({ ...data, seed: (seed + index) % 2 ** 32 }),
-    );
+    this.#threads = Array.from({ length: count }, () => new Thread(data));
   }
 
   /**
@@ -72,12 +59,6 @@ export class ThreadPool {
 
     for (const discovery of reply.discoveries.values()) {
       recordDiscovery(this.discoveries, discovery);
-    }
-    for (const [property, path] of reply.walkPaths) {
-      const shortest = this.walkPaths.get(property);
-      if (shortest === undefined || path.length < shortest.length) {
-        this.walkPaths.set(property, path);
-      }
     }
     return reply;
   }

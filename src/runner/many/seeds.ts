@@ -70,7 +70,7 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
   const test = { ...describeTest(request, example), options, seedCount: count };
   const command = commandOfSeeds(example, request.system.definition, count, request.scenario);
   const metadata = { ...describeStart(), commit: currentCommit(), command, missingShards: [], tests: [test] };
-  const folder = join(seedsDirectory(runsDirectory), metadata.id);
+  const folder = join(runsDirectory, 'seeds', metadata.id);
   makeDirectories(folder, '--runs-dir');
   const log = new RecordLog({ folder, records: [], requested: count, flag: '--runs-dir' }, context, (records, ending) =>
     writeSummary(folder, summarize(records, { ...metadata, ...ending })),
@@ -120,11 +120,6 @@ export function describeSeeds({ summary, notValid, requested }: SeedsResult): st
     'ended by an error': failed,
   });
   return `${formatCount(valid + invalid + ended.length)} of ${plural(requested, 'run')}${verdicts && `: ${verdicts}`}`;
-}
-
-/** The directory that has a folder for each `run --seeds`. */
-export function seedsDirectory(runsDirectory: string): string {
-  return join(runsDirectory, 'seeds');
 }
 
 /** Resolves to the runs that were stored. */

@@ -24,11 +24,6 @@ export function finalizeNightly(
   ending: Ending,
   { nightlyDir, accept }: NightlyOutput,
 ): ManyResult {
-  // `run --seeds --shards` is stored like a nightly run, but has no ledger.
-  if (manifest.tests.some(({ seedCount }) => seedCount !== undefined)) {
-    return writeSummary(folder, summarize(records, { ...manifest, ...ending }));
-  }
-
   const obstacles = new Set(manifest.obstacles);
   const ledger = readLedger(nightlyDir, (sentence) => obstacles.add(sentence));
   const before = ledgerBefore(ledger, manifest.id);

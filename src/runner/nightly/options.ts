@@ -16,7 +16,7 @@ import {
 import { type Fields, isRecord, tryParseJson } from '../../base/value-checks.ts';
 import { type RunOptions, runOptions } from '../../controller/spec/run-options.ts';
 import type { Acceptance } from '../many/summary.ts';
-import { parallelOption, runCommandOptions } from '../options.ts';
+import { parallelOption } from '../options.ts';
 import type { Shard } from './scheduler.ts';
 
 /**
@@ -134,9 +134,6 @@ export const dryRunOption = inGroup('Kubernetes Job', {
 export function wantsJob(options: Fields): boolean {
   return ['shards', 'runnerImage', 'pendingTimeout', 'dryRun'].some((name) => (options[name] ?? false) !== false);
 }
-
-/** The options of `run` when its swarm is spread over a Job. */
-export const swarmJobOptions = { ...runCommandOptions, ...jobOptions };
 
 /** The options for collecting the results of a Job that was started earlier. */
 export const collectOptions = {

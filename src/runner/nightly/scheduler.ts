@@ -170,13 +170,12 @@ export class Scheduler {
         runs.push(this.#runAt(test, index));
       }
     }
-    const total = test.seed === undefined ? (test.seedCount ?? test.furtherSeeds ?? this.#runsPerTest) : 1;
+    const total = test.seed === undefined ? (test.furtherSeeds ?? this.#runsPerTest) : 1;
     return runs.filter(({ index }) => index < total);
   }
 
   #runAt(test: TestCase, index: number): ScheduledRun {
-    const defaultSeed =
-      test.seedCount === undefined ? seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff) : this.#seed;
+    const defaultSeed = seededRandom(this.#seed).fork(test.name).integer(0, 0x7fffffff);
     const baseSeed = test.seed ?? test.firstSeed ?? defaultSeed;
 
     const variant = test.queue?.[index % test.queue.length];

@@ -40,20 +40,15 @@ const innerPath = v.pipe(
 );
 
 /**
- * A stored command. Its first two words are replaced with `raft-chaos` and one of `names`, and
+ * A stored command. Its first two words are replaced with `raft-chaos` and `name`, and
  * every argument is quoted again, so that the shell cannot be made to run anything else.
  */
-function commandSchema(...names: readonly [string, ...string[]]) {
-  const rebuild = (command: string): string => {
-    const [, name = '', ...args] = shellSplit(command);
-    return ['raft-chaos', names.includes(name) ? name : names[0], ...args.map(shellQuote)].join(' ');
-  };
+function commandSchema(name: string) {
+  const rebuild = (command: string): string =>
+    ['raft-chaos', name, ...shellSplit(command).slice(2).map(shellQuote)].join(' ');
   // A run whose options were refused has no command.
   return v.union([v.literal(''), v.pipe(v.string(), v.transform(rebuild))]);
 }
-
-/** A swarm that runs as a Kubernetes Job has a manifest too. */
-const manifestCommand = commandSchema('nightly', 'run');
 
 /** The fields of a stored `RunRecord` that users follow as links, or paste into a shell. */
 export const runReferences = {
@@ -124,7 +119,7 @@ const manifest = v.object({
   ...ref.entries,
   versions: v.record(string, string),
   machines: strings,
-  command: manifestCommand,
+  command: commandSchema('nightly'),
   seed: count,
   runsPerTest: v.nullable(count),
   missingShards: strings,

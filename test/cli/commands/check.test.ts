@@ -1,8 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { checkLinearizability, getModel } from '../../../src/checker/linearizability/check.ts';
 import type { Results } from '../../../src/checker/verdict.ts';
 import { formatEdn } from '../../../src/history/formats/edn-writer.ts';
+import { JsonlParser } from '../../../src/history/formats/jsonl.ts';
+import { exitStatusOf } from '../../../src/runner/status.ts';
 import { runInProcess as run, run as runInSubprocess, withDirectory } from '../command-line.ts';
 
 /** Runs `check` on a file with this content. */
@@ -249,7 +252,6 @@ describe('invariant checkers', () => {
   it.each([
     ['a bank is inferred from transfers', `${reads('{0 5, 1 5}')} {:type :invoke :process 0 :f :transfer}`, [], 0],
     ['a bank may be named', reads('{0 5}', '{0 6}'), ['--checker', 'bank'], 1],
-    ['its total may be given', reads('{0 5, 1 5}'), ['--checker', 'bank', '--total-amount', '11'], 1],
     ['no balance is below zero', reads('{0 11, 1 -1}'), ['--checker', 'bank'], 1],
     ['unless that is allowed', reads('{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
     ['long-fork needs no writes', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork'], 0],
@@ -521,7 +523,13 @@ describe('versions', () => {
     ['numbered owners', grants({ value: 3, result: 3 }, { value: 2, result: 2 }), 0, 2],
   ])('%s, per key and globally', async (_, rows, perKey, globally) => {
     expect((await check(sequential(...rows))).status).toBe(perKey);
-    expect((await check(sequential(...rows), '--global-versions')).status).toBe(globally);
+    const parser = new JsonlParser('history');
+    for (const line of sequential(...rows).split('\n')) {
+      parser.line(line);
+    }
+    const { operations } = parser.end();
+    const model = getModel(rows[0]!['f'] === 'put' ? 'key-value' : 'mutex');
+    expect(exitStatusOf(checkLinearizability(operations, model, { globalVersions: true }).valid)).toBe(globally);
   });
 
   it.each<[string, Row, unknown]>([
@@ -546,17 +554,8 @@ it('checks the node logs of a run', { tags: 'slow' }, async () => {
     const folder = join(directory, 'latest');
     expect((await run(['check', folder, '--checker', 'logs'])).stdout).toContain('no crash report in');
     writeFileSync(join(folder, 'nodes', 'n1', 'stderr.log'), 'all is well\npanic: no leader\n');
-    const patterns = join(directory, 'patterns.json');
-    writeFileSync(patterns, '[{"kind": "boast", "pattern": "well$"}]');
     const crash = await run(['check', folder, '--checker', 'logs']);
     expect(crash.stdout).toContain('crash: n1 logged at line 2 of stderr.log: panic: no leader');
-    expect((await run(['check', folder, '--checker', 'logs', '--log-patterns', patterns])).stdout).toContain(
-      'boast: n1',
-    );
-    writeFileSync(patterns, '[{"kind": "boast", "pattern": "("}]');
-    expect(await run(['check', folder, '--checker', 'logs', '--log-patterns', patterns])).toMatchObject({
-      status: 254,
-    });
     expect((await run(['check', join(folder, 'history.jsonl'), '--checker', 'logs'])).stderr).toContain(
       'requires node logs',
     );

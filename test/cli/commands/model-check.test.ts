@@ -108,18 +108,6 @@ describe('model check', () => {
     expect(stdout).toMatch(/Stopped at the time limit\. All states up to depth \d+ were visited\./);
   });
 
-  it('exits with 2 if a depth-first search hits the depth limit', async () => {
-    const { status, stdout } = await check('--search', 'dfs', '--depth', '6');
-    expect(status).toBe(2);
-    expect(stdout).toContain('Stopped at depth 6: no depth was searched exhaustively.');
-  });
-
-  it('runs the given number of random walks', async () => {
-    const { status, stdout } = await check('--search', 'simulation', '--walks', '10', '--seed', '3');
-    expect(status).toBe(0);
-    expect(stdout).toContain('10 random walks');
-  });
-
   it("has raft-lite's nondeterminism, and the properties of its model", async () => {
     const { status, stdout } = await check('--compat', 'raft-lite', '--depth', '9', '--json');
     expect(status).toBe(0);

@@ -48,8 +48,6 @@ describe('raft-chaos model explore', () => {
   it.each([
     [['--port', '70000'], '--port'],
     [['--depth', '0'], '--depth'],
-    [['--time', 'soon'], 'soon'],
-    [['--memory', 'much'], '--memory'],
     [['--nodes', '0'], '--nodes'],
   ])('rejects %j: status 254', async (args, problem) => {
     const { status, stderr } = await runInProcess(['model', 'explore', ...args]);

@@ -17,7 +17,7 @@ it.each([
   ['run --kubernetes test/shop --nemesis power', 'power cannot be injected on Kubernetes'],
   ['run --kubernetes test/shop --nemesis pause:method=freezer', 'cannot be injected on Kubernetes'],
   ['run --kubernetes test/shop --keep', '--keep cannot be combined'],
-  ['run --kubernetes test/shop --backend sim --seeds 5', 'only with --shards'],
+  ['run --kubernetes test/shop --backend sim --seeds 5', 'only with `nightly --shards`'],
   ['run --nemesis delete-pod', 'delete-pod requires --kubernetes'],
   [`doctor ${pods}`, '--system requires --kubernetes'],
 ])('refuses %s', async (command, message) => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { stringify } from '../../../src/base/stringify.ts';
-import { models } from '../../../src/checker/linearizability/check.ts';
+import { checkLinearizability, getModel, models } from '../../../src/checker/linearizability/check.ts';
 import type { Results, Validity } from '../../../src/checker/verdict.ts';
 import { checkHistory } from '../../../src/controller/check/check-history.ts';
 import type { CheckerOptions } from '../../../src/controller/check/checker-options.ts';
@@ -17,17 +17,27 @@ import { scaled, testSeed } from '../../support/scale.ts';
 
 type Request = Omit<CheckerOptions, 'format'>;
 
-/** Checks operations as `check --partial` does if they are the lines of a file. */
-function checkExcerpt(lines: readonly NewOperation[], request: Request): Results {
+/** Reads operations as `check --partial` does if they are the lines of a file. */
+function readExcerpt(lines: readonly NewOperation[]): readonly Operation[] {
   const builder = new HistoryBuilder('excerpt', { remedy: '', isPartial: true });
   for (const [line, fields] of lines.entries()) {
     builder.add({ ...fields, index: line }, { line });
   }
-  return checkHistory(builder.end(null).operations, { ...request, format: 'jsonl', partial: true });
+  return builder.end(null).operations;
+}
+
+function checkExcerpt(lines: readonly NewOperation[], request: Request): Results {
+  return checkHistory(readExcerpt(lines), { ...request, format: 'jsonl', partial: true });
+}
+
+/** Only the checker's function has the option `globalVersions`. */
+function checkGlobalVersions(lines: readonly NewOperation[], model: string): Validity {
+  return checkLinearizability(readExcerpt(lines), getModel(model), { partial: true, globalVersions: true }).valid;
 }
 
 interface Subject {
   readonly request: Request;
+  readonly hasGlobalVersions?: boolean;
   /** Returns a history that may be invalid. */
   generate(random: Random): Operation[];
 }
@@ -41,8 +51,11 @@ function ofModel(model: string, kind = model): Subject {
 
 function ofVersions(model: string, functions: Shape['functions'], isGlobal: boolean): Subject {
   const shape = { functions, keys: ['x', 'y'], calls: 14, values: 2, concurrency: 2, timeouts: 0.1, isGlobal };
-  const request = isGlobal ? { model, globalVersions: true } : { model };
-  return { request, generate: (random) => toHistory(correctCalls(random, shape)) };
+  return {
+    request: { model },
+    hasGlobalVersions: isGlobal,
+    generate: (random) => toHistory(correctCalls(random, shape)),
+  };
 }
 
 function ofStore(checker: string, write: 'append' | 'w', model: string): Subject {
@@ -125,7 +138,7 @@ it('every checker and model is tested here, or refuses an excerpt', () => {
 const seed = testSeed();
 
 describe(`a valid history that is cut anywhere is not invalid (seed ${seed})`, () => {
-  it.each(Object.entries(subjects))('%s', { timeout: 600_000 }, (_, { request, generate }) => {
+  it.each(Object.entries(subjects))('%s', { timeout: 600_000 }, (_, { request, hasGlobalVersions, generate }) => {
     const random = seededRandom(seed);
     for (let found = 0; found < scaled(10); ) {
       const history = generate(random);
@@ -142,18 +155,20 @@ describe(`a valid history that is cut anywhere is not invalid (seed ${seed})`, (
         const firstInvocation = history.findIndex(({ type, index }) => type === 'invoke' && index >= from);
         const to = random.integer(firstInvocation + 1, history.length);
         const context = `from ${from} to ${to} of\n${history.map((line) => JSON.stringify(line)).join('\n')}`;
-        expect(checkExcerpt(history.slice(from, to), request).valid, context).not.toBe(false);
-
-        const earlier = clientPairs(history).filter(({ invocation }) => invocation.index < from);
-        if (earlier.some(({ completion }) => completion === null || completion.type === 'info')) {
-          continue;
-        }
-        const { valid, summary } = checkExcerpt(history.slice(from), { ...request, cleanCut: true });
+        const lines = history.slice(from, to);
+        const valid = hasGlobalVersions
+          ? checkGlobalVersions(lines, request.model!)
+          : checkExcerpt(lines, request).valid;
         expect(valid, context).not.toBe(false);
-        const repeatsArgument = ({ invocation, completion }: Pair) =>
-          stringify(completion!.value) === stringify(invocation.value);
-        if (earlier.every((pair) => pair.completion!.index < from || repeatsArgument(pair))) {
-          expect(summary, context).not.toContain('suggests an anomaly');
+
+        // If every earlier call has completed and says what it did, there is not even a suspicion.
+        const earlier = clientPairs(history).filter(({ invocation }) => invocation.index < from);
+        const isKnown = ({ invocation, completion }: Pair) =>
+          completion !== null &&
+          completion.type !== 'info' &&
+          (completion.index < from || stringify(completion.value) === stringify(invocation.value));
+        if (earlier.every(isKnown)) {
+          expect(checkExcerpt(history.slice(from), request).summary, context).not.toContain('suggests an anomaly');
         }
       }
     }
@@ -168,8 +183,8 @@ it(`a register's excerpt is valid exactly if some initial value explains it (see
     const isExplained = initials.some(
       (initial) => checkHistory(history, { model: 'register', format: 'jsonl', initial }).valid !== false,
     );
-    const { valid } = checkExcerpt(history, { model: 'register', cleanCut: true });
-    expect(valid !== false, JSON.stringify(history)).toBe(isExplained);
+    const { valid, summary } = checkExcerpt(history, { model: 'register' });
+    expect(valid !== false && !summary.includes('suggests an anomaly'), JSON.stringify(history)).toBe(isExplained);
   }
 });
 
@@ -185,50 +200,50 @@ function linesOf(...calls: readonly string[]): NewOperation[] {
   });
 }
 
-describe('the verdict on an excerpt, without and with a clean cut', () => {
+describe('the verdict on an excerpt', () => {
   const register = { model: 'register' };
   const lists = { checker: 'list-append' };
   const registers = { checker: 'rw-register' };
   const set = { checker: 'set-full' };
 
-  it.each<[string, Request, string, Validity, Validity]>([
-    ['the value at the cut is written again', {}, 'read 1; write 2; read 2; write 1; read 1', true, true],
-    ['a stale read', register, 'read 7; write 1; write 2; read 1', 'unknown', false],
-    ['two values without a write', register, 'read 7; read 8', 'unknown', false],
-    ['a lock that is held at the cut', { model: 'mutex' }, 'release; acquire', true, true],
-    ['two holders', { model: 'mutex' }, 'acquire; acquire', 'unknown', false],
-    ['a token that goes back', { model: 'mutex' }, 'acquire null 5; release; acquire null 4', false, false],
-    ['a version that goes back', register, 'write 1 5; write 2 4', 'unknown', false],
-    ['a global version that goes back', { ...register, globalVersions: true }, 'write 1 5; write 2 4', false, false],
-    ['a counter that starts high', { model: 'counter' }, 'add 1; read 90; add 1; read 91', true, true],
-    ['a lost addition', { model: 'counter' }, 'read 90; add 1; read 90', 'unknown', false],
-    ['a late value in a log', { model: 'log' }, 'read [7]; append 1; read [7,8,1]', 'unknown', false],
-    ['a lost append', { model: 'log' }, 'append 1; read [7]', false, false],
-    ['a log that shrinks', { model: 'log' }, 'read [7,8]; read [7]', false, false],
-    ['a set with a duplicate', { model: 'set' }, 'add 1; read [1,7,7]', false, false],
-    ['a transaction that misses its write', { model: 'multi-register' }, 'txn [[w,x,1],[r,x,2]]', false, false],
-    ['an element that is added again', set, 'read [1]; add 1; read [1]', true, true],
-    ['a lost element', set, 'add 1; read [7]', 'unknown', false],
-    ['a lost element from before', set, 'add 1; read [1,7]; read [1]', 'unknown', false],
-    ['a repeated element from before', set, 'add 1; read [1,7,7]', false, false],
-    ['a repeated id', { checker: 'unique-ids' }, 'generate 1; generate 1', false, false],
-    ['a session that starts late', { checker: 'sessions' }, 'read 7; write 1; read 1', true, true],
-    ['a session that goes back', { checker: 'sessions' }, 'read 7; write 1; read 7', false, false],
-    ['a list with earlier elements', lists, 'txn [[append,x,1]]; txn [[r,x,[7,8,1]]]', true, true],
-    ['earlier elements in two orders', lists, 'txn [[r,x,[7,8]]]; txn [[r,x,[8,7]]]', false, false],
-    ['a stale list', lists, 'txn [[append,x,1]]; txn [[r,x,[7]]]; txn [[r,x,[7,1]]]', false, false],
-    ['a register with an earlier value', registers, 'txn [[r,x,7],[w,x,1]]; txn [[r,x,1]]', true, true],
-    ['a lost update of an earlier value', registers, 'txn [[r,x,7],[w,x,1]]; txn [[r,x,7],[w,x,2]]', false, false],
-  ])('%s', (_, request, calls, ...expected) => {
-    const lines = linesOf(...calls.split('; '));
-    expect(
-      [false, true].map((cleanCut) => checkExcerpt(lines, cleanCut ? { ...request, cleanCut } : request).valid),
-    ).toEqual(expected);
+  it.each<[string, Request, string, Validity]>([
+    ['the value at the cut is written again', {}, 'read 1; write 2; read 2; write 1; read 1', true],
+    ['a stale read', register, 'read 7; write 1; write 2; read 1', 'unknown'],
+    ['two values without a write', register, 'read 7; read 8', 'unknown'],
+    ['a lock that is held at the cut', { model: 'mutex' }, 'release; acquire', true],
+    ['two holders', { model: 'mutex' }, 'acquire; acquire', 'unknown'],
+    ['a token that goes back', { model: 'mutex' }, 'acquire null 5; release; acquire null 4', false],
+    ['a version that goes back', register, 'write 1 5; write 2 4', 'unknown'],
+    ['a counter that starts high', { model: 'counter' }, 'add 1; read 90; add 1; read 91', true],
+    ['a lost addition', { model: 'counter' }, 'read 90; add 1; read 90', 'unknown'],
+    ['a late value in a log', { model: 'log' }, 'read [7]; append 1; read [7,8,1]', 'unknown'],
+    ['a lost append', { model: 'log' }, 'append 1; read [7]', false],
+    ['a log that shrinks', { model: 'log' }, 'read [7,8]; read [7]', false],
+    ['a set with a duplicate', { model: 'set' }, 'add 1; read [1,7,7]', false],
+    ['a transaction that misses its write', { model: 'multi-register' }, 'txn [[w,x,1],[r,x,2]]', false],
+    ['an element that is added again', set, 'read [1]; add 1; read [1]', true],
+    ['a lost element', set, 'add 1; read [7]', 'unknown'],
+    ['a lost element from before', set, 'add 1; read [1,7]; read [1]', 'unknown'],
+    ['a repeated element from before', set, 'add 1; read [1,7,7]', false],
+    ['a repeated id', { checker: 'unique-ids' }, 'generate 1; generate 1', false],
+    ['a session that starts late', { checker: 'sessions' }, 'read 7; write 1; read 1', true],
+    ['a session that goes back', { checker: 'sessions' }, 'read 7; write 1; read 7', false],
+    ['a list with earlier elements', lists, 'txn [[append,x,1]]; txn [[r,x,[7,8,1]]]', true],
+    ['earlier elements in two orders', lists, 'txn [[r,x,[7,8]]]; txn [[r,x,[8,7]]]', false],
+    ['a stale list', lists, 'txn [[append,x,1]]; txn [[r,x,[7]]]; txn [[r,x,[7,1]]]', false],
+    ['a register with an earlier value', registers, 'txn [[r,x,7],[w,x,1]]; txn [[r,x,1]]', true],
+    ['a lost update of an earlier value', registers, 'txn [[r,x,7],[w,x,1]]; txn [[r,x,7],[w,x,2]]', false],
+  ])('%s', (_, request, calls, expected) => {
+    expect(checkExcerpt(linesOf(...calls.split('; ')), request).valid).toBe(expected);
+  });
+
+  it('a global version that goes back', () => {
+    expect(checkGlobalVersions(linesOf('write 1 5', 'write 2 4'), 'register')).toBe(false);
   });
 
   it('an unknown verdict quotes the anomaly', () => {
     expect(checkExcerpt(linesOf('write 1', 'write 2', 'read 1'), register).summary).toMatchInlineSnapshot(
-      `"Linearizability: the excerpt suggests an anomaly (stale-read): Read by process 0 returned 1 (operation #5), which process 0 had written (operation #1), but write of 2 by process 0 (operation #3) had completed before it began. A call from before the excerpt may have taken effect late; if none timed out, pass --clean-cut."`,
+      `"Linearizability: the excerpt suggests an anomaly (stale-read): Read by process 0 returned 1 (operation #5), which process 0 had written (operation #1), but write of 2 by process 0 (operation #3) had completed before it began. A call from before the excerpt may have taken effect late."`,
     );
   });
 
@@ -245,12 +260,11 @@ describe('the verdict on an excerpt, without and with a clean cut', () => {
 
   it('an orphan may take effect until it completes', () => {
     const orphan: NewOperation = { process: 1, type: 'ok', f: 'write', value: 7 };
-    const request = { ...register, cleanCut: true };
-    expect(checkExcerpt([...linesOf('write 1'), orphan, ...linesOf('read 7')], request).valid).toBe(true);
-    expect(checkExcerpt([orphan, ...linesOf('write 1', 'read 7')], request).valid).toBe(false);
+    expect(checkExcerpt([...linesOf('write 1'), orphan, ...linesOf('read 7')], register).valid).toBe(true);
+    expect(checkExcerpt([orphan, ...linesOf('write 1', 'read 7')], register).valid).toBe('unknown');
 
     const silent = { ...orphan, value: 'OK' };
-    expect(checkExcerpt([...linesOf('write 1'), silent, ...linesOf('read 7')], request).valid).toBe('unknown');
+    expect(checkExcerpt([...linesOf('write 1'), silent, ...linesOf('read 7')], register).valid).toBe('unknown');
   });
 
   it.each([
@@ -270,8 +284,7 @@ describe('the verdict on an excerpt, without and with a clean cut', () => {
   });
 });
 
-it('options that contradict an excerpt are refused', () => {
+it('an initial value contradicts an excerpt, and is refused', () => {
   const history = linesOf('write 1', 'read 1').map((line, index) => ({ ...line, index }));
   expect(() => checkHistory(history, { format: 'jsonl', partial: true, initial: 0 })).toThrow('--initial');
-  expect(() => checkHistory(history, { format: 'jsonl', cleanCut: true })).toThrow('--clean-cut');
 });

@@ -3,9 +3,12 @@ import { notTried } from '../../../src/checker/health/fault-coverage.ts';
 import { atEachFinalState } from '../../../src/checker/health/final-restart.ts';
 import { watchSnapshots } from '../../../src/controller/monitors/role-monitor.ts';
 import { finalPowerCutOf, survivesFullRestart } from '../../../src/controller/scenarios/allowed-faults.ts';
+import { simulateRun } from '../../../src/controller/simulation.ts';
+import { loadSystem } from '../../../src/controller/spec/user-module.ts';
 import type { Operation } from '../../../src/history/operation.ts';
 import { parseNemesis } from '../../../src/nemesis/spec.ts';
 import { runInProcess, withDirectory } from '../../cli/command-line.ts';
+import { specOf } from '../../support/spec.ts';
 
 const runJournal = (style: string, more = '') =>
   withDirectory(async (directory) => {
@@ -72,10 +75,20 @@ describe('the final restart', () => {
 });
 
 describe('the final power cut', () => {
+  it('loses the writes just before it', { tags: 'integration' }, async () => {
+    const system = await loadSystem('test/verdicts/accuracy/systems/durable-journal.mjs');
+    const systemOptions = { style: 'bad-idle-sync' };
+    const spec = specOf({ backend: 'sim', system, systemOptions, timeLimitMs: 3000, rate: 30 }, 1);
+    // The quiet time lets the journal sync all earlier writes.
+    const { results } = await simulateRun({ ...spec, quietTimeMs: 3000 }, { system: system.definition });
+    expect(results.anomalies[0]).toMatchObject({
+      kind: 'lost',
+      sentence: expect.stringMatching(/^After the final restart: .*lost their power/),
+    });
+  });
+
   it.each([
     ['ok-synced', '', /^VALID.*final\s+power\s+cut/s],
-    // The quiet time lets it sync everything but the writes just before the cut.
-    ['bad-idle-sync', '--quiet-time 3', /^INVALID.*lost: After the final restart: .*lost\s+their\s+power/s],
     ['bad-idle-sync', '--nemesis none', /^VALID.*final\s+restart/s],
     ['bad-idle-sync', '--final-restart none', /^VALID/],
   ])('checks the journal %s %s', { tags: 'integration' }, async (style, more, output) => {

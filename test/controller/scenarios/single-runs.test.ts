@@ -52,7 +52,7 @@ it('has only the scenarios that can use the faults which the user names', () => 
 });
 
 it.each([100, 5000, 33_333, 600_000])('respects user overrides, and fits its faults into %i ms', (timeLimitMs) => {
-  const overrides = { timeLimitMs, rate: 7, opTimeoutMs: [3, 3], quietTimeMs: 0 } as const;
+  const overrides = { timeLimitMs, rate: 7, opTimeoutMs: [3, 3] } as const;
   const workload = { module: null, definition: getWorkload('append'), options: { writes: 9 } };
   const all = series({ ...overrides, workload });
   for (const options of all) {
@@ -126,9 +126,8 @@ it('leaves the cluster idle for the quiet time before the final reads', { tags: 
     nodeCount: 1,
     nemeses: [],
     timeLimitMs: 500,
-    quietTimeMs: 3000,
   } as const;
-  const { operations, results } = await simulateRun(specOf(overrides, 1));
+  const { operations, results } = await simulateRun({ ...specOf(overrides, 1), quietTimeMs: 3000 });
   const recovered = operations.findLast(({ f }) => f === 'recovery');
   const read = operations.slice(recovered?.index).find(({ f, type }) => f === 'read' && type === 'invoke');
   expect((read?.time ?? 0) - (recovered?.time ?? 0)).toBeGreaterThanOrEqual(3e9);

@@ -67,12 +67,12 @@ describe('a seed of a rotation', { tags: 'integration' }, () => {
     {},
     { bug: 'lost-ack' },
     { nemesis: 'partition,kill', option: { heartbeat: '20ms' }, latency: { link: '1ms' } },
-    { bug: 'stale-snapshot', checkTimeout: 3, keepGoing: true },
+    { bug: 'stale-snapshot', recoveryTimeout: 40, keepGoing: true },
     { system: shop },
     { system: stuck, workload: 'unique-ids', concurrency: '2n' },
     { backend: 'docker', nodes: 3 },
     { backend: 'docker', system: etcd },
-    { backend: 'docker', system: etcd, rate: 100, timeLimit: 30, quietTime: 0 },
+    { backend: 'docker', system: etcd, rate: 100, timeLimit: 30 },
     { backend: 'docker', system: etcd, nemesis: 'none', concurrency: 2 },
   ];
   const configs: readonly RunOptions[] = [

@@ -53,11 +53,10 @@ function plannedOf([test]: readonly TestCase[], kind: string): Set<string> {
 }
 
 it.each([
-  { leftS: 600, quietTime: 0, timeLimit: undefined },
-  { leftS: 120, quietTime: 0, timeLimit: 20 },
-  { leftS: 120, quietTime: 20, timeLimit: 20 },
-])('limits a run only if its hard cases could pass the deadline: %j', async ({ leftS, quietTime, timeLimit }) => {
-  const tests = await plan({ ...etcd, workload: 'register', nemesis: 'partition,kill', quietTime });
+  { leftS: 600, timeLimit: undefined },
+  { leftS: 120, timeLimit: 20 },
+])('limits a run only if its hard cases could pass the deadline: %j', async ({ leftS, timeLimit }) => {
+  const tests = await plan({ ...etcd, workload: 'register', nemesis: 'partition,kill' });
   const limits: unknown[] = [];
   const execute = async ({ options }: PlannedRun) => {
     limits.push(options.timeLimit);

@@ -1,5 +1,5 @@
-// Turns the options of `nightly --shards` and `run --shards` into the input of a Job's pods. The
-// tests are planned and validated once, here, so that all pods share them.
+// Turns the options of `nightly --shards` into the input of a Job's pods. The tests are planned and
+// validated once, here, so that all pods share them.
 //
 // Two things are called a manifest. `createManifest` returns the plan of a nightly run, with its
 // tests and seed. `manifestOf` and `reusableManifestOf` return the Job's Kubernetes manifest.
@@ -7,20 +7,16 @@
 // The values of secret options are *withheld* from both. Pods get them from a Kubernetes Secret.
 
 import { UsageError } from '../../../base/errors.ts';
-import { shellQuote } from '../../../base/escape.ts';
-import { argsOf, flagOf, type InputOf, parseOptions, withDefaults } from '../../../base/options.ts';
+import { flagOf, parseOptions, withDefaults } from '../../../base/options.ts';
 import type { Fields } from '../../../base/value-checks.ts';
 import { Kubectl } from '../../../cluster/kubernetes/kubectl.ts';
-import { randomSeed } from '../../../controller/spec/resolve.ts';
 import { variableOfOption } from '../../../controller/spec/secret-options.ts';
-import { seedsDirectory } from '../../many/seeds.ts';
 import { type Context, loggerOf } from '../../progress.ts';
 import { createManifest } from '../manifest.ts';
-import { type NightlyOptions, type NightlyValues, nightlyOptions, swarmJobOptions } from '../options.ts';
+import { type NightlyOptions, type NightlyValues, nightlyOptions } from '../options.ts';
 import { withheldOptionsOf, withholdSecrets } from '../secret-options.ts';
 import { jobManifest, secretName } from './job-manifest.ts';
 import type { ShardInput } from './run-shard.ts';
-import { maxShardRuns } from './shard-log.ts';
 
 /** A Job whose options are valid. Preparing it does not contact the cluster. */
 export interface PreparedJob {
@@ -60,47 +56,6 @@ export async function prepareNightlyJob(
   const { id: _id, startedAt: _start, versions: _versions, machines: _machines, shard: _shard, ...shared } = manifest;
   const input = { ...shared, options: given, shards };
   return { kubectl, image, values, input };
-}
-
-/** A swarm has no time limit, but its pods need a deadline. */
-const swarmBudget = '168h';
-
-/** Prepares a swarm as a Job: a nightly run of one test with consecutive seeds. */
-export async function prepareSwarmJob(
-  options: InputOf<typeof swarmJobOptions>,
-  context: Context,
-): Promise<PreparedJob> {
-  const values = parseOptions(swarmJobOptions, options);
-  const { seeds, runsDir, seed = randomSeed() } = withDefaults(swarmJobOptions, values);
-  const { shrink, keep, runsDir: _, ...shared } = options;
-
-  // Use a folder without a record of earlier nightly runs, so that their failures are not retested.
-  const nightlyDir = seedsDirectory(runsDir);
-  const job = await prepareNightlyJob({ ...shared, tests: [{}], budget: swarmBudget, nightlyDir }, context);
-
-  rejectIfSet({ shrink, keep: keep || undefined });
-  if (options.keepGoing === false) {
-    throw new UsageError(
-      'bad-option',
-      '--shards runs all seeds, because a pod that finds a failure cannot stop the others',
-      { remedy: 'Add --keep-going.' },
-    );
-  }
-  if (seeds === 1) {
-    throw new UsageError('bad-option', '--shards requires a swarm', { remedy: 'Add --seeds 10000.' });
-  }
-  if (seeds > maxShardRuns * job.input.shards) {
-    throw new UsageError('bad-option', `--seeds is too high: a pod's log holds only ${maxShardRuns} runs`, {
-      remedy: `Use --shards ${Math.ceil(seeds / maxShardRuns)} or more.`,
-    });
-  }
-
-  const tests = job.input.tests.map((test) => ({ ...test, seedCount: seeds }));
-  // Take the system's options (`--option`) from the planned test, where secrets are withheld.
-  const withheld = { ...options, option: tests[0]?.options.option };
-  const args = argsOf(swarmJobOptions, parseOptions(swarmJobOptions, withheld));
-  const command = ['raft-chaos run', ...args.map(shellQuote)].join(' ');
-  return { ...job, input: { ...job.input, warnings: [], seed, tests, command, options: withheld } };
 }
 
 /** Returns the Kubernetes manifest of a Job. */

@@ -38,18 +38,14 @@ const lingerMs = 10_000;
  */
 export async function runShard(context: Context, maxRuns = maxShardRuns) {
   const manifest = readManifest();
-  const { tests } = manifest;
   // Validate all tests first, to fail at once if the image lacks a module that one of them needs.
-  for (const { options } of tests) {
+  for (const { options } of manifest.tests) {
     await createTestCase(options, { hasDocker: false });
   }
 
   const nightly = createNightly(tmpdir(), manifest);
-  // The exit status covers only this shard. So drop `seedCount`, the number of seeds that all
-  // shards together must run.
-  const plan = { ...manifest, tests: tests.map(({ seedCount: _, ...test }) => test) };
   const log = openLog(nightly, context, (all, ending) =>
-    writeSummary(nightly.folder, summarize(all, { ...plan, ...ending })),
+    writeSummary(nightly.folder, summarize(all, { ...manifest, ...ending })),
   );
   await executeNightly(nightly, { parallel: null, maxRuns }, log, context);
   const { records } = log;
