@@ -28,7 +28,6 @@ export const sections: Readonly<Record<string, Readonly<Record<string, string>>>
   },
   Reference: {
     'reference/command-line.md': 'Command line',
-    'reference/options.md': 'Options',
     'reference/configuration.md': 'Configuration and results',
     'reference/faults.md': 'Faults',
     'reference/workloads.md': 'Workloads',

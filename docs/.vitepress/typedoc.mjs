@@ -56,7 +56,7 @@ function showWrittenTypes(app) {
       reflection.comment ??= new Comment();
       reflection.comment.summary.push({
         kind: 'text',
-        text: '\n\n[Options](../reference/options.md) lists the fields.',
+        text: '\n\nThe fields are the [options of the command](../reference/command-line.md), in camel case.',
       });
     }
   });

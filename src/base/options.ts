@@ -168,12 +168,15 @@ export function inGroup<Table extends OptionTable>(group: string, table: Table):
 
 /** Describes an option's default for the help and the reference page. Undefined if it has none. */
 export function describeDefault({ type, default: value, defaultDescription }: OptionDefinition): string | undefined {
-  return defaultDescription ?? (value === undefined || value === false ? undefined : type.format(value));
+  if (defaultDescription !== undefined || value === undefined || value === false) {
+    return defaultDescription;
+  }
+  return `${type.format(value)}${type.placeholder === 'duration' ? ' s' : ''}`;
 }
 
 export function badOption(flag: string, found: unknown, expected: string): UsageError {
   return new UsageError('bad-option', `${flag} ${foundText(found)}: expected ${expected}`, {
-    remedy: 'See --help for the options.',
+    remedy: 'See --help-all for the options.',
   });
 }
 

@@ -19,7 +19,7 @@ export const folderOptions = new WeakMap<Command, Fields>();
  * Fills in a command's options from environment variables, and then from the configuration file.
  */
 export function addConfigHook(program: Command): void {
-  program.option('--config <file>', 'the configuration file, or none (default: raft-chaos.config.ts, if it exists)');
+  program.option('--config <file>', 'the configuration file, or none (default: raft-chaos.config.*, if it exists)');
   program.hook('preAction', async (_, command) => {
     const path = program.opts<{ config?: string }>().config ?? readEnv('config');
     const config = await loadConfig(path);

@@ -4,7 +4,8 @@ import { describeDefault, flagOf, type OptionTable } from '../base/options.ts';
 /** Adds a flag for each option in the table, and `--json`. The API parses their values. */
 export function addOptions(command: Command, table: OptionTable): Command {
   for (const definition of Object.values(table)) {
-    const { name, type, description, group = 'Options' } = definition;
+    const { name, type, backend, group = 'Options' } = definition;
+    const description = backend === undefined ? definition.description : `${backend} only: ${definition.description}`;
     const defaultText = describeDefault(definition);
     const option = new Option(
       `${flagOf(name)}${type.placeholder === null ? '' : ` <${type.placeholder}>`}`,

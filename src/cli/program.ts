@@ -8,7 +8,7 @@ import { escapeControlLines } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { errorToJson, exitStatus, statusOfError } from '../runner/status.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
-import { examplesOf, helpText, helpWidth } from './help.ts';
+import { examplesOf, helpConfiguration, helpText, helpWidth } from './help.ts';
 import type { Exit } from './options.ts';
 import { withSuggestion } from './suggestions.ts';
 import { Terminal } from './terminal.ts';
@@ -83,7 +83,8 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   rejectRepeatedOptions(program);
 
   try {
-    await program.parseAsync([...args], { from: 'user' });
+    // Commander prints the help only for `--help`. The other flag selects what it contains.
+    await program.parseAsync(args.includes('--help-all') ? [...args, '--help'] : args, { from: 'user' });
   } catch (error) {
     // Commander also throws after printing help on request, which is not a failure.
     if (error instanceof CommanderError && error.exitCode === 0) {
@@ -102,6 +103,7 @@ function createProgram(): Command {
   return new Command('raft-chaos')
     .description('injects faults into replicated systems and checks whether they keep their guarantees')
     .version(packageVersion())
+    .option('--help-all', 'show all options of a command')
     .exitOverride()
     .configureOutput({
       writeOut: (text) => process.stdout.write(escapeControlLines(text)),
@@ -111,7 +113,7 @@ function createProgram(): Command {
       getOutHelpWidth: helpWidth,
       getErrHelpWidth: helpWidth,
     })
-    .configureHelp({ minWidthToWrap: 20 })
+    .configureHelp(helpConfiguration)
     .showSuggestionAfterError()
     .addHelpText('after', examplesOf(''))
     .addHelpText('after', helpText(statusHelp));

@@ -28,14 +28,14 @@ export const seriesOptions = {
   seeds: {
     name: 'seeds',
     type: integerType(1, 1_000_000),
-    description: 'the number of runs; each takes the next seed and, unless one is named or implied, the next scenario',
+    description: 'the number of runs, with consecutive seeds',
     default: 1,
   },
   parallel: { ...parallelOption, backend: 'docker' },
   shrinkMs: {
     name: 'shrink',
     type: durationType(0),
-    description: 'time limit for shrinking the first failing run when simulating many seeds; 0 disables shrinking',
+    description: 'how long to shrink a failure of a simulation with --seeds; 0 turns that off',
     default: 60_000,
   },
   keepCluster: {

@@ -84,13 +84,13 @@ describe("a shard's log", () => {
     ...passed.slice(2),
     ...recordsOf(test, 2, { workload: 'bank', ...change }),
   ];
+  const mostlyUnknown = [...recordsOf(test, 101, undecided()), ...passed.slice(101)];
   it.each([
     ['all seeds were checked', true, [passed, passed]],
     ['a shard is missing', 'unknown', [passed]],
     ['no shard could check a workload', 'unknown', [withBank(undecided()), withBank(undecided())]],
     ['only one shard could check a workload', true, [withBank(undecided()), withBank({})]],
-    ['a seed did not run', 'unknown', [passed, passed.slice(1)]],
-    ['many runs have no verdict', 'unknown', [passed, [...passed.slice(41), ...recordsOf(test, 41, undecided())]]],
+    ['most runs have no verdict', 'unknown', [mostlyUnknown, mostlyUnknown]],
     ['a shard is missing, and the other found a bug', false, [[failure]]],
   ])('is merged: if %s, valid is %s', (_, valid, changes) =>
     withDirectory(async (nightlyDir) => {

@@ -6,7 +6,7 @@ import { runInProcess, withDirectory } from './command-line.ts';
 
 /** The help text of a command, unwrapped to one line per option and subcommand. */
 async function helpOf(...args: readonly string[]): Promise<string> {
-  const { status, stdout, stderr } = await runInProcess([...args, '--help']);
+  const { status, stdout, stderr } = await runInProcess([...args, '--help-all']);
   expect(status, stderr).toBe(0);
   return stdout.replaceAll(/\n {6,}(?=\S)/g, ' ');
 }
@@ -44,7 +44,7 @@ it('prints help for every command', async () => {
 it('supports every command and option that the docs use', async () => {
   const known = new Map<string, string[]>();
   for (const [name] of await allCommands()) {
-    known.set(name, ['--help', ...optionsIn(await helpOf(...name.split(' ')))]);
+    known.set(name, ['--help', '--help-all', ...optionsIn(await helpOf(...name.split(' ')))]);
   }
   const isKnown = (line: string): boolean => {
     const [, name, args = ''] = /^(?:npx )?(?:raft-chaos|node dist\/cli\/main\.js) (\w[a-z-]*)([^#]*)/.exec(line) ?? [];

@@ -96,10 +96,6 @@ it.each(['run', 'check', 'replay', 'shrink', 'nightly', 'model check', 'list'])(
   },
 );
 
-it('groups the options of run', async () => {
-  expect((await cli('run --help')).stdout).toMatch(/\nLoad:\n {2}--workload .*\nRuns:\n {2}--seed /s);
-});
-
 it.each(['', 'nemeses', 'nemeses network', 'workloads', 'checkers', 'models', 'bugs', 'systems', 'systems raft'])(
   'fits `list %s` on a screen',
   async (topic) => {

@@ -1,140 +1,122 @@
 import { Command, type Option } from 'commander';
 import { expect, it, vi } from 'vitest';
 import { anchorOf } from '../../docs/.vitepress/sections.ts';
+import { pathOf } from '../../src/cli/help.ts';
 import { runCommandLine } from '../../src/cli/program.ts';
-import { captured, pageAt, rowsOf } from '../support/pages.ts';
 
 /** The program as it would parse these arguments. It loads only the commands that they name. */
 async function programFor(args: readonly string[]): Promise<Command> {
   const parse = vi.spyOn(Command.prototype, 'parseAsync').mockResolvedValue(new Command());
   try {
     await runCommandLine(args);
-    return parse.mock.contexts[0] as Command;
+    return (parse.mock.contexts[0] as Command).setOptionValue('helpAll', true);
   } finally {
     parse.mockRestore();
   }
 }
 
-const withSubcommands = (command: Command): Command[] => [command, ...command.commands.flatMap(withSubcommands)];
-const nameOf = (command: Command): string =>
-  command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+/** The commands below this one, without hidden ones and those that only group others. */
+function commandsOf(parent: Command): Command[] {
+  const visible = parent.createHelp().visibleCommands(parent);
+  return parent.commands
+    .filter((command) => visible.includes(command))
+    .flatMap((command) => [
+      ...(command.commands.length > 0 && command.options.length === 0 ? [] : [command]),
+      ...commandsOf(command),
+    ]);
+}
+
+const code = (text: string) => `\`${text}\``;
+const linkTo = (command: Command) => `[${code(pathOf(command))}](#${anchorOf(pathOf(command))})`;
 const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
-/** Help text as Markdown: flags and placeholders become code. */
+/** Help text as Markdown: flags, JSON and patterns become code. */
 const prose = (text: string) =>
   text.replaceAll(
-    /`[^`]*`|(?<![\w-])--[a-z][a-z-]*(?: (?:sim|simulation|absent|value-differed|\d+)\b)?|\S*<[^>]+>[^\s,;]*/g,
-    (code) => (code.startsWith('`') ? code : `\`${code}\``),
+    /`[^`]*`|(?<![\w-])--[a-z][a-z-]*(?: (?:absent|unknown|value-differed|never-happened)\b)?|\[?\{\S+\}\]?|\S+\*/g,
+    (part) => (part.startsWith('`') ? part : code(part)),
   );
 
-function table(header: string, rows: readonly (readonly [name: string, meaning: string])[]): string[] {
-  const lines = rows.map(
-    (cells) => `| \`${cells[0].replaceAll('|', '\\|')}\` | ${prose(cells[1]).replaceAll('|', '\\|')} |`,
-  );
-  return rows.length === 0 ? [] : [[`| ${header} | meaning |`, '| --- | --- |', ...lines].join('\n')];
+function optionsOf(command: Command): Option[] {
+  return command.options.filter(({ long = '' }) => !['--json', '--help-all', '--version'].includes(long));
 }
 
-/** The paragraphs and examples that `--help` prints after the options. */
+function meaningOf(command: Command, option: Option): string {
+  const meaning = command.createHelp().optionDescription(option);
+  return `${meaning.replace(/\(choices: .*\)|\(default: ".*\)/, (note) => note.replaceAll('"', ''))}${option.mandatory ? ' (required)' : ''}`;
+}
+
+function list(items: readonly (readonly [name: string, meaning: string])[]): string[] {
+  return items.length === 0 ? [] : [items.map(([name, meaning]) => `- ${code(name)}: ${prose(meaning)}`).join('\n')];
+}
+
+/** The paragraphs that the help prints after the options, without the examples. */
 function notesOf(command: Command): string[] {
-  let text = '';
+  const parts: string[] = [];
   command.configureHelp({ formatHelp: () => '' });
-  command
-    .configureOutput({
-      writeOut: (part) => {
-        text += part;
-      },
-    })
-    .outputHelp();
-  const paragraphs = text
-    .split(/\n\n+/)
-    .map((paragraph) => paragraph.trim())
-    .filter(Boolean);
-  const isExamples = (paragraph: string) => paragraph.startsWith('Examples:');
-  return [
-    ...paragraphs.filter((paragraph) => !isExamples(paragraph)).map((note) => prose(note.replaceAll(/\s+/g, ' '))),
-    ...paragraphs
-      .filter(isExamples)
-      .map((lines) => `\`\`\`sh${lines.replace('Examples:', '').replaceAll('\n  ', '\n')}\n\`\`\``),
-  ];
+  command.configureOutput({ writeOut: (part) => parts.push(part) }).outputHelp();
+  return parts
+    .flatMap((part) => part.split('\n\n'))
+    .map((paragraph) => prose(paragraph.trim().replaceAll(/\s+/g, ' ')))
+    .filter((paragraph) => paragraph !== '' && !paragraph.startsWith('Examples:'));
 }
 
-/** For each command, the sections that already describe some of its options. */
-const sharedOptions: Readonly<Record<string, readonly string[]>> = {
-  run: ['options.md#run'],
-  nightly: ['options.md#nightly', 'options.md#run'],
-  'nightly merge': ['options.md#nightly'],
-  check: ['options.md#check'],
-  replay: ['options.md#replay'],
-  shrink: ['options.md#shrink', 'options.md#check'],
-  'model explore': ['#model-check'],
-};
-
-/** Whether the section has this option, with the same meaning and default. */
-function isDescribedIn(link: string, option: Option, command: Command): boolean {
-  const [file, anchor] = link.split('#');
-  if (file === '') {
-    const sibling = command.parent?.commands.find((other) => anchorOf(nameOf(other)) === anchor);
-    return (sibling?.options ?? []).some(
-      ({ flags, description }) => flags === option.flags && description === option.description,
-    );
-  }
-  const [, section = ''] = pageAt(`docs/reference/${file}`).split(`\n## ${anchor}\n`);
-  const [, meaning, value = ''] = /^(.*?)(?: \(default: (.*)\))?$/.exec(option.description) ?? [];
-  return rowsOf(section, '| option |').some(
-    ([flag = '', text = '', defaultValue = '']) =>
-      captured(flag, /(--[a-z-]+)/g)[0] === option.long &&
-      text.startsWith(` ${meaning}`) &&
-      defaultValue.trim() === value,
-  );
-}
-
-function optionsOf(command: Command): string[] {
+/** Describes each option once. Later commands refer to the first that has it. */
+function sectionOf(command: Command, earlier: readonly Command[]): string[] {
   const help = command.createHelp();
-  let options = help.visibleOptions(command).filter(({ long }) => long !== '--help' && long !== '--json');
-  const references = (sharedOptions[nameOf(command)] ?? []).map((link) => {
-    const described = options.filter((option) => isDescribedIn(link, option, command));
-    options = options.filter((option) => !described.includes(option));
-    const flags = described.map(({ long }) => `\`${long}\``).join(', ');
-    return `See [the options of \`${link.replace(/.*#/, '').replace('-', ' ')}\`](${link}) for ${flags}.`;
+  const entryOf = (option: Option) => `${option.flags} ${help.optionDescription(option)}`;
+  const ownerOf = (option: Option) => earlier.find((other) => other.options.map(entryOf).includes(entryOf(option)));
+  const options = optionsOf(command);
+  const flagsOf = (some: readonly Option[]) => some.map(({ long = '' }) => code(long)).join(', ');
+
+  const references = earlier.flatMap((owner) => {
+    const shared = options.filter((option) => ownerOf(option) === owner);
+    const missing = optionsOf(owner).filter(({ long }) => !options.some((option) => option.long === long));
+    if (shared.length <= missing.length) {
+      return shared.length === 0 ? [] : [`${flagsOf(shared)} as in ${linkTo(owner)}`];
+    }
+    return [`the other options of ${linkTo(owner)}${missing.length === 0 ? '' : ` except ${flagsOf(missing)}`}`];
   });
-  const meaningOf = (option: Option) => `${help.optionDescription(option)}${option.mandatory ? ' (required)' : ''}`;
-  return [
-    ...references,
-    ...table(
-      'option',
-      options.map((option) => [option.flags, meaningOf(option)]),
-    ),
-  ];
-}
+  const own = options.filter((option) => ownerOf(option) === undefined);
+  const args = help.visibleArguments(command);
 
-function sectionOf(command: Command): string[] {
-  const help = command.createHelp();
-  const hasJson = command.options.some(({ long }) => long === '--json');
   return [
-    `${command.parent?.parent ? '###' : '##'} ${nameOf(command)}`,
+    `## ${pathOf(command)}`,
     prose(sentence(command.description())),
-    `\`\`\`\n${help.commandUsage(command)}${hasJson ? ' [--json]' : ''}\n\`\`\``,
-    ...table(
-      'argument',
-      help.visibleArguments(command).map((argument) => [argument.name(), help.argumentDescription(argument)]),
-    ),
-    ...optionsOf(command),
+    ...list([
+      ...args.map(
+        (argument) => [`<${argument.name()}>`, help.argumentDescription(argument).replaceAll('"', '')] as const,
+      ),
+      ...own.map((option) => [option.flags, meaningOf(command, option)] as const),
+    ]),
+    ...(references.length === 0 ? [] : [`It ${own.length > 0 ? 'also ' : ''}takes ${references.join('; and ')}.`]),
     ...notesOf(command),
   ];
 }
 
+const introduction = `# Command line
+
+<!-- Generated by test/docs/command-line-page.test.ts. -->
+
+\`\`\`sh
+raft-chaos run --system ./system.ts --nemesis partition,kill --time-limit 2m
+raft-chaos run --help        # the common options, and examples
+raft-chaos run --help-all    # all options, as on this page
+\`\`\`
+
+Durations are seconds, or have a unit, as in \`500ms\` or \`2m\`. In the [API](../guides/api.md) and the [configuration file](configuration.md), names are in camel case: \`timeLimit\` for \`--time-limit\`. \`raft-chaos list systems NAME\` shows what \`--option\` can set for a system.
+
+Results go to standard output, and everything else to standard error. With \`--json\`, a command that reports results prints exactly one JSON document, even if it fails.`;
+
 it('docs/reference/command-line.md is generated from the commands (update it with `vitest -u`)', async () => {
-  const names = (await programFor([])).commands.map((command) => command.name());
-  const program = await programFor(names);
-  const commands = program.commands.flatMap(withSubcommands);
+  const program = await programFor((await programFor([])).commands.map((command) => command.name()));
+  const commands = commandsOf(program);
   const page = [
-    '# Command line',
-    '<!-- Generated by test/docs/command-line-page.test.ts. -->',
-    'Every command of `raft-chaos`, as its `--help` describes it. Results go to standard output, and everything else to standard error. With `--json`, a command prints exactly one JSON document, even if it fails. [Configuration and results](configuration.md) has the exit statuses.',
-    commands.map((command) => `[\`${nameOf(command)}\`](#${anchorOf(nameOf(command))})`).join(' · '),
-    'These options come before the command:',
-    ...optionsOf(program),
-    ...commands.flatMap(sectionOf),
+    introduction,
+    ...notesOf(program),
+    'All commands take:',
+    ...list(optionsOf(program).map((option) => [option.flags, meaningOf(program, option)])),
+    ...commands.flatMap((command, index) => sectionOf(command, commands.slice(0, index))),
   ];
   await expect(`${page.join('\n\n')}\n`).toMatchFileSnapshot('../../docs/reference/command-line.md');
 });

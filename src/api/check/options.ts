@@ -1,5 +1,5 @@
 // The options of `check`, most of which `shrink` shares. The command-line flags, the API's types
-// and docs/reference/options.md are all derived from these tables.
+// and docs/reference/command-line.md are all derived from these tables.
 
 import { statSync } from 'node:fs';
 import * as v from 'valibot';
@@ -77,8 +77,8 @@ export const checkerOptions = {
   },
   failedCas: {
     name: 'failedCas',
-    type: choiceType(['value-differed', 'never-happened']),
-    description: 'whether a failed cas or acquire saw a different value or never took place',
+    type: { ...choiceType(['value-differed', 'never-happened']), placeholder: 'meaning' },
+    description: 'what a failed cas or acquire means: value-differed or never-happened',
   },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
   atLeastOnce: {
@@ -117,15 +117,15 @@ export const limitOptions = {
 export const fileOptions = {
   format: {
     name: 'format',
-    type: choiceType(['auto', ...historyFormats]),
-    description: 'the format of the history file',
+    type: { ...choiceType(['auto', ...historyFormats]), placeholder: 'name' },
+    description: `the format of the file: ${historyFormats.join(', ')}`,
     default: 'auto',
   },
   rename: {
     name: 'rename',
     type: listType,
     description:
-      'rename fields, functions and types in the file, as in output=result,client=process,debit=transfer; an empty new name, as in latency=, drops the field',
+      'rename fields, functions and types in the file, as in output=result,debit=transfer; latency= drops that field',
   },
   clockErrorMs: {
     name: 'clockError',

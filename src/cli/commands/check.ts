@@ -14,12 +14,8 @@ import { headlineOf, printReportPath, printResults } from '../print-verdict.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
-Formats (docs/reference/history-format.md): jsonl has one JSON object per line, as written by \`raft-chaos run\`; json is an array or
-a sequence of objects; edn and txt are Jepsen's history.edn, history.txt and jepsen.log; porcupine is Porcupine's test log
-format; csv has a header row with the field names.
-
-The defaults are --nil-read absent and --failed-cas value-differed. For edn and txt they are unknown and never-happened,
-as in Knossos.`;
+By default, the checker is inferred from the history, with --nil-read absent and --failed-cas value-differed. Jepsen's formats edn
+and txt have --failed-cas never-happened, and for registers --nil-read unknown. docs/reference/history-format.md describes the formats.`;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command.argument('<path>', 'a run folder or a history file', resolveLatest), checkOptions)

@@ -32,8 +32,8 @@ import { jsonOfMany, printNightly } from '../print-results.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
-Without tests in the configuration, this goes through the system's workloads and scenarios, on each backend that can run it.
---json prints summary.json, and its folder.
+The options of a run apply to all tests, and the scenarios vary those that you omit. The defaults of --backend and --workload are
+for a nightly run without --tests.
 
 Exit status: 0 all runs were valid or accepted, 1 a failure is new, ongoing or regressed, 2 a test could not run or had no verdict, or the nightly run was stopped,
 254 bad usage, 255 the harness failed.`;
@@ -64,7 +64,7 @@ function executeNightly(command: Command, { json, dryRun, ...options }: NightlyF
 /** Adds the subcommands for a nightly run that is spread over several machines. */
 function addShardCommands(command: Command, exit: Exit): void {
   addOptions(command.command('merge'), nightlyOutputOptions)
-    .description('merge the shards of a nightly run from several machines')
+    .description('merge the shards from several machines')
     .argument('<folders...>', 'the shard folders')
     .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
@@ -73,6 +73,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     });
 
   addOptions(command.command('collect'), collectOptions)
+    .summary('collect the results of a Kubernetes Job')
     .description('wait for a Kubernetes Job that was created from the manifest of --dry-run, and merge its shards')
     .argument('<job>', 'the name of the Job, which is not deleted')
     .action(async (name: string, { json, ...options }: WithJsonFlag<NightlyOptions>) => {
@@ -91,6 +92,7 @@ function addShardCommands(command: Command, exit: Exit): void {
 
 function addIssuesCommand(command: Command, exit: Exit): void {
   addOptions(command.command('issues'), {})
+    .summary('report failures as GitHub issues')
     .description('open, update and close the GitHub issues for the failures of a nightly run')
     .argument('<folder>', 'the folder of the nightly run')
     .addHelpText(

@@ -8,8 +8,7 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printReplays } from '../print-results.ts';
 
 const help = `
-If the code has changed since a simulated run, the replay may have a different history. If it then lacks the failure's signature, the
-run before shrinking and eight nearby seeds are tried too. The output says what each of them showed.
+If the code has changed and a simulated failure does not recur, nearby seeds and the run before shrinking are tried too.
 
 Exit status: that of the new verdicts, or 255 if unchanged code produced a different history.`;
 

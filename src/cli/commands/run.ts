@@ -9,10 +9,8 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { jsonOfMany, printRuns } from '../print-results.ts';
 
 const help = `
---nemesis says which kinds of faults may occur, and --scenario how they are arranged. A scenario and a seed always mean the same
-test. In the simulator, the seed also draws the options that you omit (nodes, workload, rate, timeouts, latencies), except in the
-scenarios standard and timed. With --backend sim and --seeds above 1, the runs use all cores, and only those that are not valid are
-stored. Several seeds get the page and the JSON of a nightly run, in the folder seeds of --runs-dir.`;
+These are the defaults of the scenario standard. Other scenarios choose their own duration and load, and in the simulator the seed
+also varies the nodes, workload, timeouts and latencies. --bug brings its own workload and faults. Options that you give always apply.`;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(command, runCommandOptions)

@@ -8,9 +8,8 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printShrinkResult } from '../print-results.ts';
 
 const help = `
-A simulated run is repeated with fewer faults, operations and nodes and less time, as long as the same failure occurs. The
-result is a run that \`raft-chaos replay\` reproduces exactly. Other histories cannot be replayed: operations are removed from
-them, as long as the rest prove the same anomaly. Ctrl-C stops the search and keeps the smallest result so far.
+A simulated run loses faults, operations and nodes, as long as the same failure occurs. Any other history loses operations, as
+long as the rest prove the same anomaly. Ctrl-C keeps the smallest result so far.
 
 Exit status: 1 if a smaller failing run or history was found, otherwise 2.`;
 

@@ -1,6 +1,6 @@
 // The options of a run. The tables at the end of this file determine the command-line flags, the
 // TypeScript types of the API and the configuration file, `test.json` and
-// docs/reference/options.md.
+// docs/reference/command-line.md.
 //
 // The file begins with an `OptionType` for each option that has a syntax of its own. Its `input`
 // schema validates what the user gives, `parse` converts that, and its `value` schema validates the
@@ -185,14 +185,14 @@ export const codeOptions = {
     name: 'system',
     group: 'System',
     type: systemType,
-    description: 'the system under test: the module that defines it, or raft for the built-in node',
+    description: 'the module of your system, or a name from `raft-chaos list systems`',
     defaultDescription: 'raft',
   },
   workload: {
     name: 'workload',
     group: 'Load',
     type: workloadType,
-    description: 'the name of a workload or the path of its module; options follow colons, as in append:keys=6',
+    description: 'what the clients do; options follow colons, as in append:keys=6',
     defaultDescription: 'the first workload that the system supports',
   },
   nemeses: {
@@ -200,8 +200,8 @@ export const codeOptions = {
     group: 'Faults and checks',
     type: nemesisType,
     description:
-      'the kinds of faults that may occur, or none: names of nemeses or paths of their modules, separated by commas; options follow colons, as in kill:target=leader',
-    defaultDescription: 'the faults that the system is expected to survive',
+      'the faults to inject, or none: names or modules, with options after colons, as in pause,kill:target=leader',
+    defaultDescription: "the system's `survives`, or else partition, kill, pause and the faults of its `actions`",
   },
 } as const satisfies OptionTable;
 
@@ -222,8 +222,7 @@ export const derivedOptions = {
     group: 'Faults and checks',
     type: stringType('name'),
     description: 'how the faults are arranged; see `raft-chaos list scenarios`',
-    defaultDescription:
-      'standard, or with --seeds above 1 each in turn; every=, for= or at= select timed, and case= hard-cases',
+    defaultDescription: 'standard; timed if a fault has a schedule; with --seeds, each in turn',
   },
   systemOptions: {
     name: 'option',
@@ -242,23 +241,21 @@ export const derivedOptions = {
     group: 'System',
     type: integerType(1, maxNodes),
     description: 'the number of nodes',
-    defaultDescription: 'the number that the system defines, or else 5',
+    defaultDescription: "the system's `nodes`, or else 5",
   },
   concurrency: {
     name: 'concurrency',
     group: 'Load',
     type: clientCountType(1),
     description: 'the number of clients; 2n means two clients per node',
-    defaultDescription:
-      'three per node for the built-in system; two per node, but at least 10 in total, for a user-defined system',
+    defaultDescription: '2n, but at least 10; 3n for raft',
   },
   readers: {
     name: 'readers',
     group: 'Load',
     type: clientCountType(0),
     description: 'the number of additional clients that only read',
-    defaultDescription:
-      'one per node, or two per node for the workloads log and watch; 0 if there are fewer clients than nodes',
+    defaultDescription: '1n; 2n for the workloads log and watch; 0 with fewer clients than nodes',
   },
   opTimeoutMs: {
     name: 'opTimeout',
@@ -266,20 +263,20 @@ export const derivedOptions = {
     type: durationRangeType,
     description:
       'the timeout of an operation; with a range such as 2..15, half of the clients wait 2 s and the others 15 s',
-    defaultDescription: '2 s, or 5 s for the built-in system',
+    defaultDescription: '2 s; 5 s for raft',
   },
   recoveryTimeoutMs: {
     name: 'recoveryTimeout',
     group: 'Faults and checks',
     type: durationType(1),
     description: 'how long the cluster may take to recover after the last fault',
-    defaultDescription: '30 s; `ready.nodeTimeoutMs` (60 s) for a user-defined system in Docker or with `ready.node`',
+    defaultDescription: '30 s; for a module in Docker or with `ready.node`, `ready.nodeTimeoutMs` or 60 s',
   },
   latencyUs: {
     name: 'latency',
     group: 'System',
     type: latencyType,
-    description: 'the latencies of simulated links, disk syncs and disk reads',
+    description: 'the latencies of links, disk syncs and disk reads',
     defaultDescription: latencyType.format(defaultLatencyUs),
     backend: 'sim',
   },
@@ -301,9 +298,8 @@ export const plainOptions = {
     name: 'timeLimit',
     group: 'Load',
     type: durationType(1),
-    description: 'how long clients and faults run',
-    defaultDescription:
-      'the scenario decides: 20 to 240 s for standard, 30 s for timed, a number of episodes for random',
+    description: 'how long the load and the faults last',
+    defaultDescription: '20 s to 240 s, until each fault has had its turn; 30 s without faults or with a schedule',
     default: 30_000,
   },
   rate: {
@@ -317,21 +313,20 @@ export const plainOptions = {
     name: 'keepGoing',
     group: 'Runs',
     type: booleanType,
-    description: 'go on after a failure: a run until its time limit, and --seeds until the last seed',
+    description: 'do not stop at the first failure',
   },
   finalRestart: {
     name: 'finalRestart',
     group: 'Faults and checks',
     type: choiceType(['all', 'none']),
-    description: 'which nodes are killed and restarted after the final reads, which are then repeated',
+    description: 'whether to end by restarting all nodes and reading again',
     defaultDescription: 'all if the system is expected to survive that, or else none',
   },
   kubernetes: {
     name: 'kubernetes',
     group: 'System',
     type: stringType('context/namespace'),
-    description:
-      'the kubectl context and the namespace in which the nodes run; with --shards, the Kubernetes Job runs there',
+    description: 'run the nodes in this Kubernetes namespace',
   },
 } as const satisfies OptionTable;
 

@@ -64,7 +64,7 @@ export function describeDuration(spec: RunSpec): string {
   if (spec.episodes !== undefined) {
     return plural(spec.episodes, 'episode');
   }
-  return `${spec.timeLimitMs / 1000}${spec.allowsOvertime ? ` to ${maxLoadMs(spec) / 1000}` : ''} s`;
+  return `${spec.timeLimitMs / 1000} s${spec.allowsOvertime ? ` to ${maxLoadMs(spec) / 1000} s` : ''}`;
 }
 
 /** Describes the cluster, as in `5 nodes in Docker`. */

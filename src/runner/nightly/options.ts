@@ -150,6 +150,22 @@ export const nightlyOptions = {
   ...inGroup('Nightly run', nightlyOnlyOptions),
   ...jobOptions,
   ...runOptions,
+  backend: {
+    ...runOptions.backend,
+    description: 'where the nodes run',
+    defaultDescription: 'each that can run the system',
+  },
+  workload: { ...runOptions.workload, defaultDescription: 'each that the system supports' },
+  scenario: { ...runOptions.scenario, defaultDescription: 'each in turn' },
+  timeLimitMs: {
+    ...runOptions.timeLimitMs,
+    description: 'how long the load of each run lasts',
+    defaultDescription: 'the scenario decides',
+  },
+  kubernetes: {
+    ...runOptions.kubernetes,
+    description: 'run the nodes, or with --shards the Job, in this Kubernetes namespace',
+  },
   seed: { ...runOptions.seed, defaultDescription: "today's date in UTC, as YYYYMMDD" },
 };
 
