@@ -4,7 +4,7 @@ branding: { icon: moon, color: blue }
 
 inputs:
   system:
-    description: The module that defines your system, such as ./etcd.ts. Defaults to the system in raft-chaos.config.ts.
+    description: The module that defines your system, such as ./system.ts, or a shipped system, such as etcd. Defaults to the system in raft-chaos.config.ts.
   config:
     description: The configuration file. Defaults to raft-chaos.config.ts.
   budget:

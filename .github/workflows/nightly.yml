@@ -7,7 +7,7 @@ on:
   workflow_dispatch:
     inputs:
       system:
-        description: The module of another system, such as systems/etcd.ts
+        description: Another system, such as etcd, or the path of its module
 
 permissions: { contents: read, issues: write }
 

@@ -60,7 +60,7 @@ const commonOptions: Readonly<Record<string, Lines>> = {
   },
   shrink: {
     '--budget': 'how long to shrink (default: 120 s)',
-    '--system': "the run's system, if it is user-defined",
+    '--system': "the run's system, unless it is raft",
     '--workload': "the run's workload, if it is user-defined",
     ...checkerLines,
   },
@@ -116,6 +116,7 @@ const examples: Readonly<Record<string, Lines>> = {
   },
   run: {
     '--bug lost-ack': 'find a planted bug in the built-in Raft',
+    '--system etcd': 'test etcd; `list systems` names the others',
     '--system ./system.ts --workload register': 'test your own system',
     '--nemesis partition:shape=bridge,kill': 'choose the faults',
     '--backend sim --seeds 1000': 'simulate 1,000 runs, and shrink a failure',

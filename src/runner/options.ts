@@ -64,7 +64,7 @@ export const storedCodeOptions = {
   system: {
     name: 'system',
     type: codeOptions.system.type,
-    description: "the module of the run's system, if it is user-defined",
+    description: "the name or the module of the run's system, unless it is raft",
   },
   workload: {
     name: 'workload',
