@@ -93,10 +93,6 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
       (page) => rowsOf(page, '| always |').map(([name = '']) => name.trim()),
       properties('always'),
     ],
-    'properties that hold sometimes': [
-      (page) => rowsOf(page, '| sometimes |').map(([name = '']) => name.trim()),
-      properties('sometimes'),
-    ],
   },
   'docs/guides/nightly.md': {
     'files of a nightly run': [
@@ -118,7 +114,7 @@ const lists: Readonly<Record<string, Readonly<Record<string, readonly [Listing, 
     'fields of the trace': [among(traceFields), traceFields],
   },
   'docs/raft/library.md': {
-    errors: [table('| code | definite |'), raftErrors],
+    errors: [table('| code | meaning |'), raftErrors],
   },
   'docs/raft/core.md': {
     effects: [table('| effect |'), captured(effects, /readonly type: '([\w-]+)'/g)],

@@ -1,6 +1,7 @@
 /**
- * Checks that the library's live memory reaches a plateau within the bound of docs/raft/library.md
- * ("Memory"). Each scenario has three processes under steady writes, and all run at once.
+ * Checks that the library's live memory reaches a plateau within the bound of
+ * docs/raft/operations.md ("Memory"). Each scenario has three processes under steady writes, and
+ * all run at once.
  *
  *   node bench/raft/soak.mjs [--seconds 300] [--checkout FOLDER] [SCENARIO...]
  *

@@ -18,7 +18,7 @@ import type { Configuration, Member, NodeId, SessionLimits, SessionStamp } from 
 import type { StateMachine } from './state-machine.ts';
 
 /**
- * All keys of `RaftConfig`. If you add a key, also say in docs/raft/library.md whether its value
+ * All keys of `RaftConfig`. If you add a key, also say in docs/raft/operations.md whether its value
  * may differ between nodes.
  */
 export const configKeys = [

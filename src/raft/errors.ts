@@ -93,7 +93,7 @@ export function throwIfAborted(signal: AbortSignal | undefined, definite: boolea
 export function replacementRemedy(node = 'this node'): string {
   return (
     `Keep all data directories. If the other nodes still commit writes, replace ${node}: start a node with \`join\`, a new name and a new directory, ` +
-    'and call `addMember` and `removeMember`. Otherwise see "Recovering from permanent quorum loss" in the guide.'
+    'and call `addMember` and `removeMember`. Otherwise see "Recovering from permanent quorum loss" in docs/raft/operations.md.'
   );
 }
 

@@ -3,11 +3,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 const root = join(import.meta.dirname, '../..');
-const pages = ['docs/guides/recipes.md', 'docs/raft/library.md'].map((page) => readFileSync(join(root, page), 'utf8'));
+const pages = ['docs/raft/library.md', 'docs/raft/recipes.md'].map((page) => readFileSync(join(root, page), 'utf8'));
 const programs = pages.join('').matchAll(/^```js (\S+\.mjs)\n(.*?)^```$/gms);
 
-/** The programs of the recipes, and the module of the guide that one imports, by file name. */
-export const sources = new Map([...programs].map(([, name = '', text = '']) => [name, text]));
+/** The programs of the guide and the recipes, by file name. They get the library from this build. */
+export const sources = new Map(
+  [...programs].map(([, name = '', text = '']) => [name, text.replace("'@raft-chaos/raft'", "'raft-chaos/raft'")]),
+);
 
 /** Returns a temporary folder with the programs and their packages. */
 export function createProject(): string {

@@ -126,6 +126,19 @@ describe.each(Object.entries({ lock, jobs, ready, sqlite }))('the recipe %s', (_
   });
 });
 
+it("the guide's counter passes its own test, but not without the stamp", async () => {
+  const check = (program: string) => {
+    const folder = createProject();
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    writeFileSync(join(folder, 'counter.mjs'), program);
+    const faults = '--nemesis partition:every=3:for=2 --nemesis power:every=4:for=1';
+    return createRunner('sim', folder).raft(`--system ${join(folder, 'system.mjs')} ${faults} --time-limit 12`);
+  };
+  const program = sources.get('counter.mjs')!;
+  await expectVerdict(check(program), true);
+  await expectVerdict(check(program.replace(', { stamp }', '')), false);
+});
+
 it('a full disk makes SQLite replicas diverge only if `apply` catches every error', { timeout: 900_000 }, async () => {
   // The mistake shows if a statement fails, but its position can still be stored. The harness's
   // full disk lets no file grow. So SQLite must keep its journal, and rows must exceed its cache.

@@ -1,11 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import { createProject, sources } from './recipe-project.ts';
 
-/** Runs the programs of docs/guides/recipes.md in a temporary folder, and collects their output. */
+/** Runs the programs of docs/raft/ in a temporary folder, and collects their output. */
 class Recipes {
   readonly lines: string[] = [];
   readonly #folder = createProject();
@@ -27,10 +28,10 @@ class Recipes {
   }
 
   async kill(node: string): Promise<void> {
-    const child = this.#processes.get(node);
-    const exited = new Promise((resolve) => child?.once('exit', resolve));
-    child?.kill('SIGKILL');
-    await exited;
+    const child = this.#processes.get(node)!;
+    if (child.kill('SIGKILL')) {
+      await once(child, 'exit');
+    }
     this.#processes.delete(node);
   }
 
@@ -54,12 +55,15 @@ class Recipes {
 it('each recipe has a program that is tested', () => {
   expect([...sources.keys()]).toEqual([
     'config.mjs',
+    'counter.mjs',
+    'client.mjs',
+    'system.mjs',
     'lock.mjs',
     'jobs.mjs',
     'ready.mjs',
+    'level-store.mjs',
     'kv.mjs',
     'sqlite.mjs',
-    'level-store.mjs',
   ]);
 });
 
@@ -70,6 +74,22 @@ describe('the recipe for', { tags: 'slow' }, () => {
   afterEach(async () => {
     await recipes?.stop();
     recipes = null;
+  });
+
+  it('a counter counts each increment once, although every node is killed', async () => {
+    const project = await Recipes.create();
+    recipes = project;
+    const ports = (await freeAddresses(3)).map((address) => address.split(':')[1]!);
+    const start = (node: string) => project.start('counter.mjs', node, ports[nodes.indexOf(node)]!);
+    nodes.forEach(start);
+    project.start('client.mjs', ports[0]!, ...ports.slice(1));
+    for (const [round, victims] of [['n1'], ['n2'], ['n3'], nodes].entries()) {
+      await project.waitForLines(/^\d+$/, 30 * (round + 1));
+      await Promise.all(victims.map((node) => project.kill(node)));
+      victims.forEach(start);
+    }
+    expect(await project.waitForLines(/^total: (\d+)$/, 1)).toEqual([['200']]);
+    expect(project.lines.slice(0, -1).map(Number)).toEqual(Array.from({ length: 200 }, (_, index) => index + 1));
   });
 
   it('a lock gives each holder a higher token, even if the previous holder never released it', async () => {

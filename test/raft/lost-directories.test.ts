@@ -23,7 +23,7 @@ function stopAll(rafts: readonly (Raft | undefined)[]): Promise<unknown> {
   return Promise.all(rafts.map((raft) => raft?.stop({ graceful: false })));
 }
 
-const lost = /a different data directory than before\. .* a new name .* in the guide/;
+const lost = /a different data directory than before\. .* a new name .* in docs\/raft\/operations\.md/;
 
 it('a member that has lost its directory cannot make the cluster lose acknowledged messages', async () => {
   const { all, notices } = await cluster();

@@ -6,13 +6,13 @@ import type { Raft } from '../../src/raft/index.ts';
 import { at, names, scenario } from './nodes.ts';
 import { bytes, inMemory, recorder } from './rafts.ts';
 
-const page = readFileSync(join(import.meta.dirname, '../../docs/raft/library.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../docs/raft/operations.md'), 'utf8');
 
-/** Runs a code block from docs/raft/library.md with these names in scope. */
+/** Runs a code block from docs/raft/operations.md with these names in scope. */
 function runRecipe(name: string, names: Record<string, unknown>): void {
   const code = new RegExp(`^\`\`\`js ${name}\\n(.*?)^\`\`\`$`, 'ms').exec(page)?.[1];
   if (code === undefined) {
-    throw new Error(`docs/raft/library.md has no recipe ${name}`);
+    throw new Error(`docs/raft/operations.md has no recipe ${name}`);
   }
   new Function(...Object.keys(names), code)(...Object.values(names));
 }
@@ -91,7 +91,7 @@ scenario("the leader's gauges show a dead follower, even in an idle cluster", as
   expect(n1.metrics().followerIsActive).toEqual({});
 });
 
-scenario('docs/raft/library.md shows how to pass metrics on', async (nodes) => {
+scenario('docs/raft/operations.md shows how to pass metrics on', async (nodes) => {
   const [raft] = (await nodes.startAll(at('n1', 'n2'))) as [Raft];
   await raft.transferLeadership('n1');
   const names = Object.keys(raft.metrics());
@@ -106,17 +106,4 @@ scenario('docs/raft/library.md shows how to pass metrics on', async (nodes) => {
   for (const line of lines) {
     expect(line).toMatch(/^(# TYPE raft_[a-z_]+ (counter|gauge)|raft_[a-z_]+(\{follower="n2"\})? [\d.e-]+)$/);
   }
-
-  const observed = new Map<string, unknown[]>();
-  const create = (name: string) => ({
-    addCallback: (callback: (result: { observe: (...sample: unknown[]) => void }) => void) =>
-      callback({ observe: (...sample) => void observed.set(name, sample) }),
-  });
-  runRecipe('opentelemetry', {
-    raft,
-    metrics: { getMeter: () => ({ createObservableGauge: create, createObservableCounter: create }) },
-  });
-  expect(observed.size).toBe(names.length);
-  expect(observed.get('raft.up')).toEqual([1]);
-  expect(observed.get('raft.followerIsActive')).toEqual([1, { follower: 'n2' }]);
 });

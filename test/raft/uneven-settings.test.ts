@@ -11,7 +11,7 @@ const five = at(...names, 'n4', 'n5');
 
 // The library refuses keys that are not in these lists, so a new setting cannot bypass them.
 it("every setting has exactly one class in the guide's table", () => {
-  const guide = readFileSync(new URL('../../docs/raft/library.md', import.meta.url), 'utf8');
+  const guide = readFileSync(new URL('../../docs/raft/operations.md', import.meta.url), 'utf8');
   const rows = guide.matchAll(/^\| (.+?) \| (?:in the log|exchanged and checked|safe when it differs) \|/gm);
   const classified = [...rows].flatMap(([, cell]) => cell!.replaceAll('`', '').split(', '));
   const nested = new Map(Object.entries(nestedConfigKeys));

@@ -14,7 +14,7 @@ import type { ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import type { Access, ApplicationObserver } from '../program/node-observer.ts';
 import { NodeState } from '../program/node-state.ts';
 
-/** The table of docs/raft/library.md, stated independently of the library's lock. */
+/** The overlaps that `StateMachine` allows, stated independently of the library's lock. */
 function mayOverlap(access: Access, other: Access): boolean {
   return access === 'read' ? other !== 'apply' && other !== 'restore' : access === 'apply' && other === 'stream';
 }

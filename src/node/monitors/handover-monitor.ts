@@ -5,7 +5,7 @@ import type { Raft } from '../../raft/raft.ts';
 import { isElectionTimeout, type ObservedStep } from '../../raft-rules/monitors/observed-step.ts';
 import { followersOf } from './followers.ts';
 
-/** A disk call counts as hung after this long, as documented in docs/raft/library.md. */
+/** A disk call counts as hung after this long, as `Raft.stop` documents. */
 const hungDiskMs = 5000;
 
 /**

@@ -11,7 +11,7 @@ import { timeSliceMs } from '../time-slice.ts';
  */
 type Access = 'apply' | 'read' | 'snapshot' | 'stream' | 'restore';
 
-/** What an access must wait for. docs/raft/library.md has the same table. */
+/** What an access must wait for. */
 const conflicts: Readonly<Record<Access, readonly Access[]>> = {
   apply: ['apply', 'read', 'snapshot', 'restore'],
   read: ['apply', 'restore'],

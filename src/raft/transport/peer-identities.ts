@@ -226,7 +226,7 @@ function rejoinRemedy(id: NodeId): string {
 }
 
 const twoClustersRemedy =
-  'Keep all data directories, because both clusters may have acknowledged messages. See "Two clusters" in the guide.';
+  'Keep all data directories, because both clusters may have acknowledged messages. See "Two clusters" in docs/raft/operations.md.';
 
 /**
  * Whether a node's directory includes the incarnation that a peer remembers. If not, the directory
