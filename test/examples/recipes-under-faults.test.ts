@@ -131,8 +131,9 @@ it("the guide's counter passes its own test, but not without the stamp", async (
     const folder = createProject();
     onTestFinished(() => rmSync(folder, { recursive: true }));
     writeFileSync(join(folder, 'counter.mjs'), program);
-    const faults = '--nemesis partition:every=3:for=2 --nemesis power:every=4:for=1';
-    return createRunner('sim', folder).raft(`--system ${join(folder, 'system.mjs')} ${faults} --time-limit 12`);
+    // Some runs of the guide's swarm have five nodes.
+    const args = '--nodes 5 --nemesis partition:every=3:for=2 --nemesis power:every=4:for=1 --time-limit 12';
+    return createRunner('sim', folder).raft(`--system ${join(folder, 'system.mjs')} ${args}`);
   };
   const program = sources.get('counter.mjs')!;
   await expectVerdict(check(program), true);
