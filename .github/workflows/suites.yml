@@ -57,4 +57,5 @@ jobs:
           path: |
             runs
             bench/results.json
+            docs/evidence.md
           retention-days: 14
