@@ -159,18 +159,22 @@ export function closestMatch(word: string, known: readonly string[]): string | n
   return nearest;
 }
 
-/** The Levenshtein distance: the minimum number of insertions, deletions and substitutions. */
+/** The minimum number of insertions, deletions, substitutions and swaps of adjacent letters. */
 function editDistance(from: string, to: string): number {
   // `row[n]` is the distance from the letters of `from` read so far to the first n letters of `to`.
   let row = Array.from({ length: to.length + 1 }, (_, column) => column);
+  let previous = row;
   for (let line = 1; line <= from.length; line++) {
     const next = [line];
     for (let column = 1; column <= to.length; column++) {
       const bySubstitution = row[column - 1]! + (from[line - 1] === to[column - 1] ? 0 : 1);
       const byDeletion = row[column]! + 1;
       const byInsertion = next[column - 1]! + 1;
-      next.push(Math.min(bySubstitution, byDeletion, byInsertion));
+      const isSwap = line > 1 && column > 1 && from[line - 1] === to[column - 2] && from[line - 2] === to[column - 1];
+      const bySwap = isSwap ? previous[column - 2]! + 1 : Number.POSITIVE_INFINITY;
+      next.push(Math.min(bySubstitution, byDeletion, byInsertion, bySwap));
     }
+    previous = row;
     row = next;
   }
   return row[to.length]!;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { asChaosError, ChaosError, UsageError } from '../../src/base/errors.ts';
+import { asChaosError, ChaosError, closestMatch, UsageError } from '../../src/base/errors.ts';
 import { RaftError } from '../../src/raft/errors.ts';
 
 /** Another package has a copy of this module. */
@@ -32,4 +32,13 @@ it('subclasses match only their own instances', () => {
 
 it.each([null, undefined, 'text', new Error('text'), { code: 'ENOSPC' }])('%s is not a ChaosError', (thrown) => {
   expect(thrown instanceof ChaosError).toBe(false);
+});
+
+it.each([
+  ['etdc', 'etcd'],
+  ['kafak', 'kafka'],
+  ['redsi', 'redis'],
+  ['dcte', null],
+])('the closest match of %s is %s', (word, match) => {
+  expect(closestMatch(word, ['etcd', 'kafka', 'redis'])).toBe(match);
 });
