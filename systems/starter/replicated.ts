@@ -36,10 +36,10 @@ export default defineSystem({
   port: 2379,
 
   // Optional: reports whether a node is the leader. Some faults target the leader, and the report
-  // shows leader changes.
+  // shows leader changes. `term` and `commitIndex` may be omitted, but let faults aim better.
   status: async (node) => {
-    const { leader, header } = await node.post<Status>('/v3/maintenance/status', {});
-    return { isLeader: leader === header.member_id };
+    const { leader, header, raftTerm, raftIndex } = await node.post<Status>('/v3/maintenance/status', {});
+    return { isLeader: leader === header.member_id, term: Number(raftTerm), commitIndex: Number(raftIndex) };
   },
 
   // One client for each workload that you want to run. `register` reads and writes numbers by key.
@@ -60,6 +60,8 @@ export default defineSystem({
 interface Status {
   readonly leader?: string;
   readonly header: { readonly member_id: string };
+  readonly raftTerm: string;
+  readonly raftIndex: string;
 }
 
 const encode = (value: string | number) => Buffer.from(String(value)).toString('base64');
