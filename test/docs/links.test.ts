@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { anchorOf } from '../../docs/.vitepress/sections.ts';
@@ -53,4 +53,16 @@ it('takes no comment in a code block for a heading, and numbers repeated heading
     'use',
     'use-1',
   ]);
+});
+
+it('messages and comments cite pages and headings that exist', () => {
+  const citation = /(?:"([A-Z][^"\n]*)" (?:in|of) )?(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g;
+  const dead = ['src', 'systems'].flatMap((folder) =>
+    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.ts'))
+      .flatMap((name) => [...readFileSync(join(root, folder, name), 'utf8').matchAll(citation)])
+      .map(([, heading, page]) => (heading === undefined ? page! : `${page}#${anchorOf(heading)}`))
+      .filter((link) => !isAlive(link, 'README.md')),
+  );
+  expect(dead).toEqual([]);
 });
