@@ -22,7 +22,7 @@ const node = (script, ...args) =>
     stdio: 'pipe',
     maxBuffer: 2 ** 28,
   });
-const flags = ['--backend=sim', '--seed=1', `--seeds=${seeds}`, '--budget=2h', '--json'];
+const flags = ['--backend=sim', '--seed=1', `--seeds=${seeds}`, '--tests=[{}]', '--budget=2h', '--json'];
 const nightly = (folder, ...args) =>
   JSON.parse(node('dist/cli/main.js', 'nightly', ...flags, `--nightly-dir=${join(directory, folder)}`, ...args));
 

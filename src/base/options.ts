@@ -174,7 +174,7 @@ export function describeDefault({ type, default: value, defaultDescription }: Op
   return `${type.format(value)}${type.placeholder === 'duration' ? ' s' : ''}`;
 }
 
-export function badOption(flag: string, found: unknown, expected: string): UsageError {
+function badOption(flag: string, found: unknown, expected: string): UsageError {
   return new UsageError('bad-option', `${flag} ${foundText(found)}: expected ${expected}`, {
     remedy: 'See --help-all for the options.',
   });

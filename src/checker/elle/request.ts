@@ -11,7 +11,7 @@ import { anomaliesRuledOutBy, confirmingModel, resolveConsistencyModel } from '.
  * The models or anomalies to check. The default is strict serializability, which is named
  * `strong-serializable` here.
  */
-export interface TransactionOptions extends Pick<ExcerptOptions, 'partial'> {
+export interface TransactionOptions extends ExcerptOptions {
   /** Names from `consistencyModelNames`. */
   readonly consistencyModels?: readonly string[];
   /** Names from `anomalyNames`. */

@@ -74,7 +74,7 @@ export const nightlyOutputOptions = {
   },
 } as const satisfies OptionTable;
 
-export const nightlyOnlyOptions = {
+const nightlyOnlyOptions = {
   budgetMs: {
     name: 'budget',
     type: durationType(1),
@@ -103,7 +103,7 @@ export const nightlyOnlyOptions = {
   ...nightlyOutputOptions,
 } as const satisfies OptionTable;
 
-export const jobOptions = inGroup('Kubernetes Job', {
+const jobOptions = inGroup('Kubernetes Job', {
   shards: {
     name: 'shards',
     type: integerType(1, 1000),
