@@ -260,7 +260,10 @@ function verdictOfTests(tests: readonly TestResult[], parts: readonly TestRuns[]
   }
 
   if (sumCounts(own).valid === 0) {
-    return { valid: 'unknown', summary: 'No run of the planned tests passed, so other failures may be hidden.' };
+    return {
+      valid: 'unknown',
+      summary: 'No run of the planned tests passed, so other failures may be hidden. Add a test that can pass.',
+    };
   }
   if (counts.invalid > 0) {
     const accepted = `${formatCount(counts.invalid)} failed only in ways that the configuration accepts`;
