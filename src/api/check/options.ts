@@ -12,6 +12,7 @@ import {
   flagOf,
   type InputOf,
   inGroup,
+  integerType,
   listType,
   type OptionTable,
   type OptionType,
@@ -79,6 +80,12 @@ export const checkerOptions = {
     name: 'failedCas',
     type: { ...choiceType(['value-differed', 'never-happened']), placeholder: 'meaning' },
     description: 'what a failed cas or acquire means: value-differed or never-happened',
+  },
+  total: {
+    name: 'totalAmount',
+    type: integerType(0),
+    description: 'bank: the total of all accounts',
+    defaultDescription: 'the total in the first read',
   },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
   atLeastOnce: {

@@ -12,13 +12,14 @@ import { checkSessions, sessionsVocabulary } from './sessions.ts';
 import { setVocabulary } from './set.ts';
 import { checkSetFull } from './set-full.ts';
 import { checkUniqueIds, idsVocabulary } from './unique-ids.ts';
-import { returnsSum } from './values.ts';
+import { type Numeric, returnsSum } from './values.ts';
 
 /** Test parameters that are not recorded in the history. */
 export interface InvariantOptions extends ExcerptOptions {
   /** A single initial value for all keys, or a record that maps each key to its initial value. */
   readonly initial?: unknown;
-  /** For `bank`: whether balances may be negative. */
+  /** For `bank`: the sum of all balances, and whether balances may be negative. */
+  readonly total?: Numeric;
   readonly negativeBalances?: boolean;
   /** For queues: whether elements may be delivered more than once. */
   readonly atLeastOnce?: boolean;
@@ -55,7 +56,7 @@ export const invariants: readonly Invariant[] = [
     aliases: ['set'],
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
-    options: ['initial', 'partial'],
+    options: ['initial', 'partial', 'cleanCut'],
     checker: (options) => perKeyChecker(options, checkSetFull),
     recognizes: isSetHistory,
   },
@@ -63,7 +64,7 @@ export const invariants: readonly Invariant[] = [
     name: 'bank',
     summary: 'transfers between accounts keep the total that every read shows',
     functions: bankVocabulary.functions,
-    options: ['negativeBalances'],
+    options: ['total', 'negativeBalances'],
     checker: (options) => independently((history) => checkBank(history, options)),
     recognizes: (_, functions) => isSubset(functions, ['transfer', 'read']) && functions.has('transfer'),
   },
@@ -85,7 +86,7 @@ export const invariants: readonly Invariant[] = [
     name: 'unique-ids',
     summary: 'no id is generated twice',
     functions: idsVocabulary.functions,
-    options: ['partial'],
+    options: ['partial', 'cleanCut'],
     checker: () => independently(checkUniqueIds),
     recognizes: (_, functions) => isSubset(functions, ['generate']),
   },
@@ -104,7 +105,7 @@ export const invariants: readonly Invariant[] = [
     name: 'sessions',
     summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
     functions: sessionsVocabulary.functions,
-    options: ['initial', 'partial'],
+    options: ['initial', 'partial', 'cleanCut'],
     checker: (options) => (history) => checkSessions(history, options),
   },
   {

@@ -26,6 +26,7 @@ export const optionFlags = {
   nilRead: '--nil-read',
   failedCas: '--failed-cas',
   partial: '--partial',
+  total: '--total-amount',
   negativeBalances: '--negative-balances',
   atLeastOnce: '--at-least-once',
   consistencyModels: '--consistency-models',

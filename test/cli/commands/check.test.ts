@@ -252,6 +252,7 @@ describe('invariant checkers', () => {
   it.each([
     ['a bank is inferred from transfers', `${reads('{0 5, 1 5}')} {:type :invoke :process 0 :f :transfer}`, [], 0],
     ['a bank may be named', reads('{0 5}', '{0 6}'), ['--checker', 'bank'], 1],
+    ['its total may be given', reads('{0 5, 1 5}'), ['--checker', 'bank', '--total-amount', '11'], 1],
     ['no balance is below zero', reads('{0 11, 1 -1}'), ['--checker', 'bank'], 1],
     ['unless that is allowed', reads('{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
     ['long-fork needs no writes', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork'], 0],

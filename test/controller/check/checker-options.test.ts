@@ -30,6 +30,7 @@ const options: Readonly<Record<string, Options>> = {
   nilRead: { nilRead: 'absent' },
   failedCas: { failedCas: 'value-differed' },
   partial: { partial: true },
+  total: { total: 5 },
   negativeBalances: { negativeBalances: true },
   atLeastOnce: { atLeastOnce: true },
   consistencyModels: { consistencyModels: ['serializable'] },
