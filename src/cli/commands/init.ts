@@ -17,14 +17,24 @@ const starters = {
   service: { example: 'a small shop', files: ['example-service.mjs'] },
 } as const;
 
-const kindHelp = 'a replicated system, such as etcd, or a service, such as a web application';
+const otherKindHints: Readonly<Record<SystemKind, string>> = {
+  replicated:
+    'It is tested as a replicated system. For a service, such as a web application, delete these files and run `raft-chaos init --kind service`.',
+  service: "It is tested as a service. For a replicated system, such as a database cluster, set `kind: 'replicated'`.",
+};
+
+const kindHelp =
+  'a replicated system, such as etcd, or a service, such as a web application; by default the former, except next to a Compose file';
 
 export function configure(command: Command): void {
-  command.addOption(new Option('--kind <kind>', kindHelp).choices(systemKinds).default('replicated'));
-  command.action(({ kind }: { readonly kind: SystemKind }) => {
+  command.addOption(new Option('--kind <kind>', kindHelp).choices(systemKinds));
+  command.action((options: { readonly kind?: SystemKind }) => {
     const terminal = new Terminal();
     // In a Compose project, the system is its services. Elsewhere it is an example to adapt.
     const compose = composeFiles.find((name) => existsSync(name));
+    // The module for Compose has a web application's client, and only a service's errors are
+    // checked.
+    const kind = options.kind ?? (compose === undefined ? 'replicated' : 'service');
     const examples = compose === undefined ? starters[kind].files : [];
     const existing = [...configFiles, systemFile, ...examples].filter((name) => existsSync(name));
     if (existing.length > 0) {
@@ -53,11 +63,8 @@ export function configure(command: Command): void {
         ? `system.ts defines ${starters[kind].example} as an example. Test it with \`raft-chaos run\`, then adapt it to your system.`
         : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, start the project, then test it with \`raft-chaos run\`.`,
     );
-    // A service that is tested as a replicated system would miss checks without notice.
-    if (command.getOptionValueSource('kind') === 'default') {
-      terminal.print(
-        'It is tested as a replicated system. For a service, such as a web application, delete these files and run `raft-chaos init --kind service`.',
-      );
+    if (options.kind === undefined) {
+      terminal.print(otherKindHints[kind]);
     }
   });
 }

@@ -49,7 +49,7 @@ networks: { frontend: {}, backend: {} }
 it('generates a system definition from a Compose file', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'docker-compose.yml'), `name: shop${shop}`);
-    expect(await run(['init', '--kind', 'service'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
+    expect(await run(['init'], {}, directory)).toMatchObject({ status: 0, stderr: '' });
     mkdirSync(join(directory, 'node_modules'));
     symlinkSync(packageDirectory, join(directory, 'node_modules', 'raft-chaos'));
     const { definition: system } = await loadSystem(join(directory, 'system.ts'));
