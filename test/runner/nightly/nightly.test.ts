@@ -114,7 +114,7 @@ describe('the folder of a nightly run', () => {
 
   it.each([
     ['forged', 'rm -r x; $(id)', "raft-chaos nightly 'x;' '$(id)'", "raft-chaos run 'x;' '$(id)'"],
-    ['honest', "raft-chaos run 'a b'", "raft-chaos run 'a b'", "raft-chaos run 'a b'"],
+    ['honest', "raft-chaos run 'a b'", "raft-chaos nightly 'a b'", "raft-chaos run 'a b'"],
     ['missing', '', '', ''],
   ])('reads %s commands safely', (id, command, ofManifest, ofRun) => {
     const sent = createNightly(directory, { ...manifest, id, command }).folder;
