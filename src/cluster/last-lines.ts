@@ -199,6 +199,9 @@ const noiseLines = [
   /^PC=0x/,
   /^\w{2,6} +0x[\da-f]+$/, // A register
 
+  // C and C++, in the format of gdb
+  /^#\d+ +0x[\da-f]+ in /,
+
   // Rust
   /^stack backtrace:/,
   /^ +\d+: /, // A numbered frame

@@ -24,6 +24,7 @@ const anomaliesIn = (output: string) =>
 
 it.each([
   ['c-assert', /^log.c:8: append: Assertion `index > 0' failed.$/],
+  ['c-backtrace', /^Segmentation fault$/],
   ['c-double-free', /^free\(\): double free detected/],
   ['c-sanitizer', /^ERROR: AddressSanitizer: heap-use-after-free .*log.c:9 in replay$/],
   ['c-segfault', /Segmentation fault/],
