@@ -99,8 +99,9 @@ export interface SystemDefinition<Options extends string = string> {
   /** The port that clients connect to. */
   readonly port: number;
   /**
-   * The number of nodes, unless overridden by `--nodes`. Defaults to 5. With `--seeds` or `nightly`,
-   * some runs have more, if a replicated system has a lower `minNodes` or can change its members.
+   * The number of nodes, unless overridden by `--nodes`. Defaults to 5. With `--seeds` or
+   * `nightly`, some runs have more, if a replicated system has a lower `minNodes` or can change its
+   * members.
    */
   readonly nodes?: number;
   /**
