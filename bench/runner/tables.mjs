@@ -2,9 +2,14 @@
 
 /** The rows of the table in docs/evidence.md: a label, a section's title, and its figure's name. */
 const publishedRows = [
-  ['Linearizability, 1,000 operations', 'Linearizability checker', '1,000 operations: cold'],
-  ['Linearizability, 10,000 operations', 'Linearizability checker', '10,000 operations: cold'],
-  ['Linearizability, 100,000 on 100 keys', 'Linearizability checker', '100,000 operations, 100 keys, 20 clients: cold'],
+  ['`check`, 1,000 operations', 'Linearizability checker', '1,000 operations: whole process'],
+  ['`check`, 10,000 operations', 'Linearizability checker', '10,000 operations: whole process'],
+  [
+    '`check`, 100,000 on 100 keys',
+    'Linearizability checker',
+    '100,000 operations, 100 keys, 20 clients: whole process',
+  ],
+  ['Linearizability alone, 10,000 operations', 'Linearizability checker', '10,000 operations: cold'],
   ['Isolation, 100,000 transactions', 'Transaction checker', 'serializable: time'],
   ['Memory to check an eight-hour run', 'Checking eight hours', 'check: peak memory'],
   ['Simulator, five Raft nodes', 'Simulator', 'the next two runs'],
