@@ -159,7 +159,11 @@ const systems = [
   styled('raft-status', 'bad-two-leaders', 'broadcast', { foundBy: 'overlap' }),
 
   styled('feed', 'ok-plain', 'log', { docker: true }),
-  styled('feed', 'bad-write-behind', 'log', { kinds: ['lost', 'inconsistent-offsets'], foundBy: 'hard-cases' }),
+  // A log that has lost its end gives out lower offsets again, which may fall into its old holes.
+  styled('feed', 'bad-write-behind', 'log', {
+    kinds: ['lost', 'inconsistent-offsets', 'nonmonotonic-send'],
+    foundBy: 'hard-cases',
+  }),
   styled('feed', 'bad-no-reconnect', 'log', { kinds: ['not-converged'], foundBy: 'hard-cases' }),
   styled('feed', 'bad-dense-offsets', 'log', { kinds: ['nonmonotonic-poll'], foundBy: 'hard-cases' }),
   styled('feed', 'ok-plain', 'watch', { docker: true }),
