@@ -48,6 +48,12 @@ const builtins = new Set<object>();
 /** Undefined if the property is absent. */
 type Descriptor = PropertyDescriptor | undefined;
 
+/**
+ * Each process starts with Node's default. The harness's own value depends on what it has loaded:
+ * Babel raises it when it compiles a system's module.
+ */
+const defaultStackTraceLimit: Descriptor = { value: 10, writable: true, enumerable: true, configurable: true };
+
 interface Property {
   readonly owner: object;
   readonly key: PropertyKey;
@@ -75,7 +81,7 @@ export class BuiltinChanges {
   // The existing properties that are compared after every turn. These two are always included,
   // because packages assign them at any time.
   readonly #tracked: TrackedProperty[] = [
-    { owner: Error, key: 'stackTraceLimit', shared: undefined, own: null },
+    { owner: Error, key: 'stackTraceLimit', shared: undefined, own: defaultStackTraceLimit },
     { owner: Error, key: 'prepareStackTrace', shared: undefined, own: null },
   ];
   /** The objects to compare at the end of this turn, each with a snapshot of its properties. */
