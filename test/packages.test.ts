@@ -168,6 +168,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
         'examples/kubernetes/runner.Dockerfile',
         'examples/rafts/hashicorp-raft/go.sum',
         'examples/rafts/openraft/src/main.rs',
+        'examples/rafts/pysyncobj/server.py',
         'examples/rafts/sofajraft/Server.java',
         'examples/rafts/textbook/package.json',
         'dist/simulator/redis.wasm',
