@@ -3,6 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { serverOf, withService } from '../support/tiny-service.ts';
 import { runInProcess, withDirectory } from './command-line.ts';
 
 /** Simulates a node that hands out ids, and runs `atRestart` at each start but the first. */
@@ -74,4 +75,23 @@ it('the error that ends a node is a crash, and not also a logged error', async (
   const { text } = await simulate('run', `${logsMistake} process.exit(1);`);
   expect(text).toContain('signature: crash: NullPointerException at Sync.flush ');
   expect(text).not.toContain('programming error');
+});
+
+it('a different crash in the closing phase is a second crash, and not a logged error', () => {
+  const server = serverOf(`const fs = require('fs');
+    const isRestarted = fs.existsSync('/data/started');
+    fs.writeFileSync('/data/started', '');
+    const extra = (n) => {
+      if (!isRestarted && n === 3) setTimeout(() => new URL('metrics'));
+      if (isRestarted && n === 30) setTimeout(() => extra.metrics.flush());
+      return 0;
+    };`);
+  return withService({ 'server.cjs': server }, async (_, folder) => {
+    const options = '--backend sim --nemesis kill:at=1:for=0.5 --time-limit 2 --rate 10 --seed 1'.split(' ');
+    const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', folder];
+    const text = (await runInProcess(['run', ...options, ...paths])).stdout.replaceAll(/\s+/g, ' ');
+    expect(text).toContain('signature: crash: TypeError: Invalid URL');
+    expect(text).toContain('signature: crash: TypeError: Cannot read');
+    expect(text).not.toContain('programming error');
+  });
 });

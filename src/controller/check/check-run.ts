@@ -126,7 +126,7 @@ function checkStartedRun(
     }),
     ...correctnessCheckers(spec, workloadOf(spec, { workload }), limits),
     ...applicable({
-      crashes: atEachFinalState((operations) => checkCrashes(operations, crashOrigins), true),
+      crashes: () => checkAllCrashes(history, crashOrigins),
       progress: () => shortfalls.requireLoad(checkRunProgress(spec, history, machine)),
       recovery: atEachFinalState(
         (prefix) => unlessKilledExternally(checkSettled('recovery', prefix, machine), history),
@@ -202,6 +202,16 @@ export function checkRunProgress(spec: RunSpec, history: readonly Operation[], m
   const startMs = capabilitiesOf(spec).startsInstantly && !spec.system.hasStartStep ? 0 : spec.recoveryTimeoutMs;
   const promises = { startMs, hasLinearizableReads: hasLinearizableReads(spec) };
   return unlessKilledExternally(checkProgress(history, progressTimeoutMs(spec), machine, promises), history);
+}
+
+/**
+ * Reports the crashes of the whole run. The first final state that has one would hide a different
+ * crash after it, so the final states only decide whether to blame the final restart.
+ */
+function checkAllCrashes(history: readonly Operation[], origins: CrashOrigins | undefined): CheckerResult {
+  const check = (operations: readonly Operation[]) => checkCrashes(operations, origins);
+  const first = atEachFinalState(check, true)(history);
+  return first.valid === false && first.anomalies[0]?.after === undefined ? check(history) : first;
 }
 
 function observedCaveats(history: readonly Operation[], results: Results): Caveat[] {

@@ -29,10 +29,10 @@ const week: readonly [present: string, status: number, failures: string][] = [
   ['AB', 1, 'A accepted (closed), B new (open)'],
   // A is gone, but D crashes the runs that would prove it.
   ['BCD', 1, 'A accepted (closed), B ongoing (open), C new (open), D new (open)'],
-  // E ends the runs before they get to C, which must not count as fixed.
-  ['CE', 1, 'A fixed (closed), B fixed (closed), C ongoing (open), D fixed (closed), E new (open)'],
+  // E comes before C, which shows only after a restart. Too few runs have had a power cut to prove A.
+  ['CE', 1, 'A accepted (closed), B fixed (closed), C ongoing (open), D fixed (closed), E new (open)'],
   // Now C crashes the retests of E.
-  ['C', 1, 'C ongoing (open), E ongoing (open)'],
+  ['C', 1, 'A fixed (closed), C ongoing (open), E ongoing (open)'],
   ['', 0, 'C fixed (closed), E fixed (closed)'],
 ];
 
