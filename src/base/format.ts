@@ -80,9 +80,12 @@ export function abbreviate<Item>(items: readonly Item[], max: number, format: (i
   return items.length > max ? [...listed, `${items.length - max} more`] : listed;
 }
 
-/** Turns a reason or an error message into a sentence by capitalizing it and adding a period. */
+/**
+ * Turns a reason or an error message into a sentence by capitalizing it and adding a period. A first
+ * word with a digit, such as `n3`, is a name and keeps its case.
+ */
 export function asSentence(text: string): string {
-  return `${capitalize(text)}.`;
+  return `${/^\S*\d/.test(text) ? text : capitalize(text)}.`;
 }
 
 export function capitalize(text: string): string {
