@@ -102,7 +102,7 @@ describe('the convergence timeout', () => {
   });
 
   it('restarts while the system catches up, and does not fail a system that is still progressing', async () => {
-    expect((await run('set', 'trickling', 'eventual', { convergenceMs: 8000 })).valid).toBe(true);
+    expect((await run('set', 'trickling', 'eventual', { convergenceMs: 12_000 })).valid).toBe(true);
     const { valid, summary } = await run('set', 'trickling', 'eventual', { convergenceMs: 1000 });
     expect(valid).toBe('unknown');
     expect(summary).toContain('still catching up');

@@ -1,5 +1,6 @@
 // @module-tag slow
 
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { type SimulationOptions, simulateRun } from '../../../src/controller/simulation.ts';
 import { defaultLatencyUs } from '../../../src/controller/spec/run-options.ts';
@@ -9,6 +10,7 @@ import { specOf } from '../../support/spec.ts';
 
 const probeUrl = new URL('../../../scripts/mutants/subjects/textbook-probe.mjs', import.meta.url);
 const { plantProbed, probedCases, probeRun } = await import(probeUrl.href);
+const { edit } = await import(new URL('../planted.mjs', probeUrl).href);
 
 /** This is correct too, and what etcd's raftexample does. An old leader then goes on leading. */
 const ignoresOldTerms = {
@@ -54,20 +56,21 @@ it.each([
 
 it('does not count the election of a candidate whose log is as long as those of the voters', () =>
   withDirectory(async (folder) => {
-    // After the first wrong election, the voters acknowledge entries that they do not store.
-    const { mistake } = probedCases.kill['lagging-candidate'];
+    // The mistake lets the candidate win, but every node's status has the same end of its log.
+    const { mistake } = probedCases.partition['lagging-candidate'];
     const { system } = await loadCode({ system: plantProbed(folder, [mistake]) });
-    const load = { ...fixed, timeLimitMs: 16_000 };
+    edit(join(folder, mistake.name, 'raft.js'), { from: 'lastIndex: this.#storage.lastIndex,', to: 'lastIndex: 1,' });
+    const load = { ...fixed, nodeCount: 5, timeLimitMs: 6000 };
     const systemOptions = { mistake: mistake.name, traces: 'no' };
-    const nemeses = ['kill:case=lagging-candidate'];
-    const spec = specOf({ ...load, backend: 'sim', finalRestart: 'all', system, nemeses, systemOptions }, 1);
+    const nemeses = ['partition:case=lagging-candidate'];
+    const spec = specOf({ ...load, backend: 'sim', finalRestart: 'none', system, nemeses, systemOptions }, 1);
     const { attempts } = await probeRun((hooks: SimulationOptions) =>
       simulateRun(spec, { ...definitionsOf({ system }), ...hooks }),
     );
-    expect(attempts.slice(0, 2)).toMatchObject([
-      { reached: true, isConfirmed: true },
-      { reached: false, outcome: expect.stringContaining("was not shorter than a voter's") },
-    ]);
+    expect(attempts[0]).toMatchObject({
+      reached: false,
+      outcome: expect.stringContaining("was not shorter than a voter's"),
+    });
   }));
 
 it('says after one attempt what it needs to depose an old leader', async () => {

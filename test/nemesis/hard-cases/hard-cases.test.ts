@@ -106,7 +106,7 @@ describe('without a time limit, on three nodes', () => {
   // Some cases depend on who wins an election, so other seeds may miss one in all of its attempts.
   it.each([
     ['only isLeader', onlyIsLeader, 2, ['bare-majority', 'deposed-leader']],
-    ['no status', withoutStatus, 2, []],
+    ['no status', withoutStatus, 1, []],
   ])('plays all cases, but claims only what it sees, with %s', async (_, system, seed, seen) => {
     const { timeLimitMs: _limit, ...open } = light;
     const request = {
