@@ -1,11 +1,11 @@
 // @module-tag slow
 
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { builtFolder } from '../../src/base/real/package-folder.ts';
-import { run } from '../cli/command-line.ts';
+import { run, writeFiles } from '../cli/command-line.ts';
 import { parseSummary } from '../runner/many/records.ts';
 import { moduleOf, serverOf, withService } from '../support/tiny-service.ts';
 
@@ -34,30 +34,18 @@ it('printed stacks make a history depend neither on the install path nor on the 
     );
   }));
 
-it.each([
-  ['the default limit', ''],
-  ['no limit', 'Error.stackTraceLimit = Infinity;'],
-])('the line numbers of logged errors depend on no command, if stacks have %s', (_, limit) => {
-  const logging = serverOf(`${limit}
-    console.log(new Error('at startup').stack);
-    const crash = () => {
-      console.log(new Error('handled').stack);
-      console.log('giving up');
-      extra.metrics.flush();
+it('programs get the default length of stacks, whichever file had to be compiled', () => {
+  // A unique comment keeps a file out of the cache of compiled code.
+  const uncached = (code: string) => `${code} // ${randomUUID()}`;
+  const printing = serverOf("const extra = () => 'limit ' + Error.stackTraceLimit;");
+  return withService({ 'server.cjs': printing, 'system.ts': uncached(moduleOf()) }, async (args, folder) => {
+    const limits = async () => {
+      const result = JSON.parse((await run([...args, '--rate', '20', '--json'])).stdout);
+      return new Set(readFileSync(join(result.folder, 'history.jsonl'), 'utf8').match(/limit \d+/g));
     };
-    const extra = (n) => void (n === 5 && setTimeout(crash));`);
-  const files = { 'server.cjs': logging, 'system.ts': moduleOf('failurePatterns: [/giving up/]') };
-  return withService(files, async (args, folder) => {
-    const historyOf = (stored: string) => readFileSync(join(stored, 'history.jsonl'), 'utf8');
-    const single = JSON.parse((await run([...args, '--rate', '20', '--json'])).stdout);
-    const swarm = await run([...args, '--seeds', '2', '--shrink', '0', '--rate', '20', '--json']);
+    expect(await limits()).toEqual(new Set(['limit 10']));
 
-    for (const stored of [single.folder, parseSummary(swarm.stdout).stored]) {
-      expect(historyOf(stored)).toMatch(/failing-line.*logged-error/);
-      const replay = await run(['replay', stored, '--system', './system.ts', '--json'], {}, folder);
-      expect(new Set(replay.stdout.match(/\b[0-9a-f]{64}\b/g))).toEqual(
-        new Set([createHash('sha256').update(historyOf(stored)).digest('hex')]),
-      );
-    }
+    writeFiles(folder, { 'server.cjs': uncached(printing) });
+    expect(await limits()).toEqual(new Set(['limit 10']));
   });
 });

@@ -50,7 +50,7 @@ type Descriptor = PropertyDescriptor | undefined;
 
 /**
  * Each process starts with Node's default. The harness's own value depends on what it has loaded:
- * Babel raises it when it compiles a system's module.
+ * Babel raises it when it first compiles a module, which may be in the middle of a run.
  */
 const defaultStackTraceLimit: Descriptor = { value: 10, writable: true, enumerable: true, configurable: true };
 
@@ -64,6 +64,8 @@ interface TrackedProperty extends Property {
   shared: Descriptor;
   /** The process's version, or null if it has not changed the property. */
   own: Descriptor | null;
+  /** The process keeps its version even while it equals the shared one, which may yet change. */
+  readonly isPrivate?: true;
 }
 
 /** The changes that are in effect, or null while the harness is running. */
@@ -81,7 +83,7 @@ export class BuiltinChanges {
   // The existing properties that are compared after every turn. These two are always included,
   // because packages assign them at any time.
   readonly #tracked: TrackedProperty[] = [
-    { owner: Error, key: 'stackTraceLimit', shared: undefined, own: defaultStackTraceLimit },
+    { owner: Error, key: 'stackTraceLimit', shared: undefined, own: defaultStackTraceLimit, isPrivate: true },
     { owner: Error, key: 'prepareStackTrace', shared: undefined, own: null },
   ];
   /** The objects to compare at the end of this turn, each with a snapshot of its properties. */
@@ -116,7 +118,7 @@ export class BuiltinChanges {
     }
     for (const property of this.#tracked) {
       property.shared = getOwnPropertyDescriptor(property.owner, property.key);
-      if (property.own !== null) {
+      if (property.own !== null && !isSame(property.own, property.shared)) {
         write(property, property.own);
       }
     }
@@ -129,8 +131,9 @@ export class BuiltinChanges {
     }
     for (const property of this.#tracked) {
       const actual = getOwnPropertyDescriptor(property.owner, property.key);
-      property.own = isSame(actual, property.shared) ? null : actual;
-      if (property.own !== null) {
+      const isChanged = !isSame(actual, property.shared);
+      property.own = isChanged || property.isPrivate ? actual : null;
+      if (isChanged) {
         write(property, property.shared);
       }
     }
