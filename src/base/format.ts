@@ -81,8 +81,8 @@ export function abbreviate<Item>(items: readonly Item[], max: number, format: (i
 }
 
 /**
- * Turns a reason or an error message into a sentence by capitalizing it and adding a period. A first
- * word with a digit, such as `n3`, is a name and keeps its case.
+ * Turns a reason or an error message into a sentence by capitalizing it and adding a period. A
+ * first word with a digit, such as `n3`, is a name and keeps its case.
  */
 export function asSentence(text: string): string {
   return `${/^\S*\d/.test(text) ? text : capitalize(text)}.`;
