@@ -46,6 +46,13 @@ export class TestNamespace {
     await this.awaitEtcd();
   }
 
+  /** The new pods keep their volumes. */
+  async replaceEtcdPods(): Promise<void> {
+    await this.admin.run(['delete', 'pods', '--all', '--grace-period=1']);
+    await this.admin.run(['wait', '--for=create', '--timeout=1m', 'pod/etcd-0', 'pod/etcd-1', 'pod/etcd-2']);
+    await this.admin.run(['wait', '--for=condition=Ready', '--timeout=1m', 'pods', '--all']);
+  }
+
   async awaitEtcd(): Promise<void> {
     const args = ['wait', 'statefulset/etcd', '--for=jsonpath={.status.readyReplicas}=3', '--timeout=6m'];
     await this.admin.run(args, { timeoutMs: 400_000 });

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Results } from '../../src/checker/verdict.ts';
 import { run } from '../cli/command-line.ts';
 import { TestNamespace } from './namespace.ts';
@@ -55,6 +55,8 @@ describe('etcd', () => {
     await namespace.deployEtcd();
   });
   afterAll(() => namespace.remove());
+  // The kubelet doubles its back-off with each kill of a container, up to five minutes.
+  afterEach(() => namespace.replaceEtcdPods());
 
   it('is invalid with serializable reads', async () => {
     const { summary } = await runIn(
