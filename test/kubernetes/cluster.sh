@@ -78,7 +78,7 @@ start_cluster() {
 }
 
 push_pause_image() {
-  gcc -Os -static -o "$run/pause" "$scripts/pause.c"
+  gcc -std=c23 -Os -static -o "$run/pause" "$scripts/pause.c"
   tar -C "$run" --mode=755 -c pause | docker import -c 'ENTRYPOINT ["/pause"]' - "$pause_image"
   docker push "$pause_image"
   docker rmi "$pause_image"

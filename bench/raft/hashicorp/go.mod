@@ -1,6 +1,6 @@
 module raft-chaos/bench/raft/hashicorp
 
-go 1.23
+go 1.27
 
 require (
 	github.com/hashicorp/raft v1.7.3

@@ -45,7 +45,14 @@ describe.runIf((await needsDocker()) && needsProgram('g++', '--version'))('clock
     clients: { register: () => ({ read: async () => null, write: async () => undefined }) },
   });
   beforeAll(() => {
-    execFileSync('g++', ['-static', '-pthread', '-o', join(folder, 'waits'), 'test/cluster/docker/faults/waits.cpp']);
+    execFileSync('g++', [
+      '-std=c++23',
+      '-static',
+      '-pthread',
+      '-o',
+      join(folder, 'waits'),
+      'test/cluster/docker/faults/waits.cpp',
+    ]);
     writeFileSync(join(folder, 'server.cjs'), server);
     writeFileSync(
       join(folder, 'Dockerfile'),
