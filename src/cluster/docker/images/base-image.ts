@@ -109,10 +109,10 @@ const suite = 'bookworm';
  */
 const defaultBase = `node:${Number.parseInt(process.versions.node, 10)}-${suite}-slim`;
 /**
- * The Debian packages in the base image. Node.js needs libstdc++6, and the agent needs the others.
- * The agent also needs Perl, which every Debian system has.
+ * The Debian packages in the base image. Node.js needs the two libraries, and the agent needs the
+ * others. The agent also needs Perl, which every Debian system has.
  */
-const packages = ['libstdc++6', 'nftables', 'iptables', 'iproute2'];
+const packages = ['libatomic1', 'libstdc++6', 'nftables', 'iptables', 'iproute2'];
 
 function localBaseReference(): string {
   const recipe = JSON.stringify([suite, packages, process.version, process.arch]);

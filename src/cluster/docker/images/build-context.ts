@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { createReadStream, existsSync } from 'node:fs';
+import { createReadStream, type Dirent, existsSync } from 'node:fs';
 import { lstat, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join, relative, sep } from 'node:path';
 import { pipeline } from 'node:stream/promises';
@@ -63,7 +63,7 @@ async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<E
   const ignored = dockerIgnore.default({ ignorecase: false }).add(patterns);
 
   // Excluded folders are listed too, because a `!` pattern may include a file in them.
-  for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
+  for (const entry of await listEntries(folder)) {
     const path = join(entry.parentPath, entry.name);
     const name = posixPath(folder, path);
     if (name !== dockerfile && ignored.ignores(name)) {
@@ -79,6 +79,14 @@ async function* readFolder(folder: string, dockerfile: string): AsyncGenerator<E
       yield readEntry(name, { link: await readlink(path) });
     }
   }
+}
+
+/** Lists everything below a folder. Unlike a recursive `readdir`, it does not follow links. */
+async function listEntries(folder: string): Promise<Dirent[]> {
+  const entries = await readdir(folder, { withFileTypes: true });
+  const subfolders = entries.filter((entry) => entry.isDirectory());
+  const nested = await Promise.all(subfolders.map(({ name }) => listEntries(join(folder, name))));
+  return [...entries, ...nested.flat()];
 }
 
 /** A file in a user's folder, which may be too large to read at once. */
@@ -150,7 +158,7 @@ export async function listFiles(source: string, contextPath: string): Promise<re
   if (!stats.isDirectory()) {
     return [[contextPath, { source }]];
   }
-  const entries = await readdir(source, { recursive: true, withFileTypes: true });
+  const entries = await listEntries(source);
   const copied = entries.filter((entry) => entry.isFile() || entry.isSymbolicLink());
   return Promise.all(
     copied.map(async (entry): Promise<[string, ContextFile]> => {
