@@ -18,16 +18,8 @@ updates:
         exclude-patterns: ["@testcontainers/*"]
         update-types: [minor, patch]
     ignore:
-      # These need Node.js 22. Remove them when `engines` in package.json drops Node.js 20.
-      - { dependency-name: "@platformatic/kafka", versions: [">=2"] }
-      - { dependency-name: "@stryker-mutator/instrumenter", versions: [">=10"] }
-      - { dependency-name: "@testcontainers/*", versions: [">=12.1"] }
-      - { dependency-name: commander, versions: [">=15"] }
-      - { dependency-name: mongodb, versions: [">=8"] }
-      - { dependency-name: testcontainers, versions: [">=12.1"] }
-      - { dependency-name: ts-json-schema-generator, versions: [">=2.5"] }
-      - { dependency-name: undici, versions: [">=8"] }
-      - { dependency-name: vitest, versions: [">=5"] }
+      # Later drivers refuse MongoDB 4.2, on which we reproduce Jepsen's findings.
+      - { dependency-name: mongodb, versions: [">=7"] }
       # The types must offer nothing that the oldest supported Node.js lacks.
       - { dependency-name: "@types/node", update-types: ["version-update:semver-major"] }
       # Tested programs are compiled through the JavaScript API of TypeScript 6.

@@ -1,5 +1,5 @@
 # The agent of a node's pod: the compiled agent program, and nft, iptables and Perl's modules, which are installed from Debian if the base image does not have them.
-ARG BASE_IMAGE=node:22-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 FROM ${BASE_IMAGE}
 LABEL raft-chaos.image=agent
 RUN (command -v nft && command -v iptables && perl -MTime::HiRes -e 1) || \

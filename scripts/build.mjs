@@ -6,7 +6,7 @@
 //   dist/commonjs/  the entry points for `require`
 //   dist/bundle/    the modules of `check FILE` in a few files, which load faster
 //   dist/browser/   the scripts and styles of the HTML pages
-//   dist/examples/  the examples, which Node.js 20 cannot run as TypeScript
+//   dist/examples/  the examples, compiled for tests and images
 //
 // Tests call this before they start, so it returns at once if no input has changed since the last
 // successful build. It never empties dist/, because `npm run redis` also writes there.

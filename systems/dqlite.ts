@@ -104,7 +104,7 @@ export default defineSystem({
         // three of them voters.
         const members = await request('cluster', 1);
         let voters = 0;
-        for (let end = 8; end < members.length; ) {
+        for (let end = 8; end < members.length;) {
           end += 16 + encode(readString(members, end + 8)).length;
           if (members[end - 8] === voterRole) {
             voters++;

@@ -26,7 +26,7 @@ const replicasFrom = (id: number, cluster: ClusterInfo): number[] =>
  * Of two replicas, one may be the only one in sync. If that fails, the topic is unavailable, or an
  * unclean election loses records.
  *
- * It needs Maven and `npm install @platformatic/kafka@1.22.0`. Transactions and groups use the
+ * It needs Maven and `npm install @platformatic/kafka@2.20.0`. Transactions and groups use the
  * protocols of Kafka 4.0 and later. The older ones, retries of sends, replacements and upgrades are
  * not tested, and no fault aims at the controller or a coordinator. A group's committed offsets and
  * exactly-once processing are not checked.

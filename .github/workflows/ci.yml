@@ -9,14 +9,11 @@ jobs:
   check:
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix: { node: ["20.19", 22, 24, 26] }
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: "${{ matrix.node }}", package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       # As root, for it installs packages.
       - name: Run all checks
         run: sudo env "PATH=$PATH" .ci/run
@@ -30,7 +27,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       # This runner lacks Docker and other tools. With CI=true, their tests would fail instead of being skipped.
       - name: Run the README's test command
         run: |
@@ -44,7 +41,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       # This runner's engine has no Linux containers, so the run falls back to the simulator.
       - name: Run the README's first command
         run: npm install && node dist/cli/main.js run --nemesis partition

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - name: Check that package.json and the changelog have this version
         run: |
           version=$(node -p 'require("./package.json").version')
@@ -57,7 +57,7 @@ jobs:
       matrix: { package: [raft-chaos, raft-chaos-raft, raft-chaos-checker] }
     steps:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, registry-url: "https://registry.npmjs.org", package-manager-cache: false }
+        with: { node-version: 26, registry-url: "https://registry.npmjs.org", package-manager-cache: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: packages, path: packages }
       # Only the first release needs the token. After it, npm trusts this workflow.
@@ -78,7 +78,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: 24, package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       - name: Build the agent
         run: npm ci
       - name: Log in to the container registry

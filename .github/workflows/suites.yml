@@ -1,6 +1,6 @@
 name: Suites
 # The suites that take up to hours, started by hand. test/verdicts/README.md describes the first five.
-run-name: ${{ inputs.suite }} on Node.js ${{ inputs.node }}
+run-name: ${{ inputs.suite }}
 on:
   workflow_dispatch:
     inputs:
@@ -8,9 +8,6 @@ on:
         description: The suite
         type: choice
         options: [short, accuracy, recovery, packages, found, mutants, benchmarks, kubernetes, site]
-      node:
-        description: The version of Node.js
-        default: "24"
 
 permissions: { contents: read }
 
@@ -26,7 +23,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false, fetch-depth: 0 } # the benchmarks build their baseline's commit
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
-        with: { node-version: "${{ inputs.node }}", package-manager-cache: false }
+        with: { node-version: 26, package-manager-cache: false }
       # The runner has Go, Rust and Chrome. micromamba installs Kubernetes and old versions of databases.
       - name: Install the tools of the suites
         run: |

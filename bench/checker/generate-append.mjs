@@ -78,7 +78,7 @@ function execute({ operations, snapshot }) {
 
 /** The open transaction of each client. Each step of a client invokes, executes or completes it. */
 const open = new Map();
-for (let invoked = 0; invoked < transactionCount || open.size > 0; ) {
+for (let invoked = 0; invoked < transactionCount || open.size > 0;) {
   const client = below(clientCount);
   const transaction = open.get(client);
   if (transaction?.completion) {

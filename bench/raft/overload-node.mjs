@@ -57,6 +57,8 @@ const commands = {
 };
 
 process.on('disconnect', () => process.exit());
-process.on('message', async ([command, ...args]) => process.send(await commands[command](...args)));
+process.on('message', async (/** @type {[string, ...unknown[]]} */ [command, ...args]) =>
+  process.send(await commands[command](...args)),
+);
 await raft.start();
 process.send(await raft.read());

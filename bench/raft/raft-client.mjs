@@ -20,7 +20,7 @@ export function raftClient({ host, port }, _name, payload, { opened, onResponse,
   socket.on('connect', opened);
   socket.on('error', broken);
   socket.on('close', () => broken(new Error(`the server at ${port} closed the connection`)));
-  socket.on('data', (chunk) => {
+  socket.on('data', (/** @type {Buffer<ArrayBuffer>} */ chunk) => {
     const bytes = left.length === 0 ? chunk : Buffer.concat([left, chunk]);
     if (bytes.length < responseBytes) {
       left = bytes;

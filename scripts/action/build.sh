@@ -12,7 +12,7 @@ fi
 
 # Few runners have a compiler for WebAssembly, and installing one would change the machine.
 compile_redis_in_docker() {
-  local image=${RAFT_CHAOS_BASE_IMAGE:-node:22-bookworm-slim}
+  local image=${RAFT_CHAOS_BASE_IMAGE:-node:26-bookworm-slim}
   tar -c src/simulator/databases/redis |
     docker run --rm --interactive --network host --workdir /tmp --entrypoint sh "$image" -ec '
       tar -x

@@ -8,12 +8,11 @@ fail() { echo "::error::$1"; exit 1; }
 
 # The job's packages were installed for its own Node.js, so that one is preferred. The action
 # setup-node would replace it for all later steps of the job.
-check='const [major, minor] = process.versions.node.split(".");
-  major > 20 || (major == 20 && minor >= 19) ? process.execPath : process.exit(1)'
+check='parseInt(process.versions.node) >= 26 ? process.execPath : process.exit(1)'
 for candidate in node "${RUNNER_TOOL_CACHE:-}"/node/*/*/bin/node; do
   node=$("$candidate" -p "$check" 2>/dev/null) && break
 done
-[ -n "$node" ] || fail "raft-chaos needs Node.js 20.19 or newer. Add actions/setup-node before it."
+[ -n "$node" ] || fail "raft-chaos needs Node.js 26 or newer. Add actions/setup-node before it."
 output node "$node"
 
 # Each use in a job needs its own artifact and ledger. A name may include a system's path.

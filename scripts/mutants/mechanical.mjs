@@ -29,7 +29,12 @@ export async function sampleMutants(root, seed, size) {
 async function listMutants(file, content) {
   /** @type {ConstructorParameters<typeof Instrumenter>[0]} */
   const silentLogger = new Proxy(Object.create(null), { get: () => () => false });
-  const options = { plugins: null, excludedMutations: [], ignorers: [{ shouldIgnore: () => 'only listed' }] };
+  const options = {
+    plugins: null,
+    legacyDecorators: false,
+    excludedMutations: [],
+    ignorers: [{ shouldIgnore: () => 'only listed' }],
+  };
   const input = { name: `${file}.js`, content, mutate: true };
   const { mutants } = await new Instrumenter(silentLogger).instrument([input], options);
 

@@ -29,7 +29,8 @@ async function serve({ dist, files, count, onAtLoad }) {
   await Promise.all(files.map((file) => load(`raft/${file}`)));
   const reachedAtLoad = reachedIds();
 
-  process.on('message', async ({ spec, on, cpuLimitS }) => {
+  /** @typedef {{ spec: unknown, on: number[], cpuLimitS: number }} Task */
+  process.on('message', async (/** @type {Task} */ { spec, on, cpuLimitS }) => {
     const startS = cpuSeconds();
     watchdog.postMessage(startS + cpuLimitS);
     switchOn(on, count);

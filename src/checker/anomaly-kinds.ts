@@ -8,15 +8,7 @@ import { plural } from '../base/format.ts';
 
 /** A set of kinds that are symptoms of one defect, and so form one finding. */
 export type Family =
-  | 'loss'
-  | 'order'
-  | 'staleness'
-  | 'non-convergence'
-  | 'isolation'
-  | 'sessions'
-  | 'crash'
-  | 'liveness'
-  | 'protocol';
+  'loss' | 'order' | 'staleness' | 'non-convergence' | 'isolation' | 'sessions' | 'crash' | 'liveness' | 'protocol';
 
 /**
  * The classes of anomalies, the most severe first. A violation of `safety` is wrong however long

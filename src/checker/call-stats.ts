@@ -1,6 +1,5 @@
 // Counts and times the clients' calls. Each call is added once, when its outcome is final.
 
-import { getOrCreate } from '../base/multimap.ts';
 import { quantilesOf, sumOf } from '../base/numbers.ts';
 import { TimeList } from '../base/time-list.ts';
 import type { Operation } from '../history/operation.ts';
@@ -72,7 +71,7 @@ export class CallStats {
   add(call: BegunCall, end: CallEnd | null): void {
     const { f } = call.invocation;
     const type = end?.completion.type;
-    const outcomes = getOrCreate(this.byFunction, f, () => ({ ok: 0, fail: 0, info: 0 }));
+    const outcomes = this.byFunction.getOrInsertComputed(f, () => ({ ok: 0, fail: 0, info: 0 }));
     this.operations++;
     outcomes[type === 'ok' || type === 'fail' ? type : 'info']++;
     if (end?.outcome === 'declined') {
@@ -98,7 +97,7 @@ export class CallStats {
       this.underLoad.hasSucceededBeforeHeal ||= isOk && end.phase === 'load';
     }
     for (const kind of new Set(faults)) {
-      const tally = getOrCreate(this.#duringFaults, kind, () => ({ ok: 0, all: 0 }));
+      const tally = this.#duringFaults.getOrInsertComputed(kind, () => ({ ok: 0, all: 0 }));
       tally.all++;
       tally.ok += Number(isOk);
     }
@@ -129,7 +128,7 @@ export class CallStats {
     }
     // A request that followed a redirect was sent to both nodes.
     for (const node of new Set([invocation.node, completion.node ?? invocation.node])) {
-      const times = getOrCreate(this.requests.unservedByNode, node, () => ({
+      const times = this.requests.unservedByNode.getOrInsertComputed(node, () => ({
         began: new TimeList(),
         ended: new TimeList(),
       }));

@@ -3,7 +3,6 @@
 
 import { asChaosError, ChaosError, UsageError } from '../base/errors.ts';
 import { plural } from '../base/format.ts';
-import { getOrCreate } from '../base/multimap.ts';
 import { sumOf } from '../base/numbers.ts';
 import { isRoutineEvent } from '../history/events.ts';
 import { faultEventOf } from '../history/fault-events.ts';
@@ -154,7 +153,7 @@ export function splitByKey(history: readonly Operation[], isShared = concernsAll
       }
       continue;
     }
-    const part = getOrCreate(parts, key, () => []);
+    const part = parts.getOrInsertComputed(key, () => []);
     for (let index = keylessCounts.get(key) ?? 0; index < keyless.length; index++) {
       part.push(keyless[index]!);
     }

@@ -245,22 +245,7 @@ const verdictStyles = {
 function styled(outcome: CheckOutcome, form: 'word' | 'mark'): string {
   const { word, color } = verdictStyles[`${outcome}`];
   const text = form === 'word' ? word : checkMarks[`${outcome}`];
-  return shouldColor() ? styleText(['bold', color], text) : text;
-}
-
-/**
- * Whether to use colour. Node 20's `styleText` gets this wrong: it ignores NO_COLOR and does not
- * check for a TTY.
- */
-function shouldColor(): boolean {
-  const { NO_COLOR, FORCE_COLOR } = process.env;
-  if (NO_COLOR !== undefined && NO_COLOR !== '') {
-    return false;
-  }
-  if (FORCE_COLOR !== undefined) {
-    return FORCE_COLOR !== '0';
-  }
-  return process.stdout.isTTY === true;
+  return styleText(['bold', color], text);
 }
 
 /** Runs `work`. The first Ctrl-C requests a graceful stop. The second forces an immediate stop. */

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../base/multimap.ts';
 import type { Link } from './cluster.ts';
 
 /**
@@ -10,7 +9,7 @@ export class CutLinkTable {
 
   /** Records the links as cut by the fault. Returns those that the fault had not already cut. */
   add(fault: string, links: readonly Link[]): readonly Link[] {
-    const cutLinks = getOrCreate(this.#byFault, fault, () => new Map<string, Link>());
+    const cutLinks = this.#byFault.getOrInsertComputed(fault, () => new Map<string, Link>());
     const previousSize = cutLinks.size;
     for (const link of links) {
       if (!cutLinks.has(linkKey(link))) {

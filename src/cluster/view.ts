@@ -1,7 +1,6 @@
 // What the harness knows about the state of the nodes. Only this file calls the system's `status`
 // function, decides how long to wait for it, and infers a leader from the responses.
 
-import { getOrCreate } from '../base/multimap.ts';
 import {
   type CancellableSleep,
   cancellableSleep,
@@ -265,7 +264,10 @@ export class ClusterView {
 
   #tracedStatusOf(node: string): TracedStatus<ReportedStatus> | null {
     const { inspector } = this.#cluster;
-    return inspector && getOrCreate(this.#tracedStatuses, node, () => new TracedStatus(node, this.#cluster, inspector));
+    return (
+      inspector &&
+      this.#tracedStatuses.getOrInsertComputed(node, () => new TracedStatus(node, this.#cluster, inspector))
+    );
   }
 
   async #request(node: string, timeoutMs: number): Promise<ReportedStatus | null> {

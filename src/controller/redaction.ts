@@ -1,7 +1,6 @@
 // Keeps secrets out of a run's history and results. The checkers get the history as it happened, so
 // redaction cannot change a verdict.
 
-import { getOrCreate } from '../base/multimap.ts';
 import { redactData, redactField, withSecrets } from '../base/secrets/secrets.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
@@ -45,7 +44,7 @@ export function operationRedactor(spec: RunSpec): ((operation: Operation) => Ope
   const replacements = new Map<string, string>();
   let count = 0;
   const redactValue = (text: string, field: string | null): string =>
-    getOrCreate(replacements, text, () => {
+    replacements.getOrInsertComputed(text, () => {
       const replacement = redactField(text, field ?? '');
       return replacement === text ? text : `${replacement}#${++count}`;
     });

@@ -14,7 +14,7 @@
 import { parse } from 'node:path';
 import { shortenError } from '../base/error-text.ts';
 import { asSentence } from '../base/format.ts';
-import { distinctBy, groupBy } from '../base/multimap.ts';
+import { distinctBy } from '../base/multimap.ts';
 import {
   anomalyKind,
   type Category,
@@ -108,7 +108,7 @@ export function crashSignaturesOf(crashes: readonly Anomaly[]): Signature[] {
 }
 
 function distinct(all: readonly Failure[]): Failure[] {
-  return [...groupBy(all, ({ signature }) => signature.id).values()].map((alike) => ({
+  return [...Map.groupBy(all, ({ signature }) => signature.id).values()].map((alike) => ({
     signature: mergeAlike(alike.map(({ signature }) => signature)),
     anomaly: alike[0]!.anomaly,
   }));
@@ -450,7 +450,7 @@ export function groupBySignature<Run extends SignedRun>(
   runs: readonly Run[],
 ): { readonly signature: Signature; readonly runs: readonly Run[] }[] {
   const occurrences = runs.flatMap((run) => run.signatures.map((signature) => ({ signature, run })));
-  return [...groupBy(occurrences, ({ signature }) => signature.id).values()]
+  return [...Map.groupBy(occurrences, ({ signature }) => signature.id).values()]
     .map((group) => ({ signature: group[0]!.signature, runs: group.map(({ run }) => run) }))
     .sort((a, b) => bySeverity(a.signature, b.signature) || b.runs.length - a.runs.length);
 }

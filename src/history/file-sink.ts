@@ -72,7 +72,7 @@ export class FileSink implements HistorySink {
     this.#batch = [];
     this.#batchLength = 0;
     try {
-      for (let written = 0; written < bytes.length; ) {
+      for (let written = 0; written < bytes.length;) {
         written += writeSync(this.#fd, bytes, written);
       }
     } catch (thrown) {

@@ -79,7 +79,7 @@ export class FileSource {
   }
 
   *#read(fd: number, kind: 'file' | 'pipe'): Generator<Uint8Array, undefined> {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const chunk = new Uint8Array(chunkBytes);
       const count = withReadError(this.path, () =>
         readSync(fd, chunk, 0, chunkBytes, kind === 'pipe' ? null : position),
@@ -93,7 +93,7 @@ export class FileSource {
   }
 
   #spool(bytes: Uint8Array, position: number): void {
-    for (let written = 0; written < bytes.length; ) {
+    for (let written = 0; written < bytes.length;) {
       written += writeSync(this.#spoolFd!, bytes, written, bytes.length - written, position + written);
     }
   }

@@ -5,7 +5,6 @@
 // For example, if A's write runs from 1 to 2 and B's read from 2 to 3, the result is: A invokes,
 // B invokes, A completes, B completes. The calls overlap, so the read may miss the write.
 
-import { getOrCreate, groupBy } from '../base/multimap.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 
@@ -140,7 +139,7 @@ function groupByTimestamp(events: readonly Event[]): Event[][] {
 }
 
 function groupByProcess(events: readonly Event[]): Map<Operation['process'], Event[]> {
-  return groupBy(events, ({ entry }) => entry.operation.process);
+  return Map.groupBy(events, ({ entry }) => entry.operation.process);
 }
 
 /**
@@ -313,7 +312,7 @@ function splitOverlappingCalls(events: readonly Event[]): void {
       continue;
     }
 
-    const isLaneBusy = getOrCreate(lanesByProcess, operation.process, () => []);
+    const isLaneBusy = lanesByProcess.getOrInsertComputed(operation.process, () => []);
     if (event.isInvocation) {
       const free = isLaneBusy.indexOf(false);
       event.lane = free < 0 ? isLaneBusy.length : free;

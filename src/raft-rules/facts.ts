@@ -1,4 +1,3 @@
-import { getOrCreate } from '../base/multimap.ts';
 import { checkElectionSafety, type ProtocolRule, type RuleViolation } from '../checker/protocol.ts';
 import {
   type CommittedEntry,
@@ -82,7 +81,7 @@ export class ProtocolHistory<E extends { readonly term: number }> {
    * the candidate.
    */
   recordVote(node: string, candidate: string, term: number): void {
-    const votes = getOrCreate(this.#votes, node, () => new Map<number, string>());
+    const votes = this.#votes.getOrInsertComputed(node, () => new Map<number, string>());
     const earlier = votes.get(term);
     if (earlier === undefined) {
       votes.set(term, candidate);

@@ -107,8 +107,7 @@ export type BroadcastInfo = Pick<Request & { readonly type: 'broadcast' }, 'payl
  * request certainly had no effect.
  */
 export type RequestResult =
-  | { readonly ok: true; readonly position: number }
-  | { readonly ok: false; readonly definite: boolean };
+  { readonly ok: true; readonly position: number } | { readonly ok: false; readonly definite: boolean };
 
 interface MemberWiring {
   readonly directory: string;

@@ -6,7 +6,7 @@ import { setImmediate } from 'node:timers/promises';
 import { AbortedError } from '../base/errors.ts';
 import { integerType, parseOption } from '../base/options.ts';
 import { loadScaledTimeout } from '../base/real/load-scaling.ts';
-import { compilerFlags, Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
+import { Subprocess, type TaskContext } from '../base/subprocess/subprocess.ts';
 import { interruptedError } from '../controller/harness-failure.ts';
 import { isInline } from '../controller/spec/command.ts';
 import { definitionsOf, type LoadedCode } from '../controller/spec/user-module.ts';
@@ -55,7 +55,6 @@ export const workerFlags = [
   '--no-allocation-site-pretenuring',
   // The pool keeps all cores busy, so more threads for a collection only add overhead.
   '--no-parallel-scavenge',
-  ...compilerFlags,
   ...process.execArgv.filter((flag) => /^--(max|cpu-prof|single-threaded-gc)/.test(flag)),
 ];
 

@@ -1,5 +1,4 @@
 import { ChaosError, UsageError } from '../base/errors.ts';
-import { getOrCreate } from '../base/multimap.ts';
 
 /**
  * An obstacle is something that a program uses but that cannot be simulated, such as a child
@@ -31,7 +30,7 @@ export class Obstacles {
 
   /** Records an obstacle. Returns false if this node has reported it before. */
   add(node: string, { message, remedy = 'Turn off what needs it, or use --backend docker.' }: Obstacle): boolean {
-    const { nodes } = getOrCreate(this.#found, message, () => ({ remedy, nodes: new Set<string>() }));
+    const { nodes } = this.#found.getOrInsertComputed(message, () => ({ remedy, nodes: new Set<string>() }));
     const isNew = !nodes.has(node);
     nodes.add(node);
     this.#onAdd();

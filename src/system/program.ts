@@ -4,7 +4,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { present } from '../base/assert.ts';
-import { getOrCreate } from '../base/multimap.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { SystemDefinition } from './definition.ts';
 import { dependenciesOf, programOf } from './dependencies.ts';
@@ -83,7 +82,7 @@ const packageTypes = new Map<string, string | null>();
  */
 export function packageType(path: string): string | null {
   const folder = dirname(path);
-  return getOrCreate(packageTypes, folder, () => {
+  return packageTypes.getOrInsertComputed(folder, () => {
     const manifest = join(folder, 'package.json');
     if (existsSync(manifest)) {
       return (JSON.parse(readFileSync(manifest, 'utf8')) as { type?: string }).type ?? null;

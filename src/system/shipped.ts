@@ -41,7 +41,7 @@ export const shippedSystems: readonly ShippedSystem[] = [
   {
     name: 'kafka',
     summary: 'replicated topics',
-    driver: { name: '@platformatic/kafka', version: '1.22.0' },
+    driver: { name: '@platformatic/kafka', version: '2.20.0' },
     programs: ['mvn'],
   },
   { name: 'maelstrom', summary: "your Maelstrom node, with Maelstrom's workloads, such as lin-kv" },

@@ -100,8 +100,7 @@ export interface ListClient extends ClosableClient {
 }
 
 export type ListOperation =
-  | readonly ['append', key: string, value: Scalar]
-  | readonly ['r', key: string, list: readonly Scalar[] | null];
+  readonly ['append', key: string, value: Scalar] | readonly ['r', key: string, list: readonly Scalar[] | null];
 
 /**
  * Transactions on registers: `['w', key, value]` and `['r', key, null]`. A register that has never
@@ -113,8 +112,7 @@ export interface TransactionClient extends ClosableClient {
 }
 
 export type RegisterOperation =
-  | readonly ['w', key: string, value: number]
-  | readonly ['r', key: string, value: number | null];
+  readonly ['w', key: string, value: number] | readonly ['r', key: string, value: number | null];
 
 /**
  * Requests that each have a unique key, such as orders. A service may retry a request, but it must

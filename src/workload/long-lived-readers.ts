@@ -4,7 +4,6 @@
 // reading seldom, and only just after its node has acknowledged a write, which shows that the node
 // is responsive.
 
-import { getOrCreate } from '../base/multimap.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import type { IdleClient } from './workload.ts';
 
@@ -29,7 +28,7 @@ export class LongLivedReaders {
 
   /** Registers a read-only client, and returns whether it is its node's long-lived one. */
   includes({ number, node }: IdleClient): boolean {
-    const [, second] = getOrCreate(this.#readers, node, () => new Set()).add(number);
+    const [, second] = this.#readers.getOrInsertComputed(node, () => new Set()).add(number);
     return number === second;
   }
 

@@ -1,5 +1,4 @@
 import { present } from '../base/assert.ts';
-import { getOrCreate } from '../base/multimap.ts';
 import type { Invocation } from '../system/tested-node.ts';
 import { Keys } from './keys.ts';
 import type { IdleClient, OperationGenerator, WorkloadContext, WorkloadRun } from './workload.ts';
@@ -42,7 +41,7 @@ export function perKey(
     activeKeys,
     ({ name, useCount }) => (useCount >= operationsPerKey && !context.isKeyFailing?.(name)) || finishedKeys.has(name),
   );
-  const runFor = (key: string): KeyRun => getOrCreate(runs, key, () => start(key));
+  const runFor = (key: string): KeyRun => runs.getOrInsertComputed(key, () => start(key));
 
   const generate = (client: IdleClient, method: 'next' | 'nextRead'): ReturnType<OperationGenerator> => {
     const { name } = keys.pick();

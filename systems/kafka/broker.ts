@@ -3,6 +3,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as kafka from '@platformatic/kafka';
+import * as apis from '@platformatic/kafka/apis';
 import { Refused, type TestedNode } from 'raft-chaos';
 import { visibleRecords } from './records.ts';
 
@@ -16,7 +17,7 @@ const notReplicatedYet = ['OFFSET_NOT_AVAILABLE', 'OFFSET_OUT_OF_RANGE', 'UNKNOW
 const notReadyYet = ['CONCURRENT_TRANSACTIONS', 'COORDINATOR_LOAD_IN_PROGRESS'];
 
 /** This version selects the transaction protocol that transactions.ts describes. */
-const produceV12 = withVersion(kafka.produceV9, 12);
+const produceV12 = withVersion(apis.produceV9, 12);
 
 export interface Producer {
   readonly producerId: bigint;
@@ -83,14 +84,14 @@ export class Broker {
 
   /** The first call for each type creates the coordinator's topic, and rejects. */
   async coordinatorId(type: 'GROUP' | 'TRANSACTION', key: string): Promise<number> {
-    const { coordinators } = await this.call(kafka.findCoordinatorV4.api, kafka.FindCoordinatorKeyTypes[type], [key]);
+    const { coordinators } = await this.call(apis.findCoordinatorV4.api, kafka.FindCoordinatorKeyTypes[type], [key]);
     return coordinators[0]!.nodeId;
   }
 
   /** Omits the topics for which an open transaction has an offset. */
   async committedOffsets(groupId: string, names: readonly string[]): Promise<Map<string, number>> {
     const group = { groupId, memberEpoch: -1, topics: names.map((name) => ({ name, partitionIndexes: [0] })) };
-    const request = kafka.offsetFetchV8.api.async(this.#connection, [group], true);
+    const request = apis.offsetFetchV8.api.async(this.#connection, [group], true);
     const { groups } = await responseOf(request, ['UNSTABLE_OFFSET_COMMIT']);
     const stable = groups[0]!.topics.filter(({ partitions }) => partitions[0]!.errorCode === 0);
     return new Map(stable.map(({ name, partitions }) => [name, Math.max(0, Number(partitions[0]!.committedOffset))]));
@@ -98,7 +99,7 @@ export class Broker {
 
   /** The partition of each topic, as this broker knows it. Without a leader, its id is -1. */
   async partitions() {
-    const request = kafka.metadataV12.api.async(this.#connection, null);
+    const request = apis.metadataV12.api.async(this.#connection, null);
     const { topics } = await responseOf(request, ['LEADER_NOT_AVAILABLE']);
     return new Map(topics.map(({ name, topicId, partitions }) => [name!, { ...partitions[0]!, topicId }]));
   }
@@ -106,17 +107,17 @@ export class Broker {
   async createTopic(name: string, brokerIds: number[]): Promise<void> {
     const assignments = [{ partitionIndex: 0, brokerIds }];
     const topic = { name, numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
-    const request = kafka.createTopicsV7.api.async(this.#connection, [topic], timeoutMs, false);
+    const request = apis.createTopicsV7.api.async(this.#connection, [topic], timeoutMs, false);
     await responseOf(request, ['TOPIC_ALREADY_EXISTS']);
   }
 
   /** Resolves to the record's offset. */
   async produce(topic: string, value: number, acks: number, transaction: Transaction | undefined): Promise<number> {
     const record = { topic, value: Buffer.from(String(value)) };
-    const api = transaction === undefined ? kafka.produceV9.api : produceV12;
+    const api = transaction === undefined ? apis.produceV9.api : produceV12;
     const response = await this.call(api, acks, timeoutMs, [record], transaction);
     transaction?.sequences.postIncrement(`${topic}:0`, 1, 0);
-    return Number((response as kafka.produceV9.ProduceResponse).responses[0]!.partitionResponses[0]!.baseOffset);
+    return Number((response as apis.produceV9.ProduceResponse).responses[0]!.partitionResponses[0]!.baseOffset);
   }
 
   /** Resolves to the replicated records of this broker's own replicas, from these offsets on. */
@@ -128,7 +129,7 @@ export class Broker {
     }));
     const level = kafka.FetchIsolationLevels[isolation];
     // The request does not wait for records, and has neither a session nor a rack.
-    const request = kafka.fetchV12.api.async(this.#connection, 0, 0, maxFetchBytes, level, 0, -1, topics, [], '');
+    const request = apis.fetchV12.api.async(this.#connection, 0, 0, maxFetchBytes, level, 0, -1, topics, [], '');
     const { responses } = await responseOf(request, notReplicatedYet);
     return responses.map(({ topicId, partitions }) => ({ topic: topicId, ...visibleRecords(partitions[0]!) }));
   }
@@ -140,7 +141,7 @@ export class Broker {
       name,
       partitions: [{ partitionIndex: 0, replicas: replicasOf(index) }],
     }));
-    await responseOf(kafka.alterPartitionReassignmentsV0.api.async(this.#connection, timeoutMs, topics));
+    await responseOf(apis.alterPartitionReassignmentsV0.api.async(this.#connection, timeoutMs, true, topics));
 
     const errorCode = (await electPreferredLeaders.async(this.#connection)).find((code) => code !== 0);
     if (errorCode !== undefined) {
@@ -151,13 +152,13 @@ export class Broker {
   /** Moves each of this broker's replicas to its next log directory. */
   async moveReplicas(): Promise<void> {
     const all = [...(await this.partitions()).keys()].map((name) => ({ name, partitions: [0] }));
-    const describe = () => responseOf(kafka.describeLogDirsV4.api.async(this.#connection, all));
+    const describe = () => responseOf(apis.describeLogDirsV4.api.async(this.#connection, all));
     const { results } = await describe();
     const moves = results.map(({ topics }, index) => ({
       path: results[(index + 1) % results.length]!.logDir,
       topics: topics.filter((topic) => !isArriving(topic)).map(({ name }) => ({ name, partitions: [0] })),
     }));
-    await responseOf(kafka.alterReplicaLogDirsV2.api.async(this.#connection, moves));
+    await responseOf(apis.alterReplicaLogDirsV2.api.async(this.#connection, moves));
 
     while ((await describe()).results.some(({ topics }) => topics.some(isArriving))) {
       await sleep(100);

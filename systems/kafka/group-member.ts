@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import * as kafka from '@platformatic/kafka';
+import * as apis from '@platformatic/kafka/apis';
 import { Refused } from 'raft-chaos';
 import { hasCode, type Transaction, withVersion } from './broker.ts';
 import type { Connections } from './connections.ts';
@@ -12,7 +12,7 @@ const leaveEpoch = -1;
 /** These errors mean that the group has gone on without this member. */
 const fenced = ['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH', 'STALE_MEMBER_EPOCH', 'ILLEGAL_GENERATION'];
 
-const txnOffsetCommitV5 = withVersion(kafka.txnOffsetCommitV4, 5);
+const txnOffsetCommitV5 = withVersion(apis.txnOffsetCommitV4, 5);
 
 /** A member of the one consumer group, whose coordinator assigns the topics (KIP-848). */
 export class GroupMember {
@@ -20,7 +20,7 @@ export class GroupMember {
   readonly #topics: string[];
   readonly #id = randomUUID();
   #epoch = joinEpoch;
-  #owned: kafka.consumerGroupHeartbeatV0.ConsumerGroupHeartbeatRequestTopicPartition[] = [];
+  #owned: apis.consumerGroupHeartbeatV0.ConsumerGroupHeartbeatRequestTopicPartition[] = [];
 
   constructor(connections: Connections, topics: readonly string[]) {
     this.#connections = connections;
@@ -48,7 +48,7 @@ export class GroupMember {
     const coordinator = await this.#coordinator();
     try {
       if (transaction === undefined) {
-        await coordinator.call(kafka.offsetCommitV9.api, groupId, ...commit);
+        await coordinator.call(apis.offsetCommitV9.api, groupId, ...commit);
       } else {
         const { transactionalId, producerId, producerEpoch } = transaction;
         await coordinator.call(txnOffsetCommitV5, transactionalId, groupId, producerId, producerEpoch, ...commit);
@@ -74,10 +74,11 @@ export class GroupMember {
       rebalanceTimeoutMs,
       this.#topics,
       null,
+      null,
       this.#owned,
     ] as const;
     try {
-      const { memberEpoch, assignment } = await coordinator.call(kafka.consumerGroupHeartbeatV0.api, ...request);
+      const { memberEpoch, assignment } = await coordinator.call(apis.consumerGroupHeartbeatV0.api, ...request);
       this.#epoch = memberEpoch;
       this.#owned = assignment?.topicPartitions ?? this.#owned;
     } catch (error) {

@@ -1,4 +1,4 @@
-import type { fetchV12 } from '@platformatic/kafka';
+import type { fetchV12 } from '@platformatic/kafka/apis';
 
 const controlFlag = 0b100000;
 
@@ -7,11 +7,11 @@ const controlFlag = 0b100000;
  * Under `read_committed`, a broker still sends aborted records, and lists their transactions. Each
  * lasts from its first offset to its producer's next marker.
  */
-export function visibleRecords({ records: batches = [], abortedTransactions }: fetchV12.FetchResponsePartition) {
+export function visibleRecords({ records: batches, abortedTransactions }: fetchV12.FetchResponsePartition) {
   const records: (readonly [offset: number, value: number])[] = [];
   let next: number | undefined;
-  let aborted = abortedTransactions;
-  for (const batch of batches) {
+  let aborted = abortedTransactions ?? [];
+  for (const batch of batches ?? []) {
     const others = aborted.filter(
       ({ producerId, firstOffset }) => producerId !== batch.producerId || firstOffset > batch.firstOffset,
     );

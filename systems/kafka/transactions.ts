@@ -4,6 +4,7 @@
 
 import { randomUUID } from 'node:crypto';
 import * as kafka from '@platformatic/kafka';
+import * as apis from '@platformatic/kafka/apis';
 import type { Producer, Transaction } from './broker.ts';
 import type { Connections } from './connections.ts';
 
@@ -24,7 +25,7 @@ export class Transactions {
   async begin(): Promise<void> {
     if (this.#producer === undefined) {
       const coordinator = await this.#connections.coordinator('TRANSACTION', this.#id);
-      this.#producer = await coordinator.call(kafka.initProducerIdV5.api, this.#id, transactionTimeoutMs, -1n, -1);
+      this.#producer = await coordinator.call(apis.initProducerIdV5.api, this.#id, transactionTimeoutMs, -1n, -1);
     }
     this.current = { ...this.#producer, transactionalId: this.#id, sequences: new kafka.NumericMap() };
   }
@@ -40,12 +41,12 @@ export class Transactions {
 }
 
 /** The library lacks this version, which adds the next epoch to the response. */
-const endTxnV5 = kafka.createAPI<kafka.endTxnV4.EndTxnRequest, Producer>(
+const endTxnV5 = kafka.createAPI<apis.endTxnV4.EndTxnRequest, Producer>(
   26,
   5,
-  kafka.endTxnV4.createRequest,
+  apis.endTxnV4.createRequest,
   (correlationId, key, version, reader) => {
-    kafka.endTxnV4.parseResponse(correlationId, key, version, reader);
+    apis.endTxnV4.parseResponse(correlationId, key, version, reader);
     return { producerId: reader.readInt64(), producerEpoch: reader.readInt16() };
   },
 );

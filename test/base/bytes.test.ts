@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, readU32, writeU32 } from '../../src/base/bytes.ts';
 import { ChaosError } from '../../src/base/errors.ts';
@@ -37,8 +37,8 @@ function codeOf(read: () => unknown): string {
 }
 
 describe('ByteWriter and ByteReader', () => {
-  it('round-trip values for any initial capacity', () => {
-    fc.assert(
+  it('round-trip values for any initial capacity', async () => {
+    await fc.assert(
       fc.property(fc.array(field), fc.integer({ min: 0, max: 300 }), (fields, capacity) => {
         const writer = new ByteWriter(capacity);
         for (const each of fields) {
@@ -54,8 +54,8 @@ describe('ByteWriter and ByteReader', () => {
     );
   });
 
-  it('reject input truncated at any offset', () => {
-    fc.assert(
+  it('reject input truncated at any offset', async () => {
+    await fc.assert(
       fc.property(fc.array(field, { minLength: 1 }), fc.nat(), (fields, cut) => {
         const writer = new ByteWriter();
         for (const each of fields) {
@@ -68,9 +68,9 @@ describe('ByteWriter and ByteReader', () => {
     );
   });
 
-  it('throw only `malformed` on arbitrary input', () => {
+  it('throw only `malformed` on arbitrary input', async () => {
     const kinds = fc.array(fc.constantFrom('u8', 'u32', 'u53', 'bytes', 'string', 'finish'), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), kinds, (bytes, reads) => {
         const reader = new ByteReader(bytes);
         expect(['no error', 'malformed']).toContain(codeOf(() => reads.map((kind) => reader[kind]())));

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { shortenError } from '../../src/base/error-text.ts';
 import { ChaosError, messageOf } from '../../src/base/errors.ts';
 import { noteSecret, withSecrets } from '../../src/base/secrets/secrets.ts';
 
-it('keeps both ends of a long error, within the limit', () => {
-  fc.assert(
+it('keeps both ends of a long error, within the limit', async () => {
+  await fc.assert(
     fc.property(
       fc.stringMatching(/^[a-z \n]*$/, { size: 'large' }),
       fc.integer({ min: 100, max: 400 }),

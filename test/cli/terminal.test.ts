@@ -74,14 +74,14 @@ it('reports each fault in the words of the report, and then gives a short verdic
   });
 });
 
-it('colours only without NO_COLOR, and ends a check with its report', async () => {
+it('colours a pipe only with FORCE_COLOR, and ends a check with its report', async () => {
   await withDirectory(async (directory) => {
     const history = join(directory, 'h.jsonl');
     const events = ['invoke', 'ok'].map((type) => JSON.stringify({ type, process: 0, f: 'write', value: 1 }));
     writeFileSync(history, events.join('\n'));
     const check = `check ${history} --model register --report ${directory}/h.html`;
     expect((await cli(check, { FORCE_COLOR: '1', NO_COLOR: '' })).stdout).toContain('\u001b[32m✓');
-    const { stdout } = await cli(check, { FORCE_COLOR: '1', NO_COLOR: '1' });
+    const { stdout } = await cli(check, { FORCE_COLOR: undefined, NO_COLOR: undefined });
     expect(stdout).not.toContain('\u001b');
     expect(stdout).toMatch(/^VALID .*report: +\S+h\.html\n$/s);
   });

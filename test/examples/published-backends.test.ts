@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { run, withDirectory } from '../cli/command-line.ts';
 
-it.runIf(Number.parseInt(process.versions.node, 10) >= 22).each(['vendure', 'strapi'])(
+it.each(['vendure', 'strapi'])(
   '%s is valid under the default faults, and repeats its history',
   { timeout: 1_200_000 },
   (name) =>

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits, type ParseResult, RequestParser, request } from '../../examples/library/redis-kv/resp.ts';
 
@@ -22,8 +22,8 @@ function parse(stream: string, cuts: readonly number[] = []): ParseResult {
 }
 
 describe('requests', () => {
-  it('are binary-safe and independent of chunk boundaries', () => {
-    fc.assert(
+  it('are binary-safe and independent of chunk boundaries', async () => {
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 12 }), (commands, cuts) => {
         expect(parse(commands.map(request).join(''), cuts)).toEqual({ commands, error: null });
       }),

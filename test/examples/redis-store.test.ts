@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseCommand } from '../../examples/library/redis-kv/commands.ts';
 import { StoreMachine } from '../../examples/library/redis-kv/machine.ts';
@@ -204,8 +204,8 @@ describe('the state machine', () => {
   const apply = (machine: StoreMachine, position: number, line: string, wallMs: number) =>
     machine.apply({ position, payload: encodeMessage({ wallMs, commands: [line.split(' ')] }) });
 
-  it('expires keys like a reference model', () => {
-    fc.assert(
+  it('expires keys like a reference model', async () => {
+    await fc.assert(
       fc.property(steps, (all) => {
         const store = new Store();
         const model = new Map<string, { value: string; deadlineMs: number }>();
@@ -236,7 +236,7 @@ describe('the state machine', () => {
 
   it('gives the same replies after restoring a snapshot', async () => {
     await fc.assert(
-      fc.asyncProperty(steps, fc.nat(60), async (all, cut) => {
+      fc.property(steps, fc.nat(60), async (all, cut) => {
         const original = new StoreMachine();
         const restored = new StoreMachine();
         let wallMs = 0;

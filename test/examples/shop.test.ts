@@ -26,7 +26,7 @@ function swarm(mistake: string, seeds: number) {
   });
 }
 
-describe.runIf(Number.parseInt(process.versions.node, 10) >= 22)('the shop', { timeout: timeoutMs }, () => {
+describe('the shop', { timeout: timeoutMs }, () => {
   beforeAll(() => {
     if (!existsSync(join(shop, 'node_modules'))) {
       execFileSync('npm', ['ci', '--no-engine-strict'], { cwd: shop });

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeF
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Clock } from '../../src/base/ports/clock.ts';
 import { FileSink } from '../../src/history/file-sink.ts';
@@ -131,10 +131,10 @@ describe('reading', () => {
     expect(readHistory(path).operations).toEqual(many);
   });
 
-  test('a history truncated anywhere yields its complete operations and at most one warning', () => {
+  test('a history truncated anywhere yields its complete operations and at most one warning', async () => {
     const whole = operations(5);
     const bytes = Buffer.from(whole.map(formatOperation).join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: bytes.length }), (length) => {
         writeFileSync(path, bytes);
         truncateSync(path, length);

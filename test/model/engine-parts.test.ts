@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { PairTable } from '../../src/base/pair-table.ts';
 import { ComponentStore } from '../../src/model/actors/component-store.ts';
@@ -34,8 +34,8 @@ function hashOf(value: unknown): string {
 }
 
 describe('plain values', () => {
-  it('survive encoding as bytes and as words', () => {
-    fc.assert(
+  it('survive encoding as bytes and as words', async () => {
+    await fc.assert(
       fc.property(plain, (value) => {
         expect(decodePlain(encodePlain(value))).toEqual(value);
         expect(unpackPlain(packPlain(value))).toEqual(value);
@@ -43,8 +43,8 @@ describe('plain values', () => {
     );
   });
 
-  it('are equal and have equal hashes exactly if their bytes are equal', () => {
-    fc.assert(
+  it('are equal and have equal hashes exactly if their bytes are equal', async () => {
+    await fc.assert(
       fc.property(plain, plain, (a, b) => {
         const same = Buffer.compare(encodePlain(a), encodePlain(b)) === 0;
         expect(equalPlain(a, b)).toBe(same);
@@ -121,7 +121,7 @@ describe('the frontier', () => {
     writer.flush();
     const read = blocks.flatMap((block) => {
       const found = [];
-      for (const reader = new FrontierReader(block); !reader.done; ) {
+      for (const reader = new FrontierReader(block); !reader.done;) {
         found.push(reader.next());
       }
       return found;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { checksum } from '../../src/raft/checksum.ts';
 
@@ -8,8 +8,8 @@ describe('the checksum', () => {
     expect(checksum(new Uint8Array(0))).toBe(0);
   });
 
-  it('is the same for the whole and for consecutive parts', () => {
-    fc.assert(
+  it('is the same for the whole and for consecutive parts', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(200), (bytes, cut) => {
         const end = Math.min(cut, bytes.length);
         const byByte = bytes.reduce((sum, _, at) => checksum(bytes, at, at + 1, sum), 0);

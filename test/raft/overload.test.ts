@@ -2,7 +2,7 @@
 
 // Open-loop load on three nodes, on the simulated clock.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Clock, nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftError, type StateMachine } from '../../src/raft/index.ts';
@@ -409,9 +409,9 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
     return total;
   }
 
-  it('a load that fits well within the timeout is never refused', () =>
-    fc.assert(
-      fc.asyncProperty(setting, async (drawn) => {
+  it('a load that fits well within the timeout is never refused', async () =>
+    await fc.assert(
+      fc.property(setting, async (drawn) => {
         // A stopping node refuses new calls, so the load avoids it.
         const bursts = drawn.bursts.map((burst) => ({
           ...burst,
@@ -422,9 +422,9 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
       { seed: testSeed(), numRuns: scaled(30), endOnFailure: true },
     ));
 
-  it('under 1 % of the outcomes are unknown at any load', () =>
-    fc.assert(
-      fc.asyncProperty(setting, fc.constantFrom(0.5, 1, 3), async (drawn, timeouts) => {
+  it('under 1 % of the outcomes are unknown at any load', async () =>
+    await fc.assert(
+      fc.property(setting, fc.constantFrom(0.5, 1, 3), async (drawn, timeouts) => {
         const { ok, refused, other } = await tallyOf(drawn, timeouts * requestTimeoutMs);
         expect(other / (ok + refused + other)).toBeLessThan(0.01);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { decodePlainData, encodePlainData } from '../../src/raft/codec/plain-data.ts';
 import { LocalApplication } from '../../src/raft/local-application.ts';
@@ -10,10 +10,10 @@ async function* byteByByte(data: Uint8Array): AsyncGenerator<Uint8Array> {
   yield* Array.from(data, (byte) => Uint8Array.of(byte));
 }
 
-it('plain data survives its encoding', () => {
+it('plain data survives its encoding', async () => {
   const anything = fc.anything({ withBigInt: true, withDate: true, withMap: true, withSet: true });
   const values = fc.tuple(anything, fc.uint8Array(), fc.constant([Buffer.of(1), -0, Number.NaN, '\ud800']));
-  fc.assert(fc.property(values, (value) => void expect(decodePlainData(encodePlainData(value)!)).toEqual(value)));
+  await fc.assert(fc.property(values, (value) => void expect(decodePlainData(encodePlainData(value)!)).toEqual(value)));
 });
 
 it.each([new Error('no'), { call: () => 1 }, Symbol('s')])('a session refuses the result %s at once', (result) =>

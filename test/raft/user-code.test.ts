@@ -377,7 +377,7 @@ describe.each([true, false])('a stop (graceful: %s) waits for', (graceful) => {
       let isOpen = false;
       function* snapshot() {
         try {
-          for (isOpen = true; ; ) {
+          for (isOpen = true; ;) {
             yield new Uint8Array(2 * 1024 * 1024);
           }
         } finally {

@@ -1,6 +1,6 @@
 // A verdict follows from what a system and a workload declare, and not from names or node counts.
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { simulateRun } from '../../src/controller/simulation.ts';
 import { loadWorkload } from '../../src/controller/spec/user-module.ts';
@@ -109,7 +109,7 @@ describe('names', () => {
       operations: fc.shuffledSubarray([...builtInOperations, 'recovery', 'start-kill'], { minLength: 2, maxLength: 2 }),
     });
     const anyTraits = fc.constantFrom<OperationTraits>({}, { access: 'read' }, { local: true }, { mayBlock: true });
-    const property = fc.asyncProperty(anyDefect, anyKind, anyTraits, names, async (defect, system, traits, renamed) => {
+    const property = fc.property(anyDefect, anyKind, anyTraits, names, async (defect, system, traits, renamed) => {
       expect(await verdictOf(defect, { system, traits, ...renamed })).toEqual(
         await verdictOf(defect, { system, traits }),
       );
@@ -136,7 +136,7 @@ describe('the number of nodes', () => {
 
   it('gives the same verdict in the definition and as an option', { tags: 'integration' }, async () => {
     const count = fc.integer({ min: 1, max: 5 });
-    const property = fc.asyncProperty(anyDefect, anyKind, count, count, async (defect, kind, nodes, nodeCount) => {
+    const property = fc.property(anyDefect, anyKind, count, count, async (defect, kind, nodes, nodeCount) => {
       const defined = await verdictOf(defect, { system: { ...kind, nodes: nodeCount } });
       expect(await verdictOf(defect, { system: { ...kind, nodes }, nodeCount })).toEqual(defined);
     });

@@ -1,6 +1,6 @@
 # A node of the example: the compiled server, the Raft library and its only dependency. system.ts lists the files of the build context.
 # The base can be any image with Node.js.
-ARG BASE_IMAGE=node:22-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /app
 COPY . /app/

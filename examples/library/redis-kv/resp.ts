@@ -179,7 +179,7 @@ const inlineArgument = /"((?:\\.|[^"\\])*)"(?=\s|$)|'((?:\\'|[^'])*)'(?=\s|$)|([
 /** Splits a line typed by a person into arguments, which may be quoted. */
 function inlineArguments(line: string): readonly string[] {
   const args: string[] = [];
-  for (let offset = line.search(/\S/); offset >= 0 && offset < line.length; ) {
+  for (let offset = line.search(/\S/); offset >= 0 && offset < line.length;) {
     inlineArgument.lastIndex = offset;
     const match = inlineArgument.exec(line);
     if (match === null) {

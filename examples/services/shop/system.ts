@@ -1,6 +1,6 @@
 /**
  * A typical backend, unmodified and from its TypeScript source: NestJS, Prisma, argon2, pino,
- * Stripe's SDK, and a BullMQ worker that relays an outbox. It needs Node.js 22 and PostgreSQL.
+ * Stripe's SDK, and a BullMQ worker that relays an outbox. It needs PostgreSQL.
  *
  *   npm ci --prefix examples/services/shop/app
  *   npx raft-chaos run --system examples/services/shop/system.ts --backend sim --seeds 20 --option mistake=charge

@@ -1,6 +1,6 @@
 /**
  * The published headless CMS Strapi 5.61.0 (Koa, Knex, sharp), with PostgreSQL, started by its own
- * command. It needs Node.js 22.
+ * command.
  *
  *   npm install --prefix examples/services/strapi/app --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/services/strapi/system.ts --backend sim --rate 10

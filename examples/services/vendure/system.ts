@@ -1,6 +1,6 @@
 /**
  * The published commerce framework Vendure 3.8.2 (NestJS, TypeORM, GraphQL, bcrypt), with
- * PostgreSQL. It needs Node.js 22.
+ * PostgreSQL.
  *
  *   npm install --prefix examples/services/vendure/app --ignore-scripts --no-package-lock
  *   npx raft-chaos run --system examples/services/vendure/system.ts --backend sim --rate 10

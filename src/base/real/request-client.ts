@@ -24,7 +24,7 @@ type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
  */
 export function httpRequestClient(clock: Clock, module: object = http, staysConnected = () => false): RequestClient {
   const { Agent, request: send } = module as HttpClient;
-  const agent = new Agent({ keepAlive: true, noDelay: true });
+  const agent = new Agent({ keepAlive: true });
   const pendingAborts = new Set<() => void>();
   let closed = false;
 

@@ -14,7 +14,7 @@ export async function writeSparseFile(path: string, chunks: AsyncIterable<Buffer
   try {
     let size = 0;
     for await (const chunk of chunks) {
-      for (const start = size; size < start + chunk.length; ) {
+      for (const start = size; size < start + chunk.length;) {
         const block = chunk.subarray(size - start, size - start + zeros.length);
         size += block.equals(zeros.subarray(0, block.length))
           ? block.length

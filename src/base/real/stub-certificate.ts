@@ -1,7 +1,6 @@
 // Creates TLS certificates for stubs, the programs that stand in for outside HTTPS services.
 
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
-import { getOrCreate } from '../multimap.ts';
 
 /** A certificate and its private key, in PEM format. */
 export interface StubCertificate {
@@ -17,7 +16,7 @@ const certificates = new Map<string, StubCertificate>();
  * same size in every run.
  */
 export function stubCertificate(host: string): StubCertificate {
-  return getOrCreate(certificates, host, () => createCertificate(host));
+  return certificates.getOrInsertComputed(host, () => createCertificate(host));
 }
 
 /** The tags of ASN.1 types. */

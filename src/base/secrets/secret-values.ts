@@ -1,5 +1,3 @@
-import { getOrCreate } from '../multimap.ts';
-
 /**
  * The search looks for a secret's first characters, its *head*, so that it also finds a truncated
  * secret.
@@ -44,7 +42,7 @@ export class SecretValues {
       this.#values.add(line);
       this.#heads = null;
       for (const spelling of spellingsOf(line)) {
-        getOrCreate(this.#spellingsByHead, spelling.slice(0, headLength), () => new Set()).add(spelling);
+        this.#spellingsByHead.getOrInsertComputed(spelling.slice(0, headLength), () => new Set()).add(spelling);
       }
     }
   }

@@ -1,24 +1,13 @@
 // The entry point of a `Subprocess`. It runs each task that its parent sends, under the watchdog,
 // and responds with the task's events and its result.
 
-import { setFlagsFromString } from 'node:v8';
 import { asChaosError } from '../errors.ts';
 import { Interrupt } from '../interrupt.ts';
 import { redactData } from '../secrets/secrets.ts';
-import {
-  compilerFlags,
-  type SubprocessRequest,
-  type SubprocessResponse,
-  type TaskContext,
-  watchdogFd,
-} from './subprocess.ts';
+import { type SubprocessRequest, type SubprocessResponse, type TaskContext, watchdogFd } from './subprocess.ts';
 import { startWatchdog } from './watchdog.ts';
 
 type Handler = (task: unknown, context: TaskContext<unknown>) => Promise<unknown>;
-
-for (const flag of compilerFlags) {
-  setFlagsFromString(flag);
-}
 
 const context: TaskContext<unknown> = {
   interrupt: new Interrupt(),

@@ -6,8 +6,7 @@ import type { Interrupt } from '../interrupt.ts';
 import { builtModule } from '../real/built-module.ts';
 
 export type SubprocessRequest =
-  | { readonly kind: 'call'; readonly module: string; readonly task: unknown }
-  | { readonly kind: 'stop' | 'force' };
+  { readonly kind: 'call'; readonly module: string; readonly task: unknown } | { readonly kind: 'stop' | 'force' };
 
 /**
  * Lets a task receive stop requests from its caller and send events to it. The caller may be in
@@ -27,15 +26,6 @@ export type SubprocessResponse =
 
 /** The child's descriptor for the socket between its watchdog thread and the parent. */
 export const watchdogFd = 4;
-
-/**
- * Makes V8 optimize only hotter code, and inline less of it. Node.js 20 otherwise spends a third of
- * a short swarm, and a fifth of a run in Docker, in the optimizing compiler. Later versions refuse
- * the first flag.
- */
-export const compilerFlags = process.versions.node.startsWith('20.')
-  ? ['--interrupt-budget=150000', '--max-inlined-bytecode-size-cumulative=150']
-  : [];
 
 const errorClasses: Readonly<Record<string, typeof ChaosError>> = { AbortedError, UsageError };
 

@@ -12,7 +12,7 @@
 //   operands   0   1   1    x = 5 is version 0, and y = 6 is version 1
 
 import { IntList } from '../../base/int-list.ts';
-import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import { precedesFinalReads } from '../../history/events.ts';
 import { type Operation, type RecordedPosition, RejectedOperationError, sessionOf } from '../../history/operation.ts';
@@ -266,7 +266,7 @@ class TransactionReader {
     this.#outcomes.push(outcome);
     this.#invocations.push(invoked);
     this.#completions.push(completed);
-    this.#processes.push(getOrCreate(this.#processIds, sessionOf(operation), () => this.#processIds.size));
+    this.#processes.push(this.#processIds.getOrInsertComputed(sessionOf(operation), () => this.#processIds.size));
     this.#starts.push(this.#nextMop);
     if (invoked !== none) {
       this.#txnAt.set(invoked, transaction);

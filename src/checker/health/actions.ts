@@ -3,7 +3,6 @@
 // when the node reaches a breakpoint.
 
 import { formatCount, formatList, plural } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { FaultDeclaration } from '../../history/fault-events.ts';
 import type { FaultRecord, HardCaseRecord } from '../verdict.ts';
 
@@ -34,7 +33,7 @@ export function countFaultsAndActions(
  */
 export function describePlainActions(records: readonly FaultRecord[]): string[] {
   const all = records.filter(isPlainAction).flatMap(({ action }) => action ?? []);
-  return [...groupBy(all, ({ name }) => name)].map(([name, runs]) => {
+  return [...Map.groupBy(all, ({ name }) => name)].map(([name, runs]) => {
     const nodes = formatList([...new Set(runs.map(({ node }) => node))].sort());
     const failures = runs.filter(({ error }) => typeof error === 'string').length;
     const note = failures === 0 ? '' : `, and failed ${plural(failures, 'time')}`;
@@ -48,7 +47,7 @@ export function describePlainActions(records: readonly FaultRecord[]): string[] 
  */
 export function actionWarnings(faults: readonly FaultRecord[]): readonly string[] {
   const all = faults.flatMap(({ action }) => action ?? []);
-  return [...groupBy(all, ({ name }) => name)].flatMap(([name, runs]) => {
+  return [...Map.groupBy(all, ({ name }) => name)].flatMap(([name, runs]) => {
     const lastError = runs.findLast(({ error }) => typeof error === 'string')?.error;
     if (lastError !== undefined && runs.every(({ error }) => error !== null)) {
       return [`the action ${name} never succeeded: ${lastError}`];

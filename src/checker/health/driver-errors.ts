@@ -1,5 +1,4 @@
 import { plural } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { CheckerResult } from '../verdict.ts';
@@ -14,7 +13,7 @@ export function checkDriverErrors(history: readonly Operation[]): CheckerResult 
   if (errors.length === 0) {
     return null;
   }
-  const codes = [...groupBy(errors, ({ value }) => value.code)]
+  const codes = [...Map.groupBy(errors, ({ value }) => value.code)]
     .map(([code, alike]) => `${alike.length} ${code === 'unknown' ? 'without a code' : code}`)
     .join(', ');
   const reason = `drivers raised ${plural(errors.length, 'error')} outside of operations (${codes})`;

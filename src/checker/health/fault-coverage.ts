@@ -3,7 +3,6 @@
 
 import { formatList } from '../../base/format.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { ownValue } from '../../base/value-checks.ts';
 import type { NodeConnection, NodeRole } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
@@ -112,7 +111,7 @@ function hitsLeader(faults: readonly FaultRecord[], leaderships: readonly Leader
 
 function uncuttableLinks(history: readonly Operation[]): string[] {
   const outside = recordedConnections(history).filter(({ isOutside }) => isOutside);
-  return [...groupBy(outside, ({ to, port }) => `${to}:${port}`)].map(([to, links]) => {
+  return [...Map.groupBy(outside, ({ to, port }) => `${to}:${port}`)].map(([to, links]) => {
     const nodes = formatList([...new Set(links.map(({ from }) => from))].sort());
     return `no fault can cut ${nodes} off from ${to}, which is outside the cluster`;
   });

@@ -2,7 +2,6 @@
 // wait. The history adds since when, and after which fault.
 
 import { formatElapsed } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
@@ -81,7 +80,7 @@ function commonestError(
     .map(({ code, message, request = '' }) =>
       selfExplainingCodes.includes(code) ? code : message.replace(request, '').replace(/^[:\s]+/, ''),
     );
-  const groups = [...groupBy(errors, mask).values()];
+  const groups = [...Map.groupBy(errors, mask).values()];
   return groups.sort((a, b) => b.length - a.length)[0]?.[0];
 }
 

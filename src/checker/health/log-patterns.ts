@@ -6,7 +6,6 @@
 
 import { shortenError } from '../../base/error-text.ts';
 import { plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { LogMatch, NodeLogsValue } from '../../history/event-values.ts';
 import { mask } from '../mask.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult, maxListedPerKind } from '../verdict.ts';
@@ -86,7 +85,7 @@ export function searchLogs(
       } else if (isFailure) {
         failures.add(match);
       } else {
-        getOrCreate(suspicious, match.kind, () => match);
+        suspicious.getOrInsertComputed(match.kind, () => match);
       }
     });
   }
@@ -169,7 +168,7 @@ class MatchList {
 
   add(match: LogMatch): void {
     const { kind, node, text, stack } = match;
-    const keys = getOrCreate(this.#keysByKind, kind, () => new Set<string>());
+    const keys = this.#keysByKind.getOrInsertComputed(kind, () => new Set<string>());
     // A crash prints several matching lines, and may repeat them after each restart. Only a stack
     // tells that a node had a second one.
     const identity = kind === 'crash' ? stack : (stack ?? mask(text));

@@ -3,7 +3,6 @@
 // attempts must also have failed in it.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { NodeRole } from '../../history/event-values.ts';
 import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
@@ -185,7 +184,7 @@ function verdictWithoutOutage(
  * Kinds with only a few attempts are ignored.
  */
 function describeAlwaysFailing(attempts: readonly Attempt[]): string | null {
-  for (const [f, ofKind] of groupBy(attempts, ({ invocation }) => invocation.f)) {
+  for (const [f, ofKind] of Map.groupBy(attempts, ({ invocation }) => invocation.f)) {
     if (ofKind.length < minFailedAttempts || ofKind.some(({ outcome }) => outcome !== 'failed')) {
       continue;
     }
@@ -301,7 +300,7 @@ function outagesIn(
     endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs;
 
   const outages: Outage[] = [];
-  for (const [f, ofKind] of groupBy(within, ({ invocation }) => invocation.f)) {
+  for (const [f, ofKind] of Map.groupBy(within, ({ invocation }) => invocation.f)) {
     const byTime = indexPeriods(ofKind);
     for (const gap of gapsBetweenResponses(window, ofKind).filter(isTooLong)) {
       const denied = byTime

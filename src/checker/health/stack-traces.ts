@@ -10,7 +10,6 @@
 //       ... 2 more
 
 import { shortenError } from '../../base/error-text.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { mask } from '../mask.ts';
 import {
   type Frame,
@@ -151,7 +150,7 @@ function topFramesOf({ type, text, frames }: ThrownError): readonly Frame[] {
   }
   // A recursion may overflow the stack in any function of its cycle.
   if (/^(StackOverflowError|RecursionError)$/.test(type) || text.startsWith('RangeError: Maximum call stack')) {
-    const cycle = groupBy(frames, nameOf);
+    const cycle = Map.groupBy(frames, nameOf);
     return [...cycle.keys()].sort().flatMap((name) => cycle.get(name)!.slice(1, 2));
   }
   const isThrower = ({ owner, function: name = '' }: Frame): boolean => thrower.test(owner) || thrower.test(name);

@@ -11,7 +11,6 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { eventsOf, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../../history/events.ts';
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -193,8 +192,8 @@ function signsOfLife(history: readonly Operation[]) {
   return {
     successes: history.filter(isSuccess),
     contacted: new Set(history.map(({ node }) => node)),
-    responses: groupBy(history, responderOf),
-    roles: groupBy(eventsOf(history, 'node-role'), ({ value }) => value.node),
+    responses: Map.groupBy(history, responderOf),
+    roles: Map.groupBy(eventsOf(history, 'node-role'), ({ value }) => value.node),
   };
 }
 

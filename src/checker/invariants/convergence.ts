@@ -4,7 +4,6 @@
 // it an anomaly if the nodes had their time to converge, and an unknown verdict otherwise.
 
 import { formatDuration, formatList } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { isEvent, isEventEnd, precedesFinalReads } from '../../history/events.ts';
 import { nodeOf, type Operation, type Pair } from '../../history/operation.ts';
 import type { ConvergenceOutcome } from '../../history/settlement.ts';
@@ -85,7 +84,7 @@ export class Convergence {
     // Group the reads by the node that the client contacted, even if another node answered, because
     // the run repeats its final reads for each contacted node.
     for (const read of this.reads) {
-      getOrCreate(this.#byNode, read.invocation.node ?? readerOf(read), () => []).push(read);
+      this.#byNode.getOrInsertComputed(read.invocation.node ?? readerOf(read), () => []).push(read);
     }
     this.last = [...this.#byNode.values()].flatMap((nodeReads) => nodeReads.slice(-1));
     const nodes = new Set(finals.flatMap(({ invocation }) => invocation.node ?? []));

@@ -1,5 +1,4 @@
 import { plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
@@ -139,7 +138,7 @@ function collectWrites(transactions: readonly Pair[]): Writes {
       const failed = outcome === 'fail';
       const { index } = pair.completion ?? pair.invocation;
       if (failed) {
-        getOrCreate(failures, stringify([key, value]), () => index);
+        failures.getOrInsertComputed(stringify([key, value]), () => index);
       }
 
       const known = keys.get(id);
@@ -169,7 +168,7 @@ function readOf(pair: Success): Read | null {
  */
 function compareWithOtherReads({ pair, keys }: Read, firstValues: Map<Identity, Identity>, problems: string[]): void {
   for (const { key, value } of keys.filter((entry) => entry.value !== null)) {
-    const first = getOrCreate(firstValues, identityOf(key), () => identityOf(value));
+    const first = firstValues.getOrInsertComputed(identityOf(key), () => identityOf(value));
     if (first !== identityOf(value)) {
       problems.push(`reads show two values of key ${displayValue(key)} (operation #${pair.completion.index})`);
     }
@@ -265,7 +264,7 @@ function checkForks({ pair, keys }: Read, partialReads: PartialReads, findings: 
   let isReported = false;
   for (const { key, value } of seen) {
     const id = identityOf(key);
-    const byMissedKey = getOrCreate(partialReads, id, () => new Map<Identity, PartialRead>());
+    const byMissedKey = partialReads.getOrInsertComputed(id, () => new Map<Identity, PartialRead>());
     for (const { key: other } of unseen) {
       const otherId = identityOf(other);
       if (!byMissedKey.has(otherId)) {

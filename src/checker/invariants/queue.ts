@@ -3,7 +3,6 @@
 // queue.
 
 import { plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { type Vocabulary, validatedCalls } from '../vocabulary.ts';
@@ -137,7 +136,7 @@ interface Queue {
 function collectElements(history: readonly Operation[], { initial }: QueueOptions): Queue {
   const elements = new Map<Identity, Element>();
   const elementOf = (value: unknown): Element =>
-    getOrCreate(elements, identityOf(value), () => ({
+    elements.getOrInsertComputed(identityOf(value), () => ({
       value,
       enqueued: [],
       acknowledged: [],

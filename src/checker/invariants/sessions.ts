@@ -1,5 +1,5 @@
 import { formatList, plural } from '../../base/format.ts';
-import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { type Operation, type Pair, sessionOf } from '../../history/operation.ts';
 import { findVersionCycles, followsAll } from '../elle/registers/version-order.ts';
 import { initialAt } from '../linearizability/model.ts';
@@ -137,7 +137,7 @@ function collectRegisters(history: readonly Operation[], initial: unknown): Map<
     const { invocation } = pair;
     const { f, key } = invocation;
     const process = sessionOf(invocation);
-    const register = getOrCreate(registers, identityOf(key), () => ({
+    const register = registers.getOrInsertComputed(identityOf(key), () => ({
       key,
       sessions: new Map(),
       writes: new Map(),

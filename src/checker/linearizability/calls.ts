@@ -3,7 +3,6 @@
 // register.
 
 import { UsageError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import { type Operation, type Pair, pairOperations, RejectedOperationError } from '../../history/operation.ts';
 import { checkCall } from '../vocabulary.ts';
@@ -86,7 +85,7 @@ export function partitionHistory(
     }
     operations++;
 
-    const group = getOrCreate(byKey, key, () => ({ pairs: [], calls: [], failed: [] }));
+    const group = byKey.getOrInsertComputed(key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);
     for (const { rule, type, strict } of lenientRules) {
       if (pair.completion?.type === type && !ignoredBy.has(rule) && !hasAction(pair, action, model, strict)) {
@@ -152,7 +151,7 @@ function partitionGroup(keyGroup: Group, model: SequentialModel): readonly Group
   const byName = new Map<string, Group>();
   for (const [index, pair] of keyGroup.pairs.entries()) {
     const name = partitionKey(pair);
-    const group = getOrCreate(byName, name, () => ({ pairs: [], calls: [], failed: keyGroup.failed }));
+    const group = byName.getOrInsertComputed(name, () => ({ pairs: [], calls: [], failed: keyGroup.failed }));
     group.pairs.push(pair);
     group.calls.push(keyGroup.calls[index]!);
   }

@@ -210,9 +210,7 @@ interface InvalidPart {
 
 /** The verdict for one part. */
 type PartVerdict =
-  | { readonly kind: 'linearizable' }
-  | InvalidPart
-  | { readonly kind: 'undecided'; readonly reason: () => string };
+  { readonly kind: 'linearizable' } | InvalidPart | { readonly kind: 'undecided'; readonly reason: () => string };
 
 /**
  * Keys are searched in passes, and each pass retries the undecided keys with a higher work limit.

@@ -7,7 +7,6 @@
 // whose copy of the log is read.
 
 import { formatCount } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { type Operation, sessionOf } from '../../history/operation.ts';
 import {
   type Absence,
@@ -109,7 +108,7 @@ export class Readers {
   }
 
   member(name: string, concerns = everyEntry): Member {
-    return getOrCreate(this.#members, name, () => new Member(this.#log, concerns));
+    return this.#members.getOrInsertComputed(name, () => new Member(this.#log, concerns));
   }
 
   /** Records that the reader of `process`, and so its member, has reached a position. */
@@ -138,8 +137,8 @@ export class Readers {
   skip(absence: Absence): void {
     const { first, last, concerns } = absence;
     if (first <= last) {
-      const ranges = getOrCreate(this.#skips, concerns, () => new Map());
-      getOrCreate(ranges, `${first} ${last}`, () => absence);
+      const ranges = this.#skips.getOrInsertComputed(concerns, () => new Map());
+      ranges.getOrInsertComputed(`${first} ${last}`, () => absence);
     }
   }
 

@@ -12,7 +12,7 @@
 
 import { binarySearch } from '../../base/binary-search.ts';
 import { truncateMiddle } from '../../base/format.ts';
-import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type AnomalyCollector, sortedIndices } from '../verdict.ts';
@@ -165,7 +165,7 @@ export class Log {
     }
 
     if (entry.position !== position || this.#byPosition[position] !== entry) {
-      const known = getOrCreate(this.#conflictIds, entry, () => new Set());
+      const known = this.#conflictIds.getOrInsertComputed(entry, () => new Set());
       const id = `${position} ${witness.reader ?? ''}`;
       if (!known.has(id)) {
         known.add(id);

@@ -6,7 +6,6 @@
 // A *final* poll is one at the end of the run that has read its partitions to their ends.
 
 import { plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { type Operation, sessionOf } from '../../history/operation.ts';
 import { isMarkedFinal } from '../invariants/values.ts';
@@ -159,12 +158,12 @@ class Topic {
   }
 
   #partition(key: string): Partition {
-    return getOrCreate(this.partitions, key, () => new Partition(key, this.findings));
+    return this.partitions.getOrInsertComputed(key, () => new Partition(key, this.findings));
   }
 
   #consumerOf(invocation: Operation): Consumer {
     const process = sessionOf(invocation);
-    return getOrCreate(this.#consumers, process, () => ({ process, cursors: new Map(), isSubscribed: false }));
+    return this.#consumers.getOrInsertComputed(process, () => ({ process, cursors: new Map(), isSubscribed: false }));
   }
 
   #endCursors({ process, cursors }: Consumer, keptKeys: readonly string[] = []): void {

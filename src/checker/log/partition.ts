@@ -1,5 +1,4 @@
 import { binarySearch } from '../../base/binary-search.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { AnomalyCollector } from '../verdict.ts';
@@ -44,7 +43,7 @@ export class Partition {
   }
 
   entry(value: unknown): Entry {
-    return getOrCreate(this.#byValue, stringify(value), () => this.log.add(value));
+    return this.#byValue.getOrInsertComputed(stringify(value), () => this.log.add(value));
   }
 
   /** Records that a consumer polled a record, and returns its entry. */

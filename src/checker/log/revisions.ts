@@ -7,7 +7,7 @@
 // they are matched by revision once the whole history has been read.
 
 import { IntervalIndex } from '../../base/interval-index.ts';
-import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import type { Fields } from '../../base/value-checks.ts';
 import type { AnomalyCollector } from '../verdict.ts';
@@ -84,8 +84,7 @@ export class Revisions {
   /** Records the events of one revision in one response, as values by key. */
   deliver(position: number, events: ReadonlyMap<string, unknown>, prefix: string, witness: Witness): void {
     this.log.highWaterMark.raise(position, witness.index);
-    const revision = getOrCreate(
-      this.#delivered,
+    const revision = this.#delivered.getOrInsertComputed(
       position,
       (): Revision => ({ keys: new Set(), deletes: [], smallest: new Map() }),
     );
@@ -109,8 +108,7 @@ export class Revisions {
    * because callers use them as map keys, and so need the same function for the same prefix.
    */
   under(prefix: string): EntryFilter {
-    return getOrCreate(
-      this.#filters,
+    return this.#filters.getOrInsertComputed(
       prefix,
       () => (entry) => this.keysOf(entry).some((key) => key.startsWith(prefix)),
     );

@@ -7,7 +7,7 @@
 // `read-end` returns the log's last position.
 
 import { formatCount, formatList, plural } from '../../base/format.ts';
-import { addToList, getOrCreate } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { sumOf } from '../../base/numbers.ts';
 import { isTexts, recordOf } from '../../base/value-checks.ts';
 import type { DeliveriesValue, Operation } from '../../history/operation.ts';
@@ -39,7 +39,7 @@ export function checkTotalOrder(history: Iterable<Operation>): CheckerResult {
   const logs = new Map<Operation['key'], BroadcastLog>();
   const cutShort = streamCalls(history, totalOrderVocabulary, (invocation) => {
     const { key } = invocation;
-    return getOrCreate(logs, key, () => new BroadcastLog(key, findings, stats)).begin(invocation);
+    return logs.getOrInsertComputed(key, () => new BroadcastLog(key, findings, stats)).begin(invocation);
   });
 
   // The number of messages that the nodes had not delivered by their final reads.
@@ -204,11 +204,11 @@ class BroadcastLog {
   }
 
   #bootsOf(node: string): Map<number, Boot> {
-    return getOrCreate(this.#boots, node, () => new Map());
+    return this.#boots.getOrInsertComputed(node, () => new Map());
   }
 
   #entry(message: string): Entry {
-    return getOrCreate(this.#byMessage, message, () => this.#log.add(message));
+    return this.#byMessage.getOrInsertComputed(message, () => this.#log.add(message));
   }
 
   #broadcast(invocation: Operation): OnCompletion {
@@ -281,7 +281,7 @@ class BroadcastLog {
     const { node, boot: bootNumber, from, messages, snapshot = 0 } = parseDeliveries(completion);
     const { requested = from, isFinal } = parseRequest(invocation, completion);
     const witness: Witness = { index, node, reader: bootNumber === 1 ? node : `${node} (boot ${bootNumber})` };
-    const boot = getOrCreate(this.#bootsOf(node), bootNumber, () => new Boot());
+    const boot = this.#bootsOf(node).getOrInsertComputed(bootNumber, () => new Boot());
     // Tracks how far the node has come, over all of its boots.
     const member = this.#readers.member(node);
     this.#stats.reads++;

@@ -142,7 +142,11 @@ export async function connectToSidecar(): Promise<HelperProcess> {
     return {
       request: async (line) => {
         socket.write(`${line}\n`);
-        return (await lines.next()).value;
+        const { value, done } = await lines.next();
+        if (done === true) {
+          throw new ChaosError('helper-failed', 'the sidecar closed its connection');
+        }
+        return value;
       },
     };
   }

@@ -9,7 +9,6 @@ import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { present } from '../../base/assert.ts';
 import { ChaosError, unknownNameError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { pollUntil } from '../../base/ports/clock.ts';
 import type { Address } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
@@ -139,7 +138,7 @@ class PortForwarder {
 
   /** Opens a local port that forwards to `port` on the node. */
   async listenFor(port: number): Promise<Address> {
-    const listening = getOrCreate(this.#servers, port, () => this.#listen(port));
+    const listening = this.#servers.getOrInsertComputed(port, () => this.#listen(port));
     const { address, port: localPort } = (await listening).address() as AddressInfo;
     return { host: address, port: localPort };
   }

@@ -72,7 +72,7 @@ function splitTimestamps(frames: readonly Buffer[], originMs: number, position: 
     const { timeNs, text } = parseFrame(frame, originMs);
     chunks.push(text);
 
-    for (let start = 0; start < text.length; ) {
+    for (let start = 0; start < text.length;) {
       if (position.isLineStart) {
         origins += `${JSON.stringify({ time: timeNs })}\n`;
       }

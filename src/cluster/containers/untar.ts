@@ -143,7 +143,7 @@ function parsePath(header: Buffer): string {
  * consists of `LENGTH KEY=VALUE\n` records, where LENGTH covers the whole record.
  */
 function paxPath(content: Buffer): string | null {
-  for (let offset = 0; offset < content.length; ) {
+  for (let offset = 0; offset < content.length;) {
     const length = Number.parseInt(content.toString('latin1', offset, offset + 20), 10);
     if (!(length > 0)) {
       return null;

@@ -1,5 +1,6 @@
-import { Duplex, PassThrough } from 'node:stream';
+import { type Duplex, PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
+import { duplexOf } from '../agent/pipe.ts';
 import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-link.ts';
 
 /**
@@ -51,6 +52,6 @@ async function startRelay(docker: Docker, container: Docker.Container): Promise<
   const output = new PassThrough();
   docker.modem.demuxStream(transport, output, new PassThrough().resume());
   transport.on('close', () => output.destroy());
-  const duplex = Duplex.from({ writable: transport, readable: output });
+  const duplex = duplexOf(output, transport);
   return duplex.on('close', () => transport.destroy());
 }

@@ -21,6 +21,10 @@ export class PodContainer extends GenericContainer {
     this.createOpts.Image = image;
     // The watchdog replaces Ryuk, and the system's `ready` replaces the wait strategy.
     this.withAutoCleanup(false).withWaitStrategy(Wait.forAll([]));
+    // The user may have called `TestContainers.exposeHostPorts`. All containers but testcontainers'
+    // own helpers then get a network that partitions do not cut, and a host entry, which the engine
+    // refuses for a container in another one's network namespace.
+    this['isHelperContainer'] = () => true;
   }
 
   /**
@@ -41,16 +45,19 @@ export class PodContainer extends GenericContainer {
       await moduleHook?.call(definition);
       throw endOfStart;
     };
-    await startUntilEnded(definition).catch((thrown: unknown) => {
-      throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+    await definition.start().catch((thrown: unknown) => {
+      if (thrown !== endOfStart) {
+        throw asChaosError(thrown, 'cannot configure the Testcontainers container');
+      }
     });
 
-    const { Image = '', Cmd, Entrypoint, Env, User, WorkingDir } = definition['createOpts'];
+    const { Image = '', Cmd, Entrypoint, Env = [], User, WorkingDir } = definition['createOpts'];
     const { PortBindings, ExtraHosts, NetworkMode, AutoRemove, ...hostConfig } = definition['hostConfig'];
     // Register any secrets in these settings, so that they are redacted from all output.
     noteContainer({ Env, Cmd });
     return new PodContainer(Image)
-      .withCreateOptions({ Cmd, Entrypoint, Env, User, WorkingDir })
+      .withCreateOptions({ Cmd, Entrypoint, User, WorkingDir })
+      .withEnvironment(Object.fromEntries(Env.map(parseVariable)))
       .withHostConfig(hostConfig)
       .withCopyFilesToContainer(definition['filesToCopy'])
       .withCopyDirectoriesToContainer(definition['directoriesToCopy'])
@@ -82,27 +89,18 @@ export class PodContainer extends GenericContainer {
    * `created`. Resolves to what `prepare` did, without waiting for the program to be ready.
    */
   async run<T>(until: 'created' | 'started', prepare: (id: string) => Promise<T>): Promise<T> {
-    let prepared!: T;
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    let prepared: T;
     this.#onCreated = async (id) => {
       prepared = await prepare(id);
       if (until === 'created') {
-        throw endOfStart;
+        resolve(prepared);
+        // Leave `start` pending for ever. If it failed, testcontainers would remove the container.
+        await new Promise(() => undefined);
       }
     };
-    await startUntilEnded(this);
-    return prepared;
-  }
-
-  /**
-   * Keeps the container off the network of `TestContainers.exposeHostPorts`, which a user may have
-   * called. testcontainers would add that network, which partitions do not cut, unless
-   * `networkMode` is `none`. It would also write a host into `hostConfig`, which the engine refuses
-   * for a container in another one's network namespace.
-   */
-  protected override async beforeContainerCreated(): Promise<void> {
-    const hostConfig = { ...this.hostConfig, NetworkMode: this.networkMode };
-    Object.defineProperty(this, 'hostConfig', { get: () => ({ ...hostConfig }) });
-    this.networkMode = 'none';
+    this.start().then(() => resolve(prepared), reject);
+    return promise;
   }
 
   protected override containerCreated(id: string): Promise<void> {
@@ -110,10 +108,8 @@ export class PodContainer extends GenericContainer {
   }
 }
 
-async function startUntilEnded(container: GenericContainer): Promise<void> {
-  await container.start().catch((thrown: unknown) => {
-    if (thrown !== endOfStart) {
-      throw thrown;
-    }
-  });
+/** Splits `NAME=value` at its first equals sign. */
+function parseVariable(variable: string): [name: string, value: string] {
+  const [name = '', ...rest] = variable.split('=');
+  return [name, rest.join('=')];
 }

@@ -4,9 +4,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { Duplex } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError, errorCode } from '../../base/errors.ts';
+import { duplexOf } from '../agent/pipe.ts';
 import { type AgentLink, connectAgent, relayCommand } from '../containers/agent-link.ts';
 import { imageSettings, throwIfUnpullable } from './images.ts';
 import { endCall, type Kubectl } from './kubectl.ts';
@@ -185,7 +185,7 @@ export class EphemeralAgent {
       // The relay is a process in the agent's container that forwards client connections.
       relay: async () => {
         const relay = kubectl.spawn(this.execArgs(relayCommand, ['--stdin']));
-        const duplex = Duplex.from({ writable: relay.stdin, readable: relay.stdout });
+        const duplex = duplexOf(relay.stdout, relay.stdin);
         void exited.then(() => duplex.destroy());
         return duplex.on('error', () => undefined).on('close', () => endCall(relay));
       },

@@ -5,7 +5,6 @@
 
 import { present } from '../../base/assert.ts';
 import { ChaosError, didYouMean, UsageError } from '../../base/errors.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { NodeDescriptor } from '../../system/cluster-info.ts';
 import { programOf } from '../../system/dependencies.ts';
 import { isKubernetesPods, type KubernetesPods } from '../../system/image.ts';
@@ -92,7 +91,7 @@ export class KubernetesCluster extends ContainerCluster<KubernetesPod> {
   }
 
   get hosts(): Cluster['hosts'] {
-    return [...groupBy(this.nodes, (node) => this.#machines.get(node)).values()];
+    return [...Map.groupBy(this.nodes, (node) => this.#machines.get(node)).values()];
   }
 
   async unreachableNodes(): Promise<readonly string[]> {

@@ -106,7 +106,7 @@ export function simulatedTraceCheck({ inspector, system }: Cluster, run: Recorde
       resume = resolve;
     });
   async function* follow(node: string): AsyncGenerator<readonly string[]> {
-    for (let start = 0; ; ) {
+    for (let start = 0; ;) {
       const text = inspector!.trace(node, start);
       const length = isOver ? text.length : text.lastIndexOf('\n') + 1;
       start += length;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import { minFailedAttempts, neededSuccesses } from '../../checker/health/min-successes.ts';
 import { isServed } from '../../history/operation-traits.ts';
@@ -69,7 +68,7 @@ export class SuccessMonitor implements CallObserver {
 }
 
 function addCall(tallies: Map<string, Tally>, { f, node, beginNs }: PendingClientCall): void {
-  const tally = getOrCreate(tallies, f, (): Tally => ({ count: 0, latestNs: new Map() }));
+  const tally = tallies.getOrInsertComputed(f, (): Tally => ({ count: 0, latestNs: new Map() }));
   tally.count++;
   tally.latestNs.set(node, Math.max(beginNs, tally.latestNs.get(node) ?? 0));
 }

@@ -1,6 +1,5 @@
 // Plans the scenario `mixed`: some of the allowed faults, each on a random timer.
 
-import { groupBy } from '../../base/multimap.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
 import { getNemesisKind, isModule, nemesisSpec } from '../../nemesis/spec.ts';
@@ -35,7 +34,7 @@ export function overlappingFaults(run: ScenarioRun, timeLimitMs: number): readon
 /** One allowed nemesis of each kind, in random order. Those without options get random ones. */
 function shuffledFaults(run: ScenarioRun): readonly NemesisSpec[] {
   const allowed = allowedFaults(run);
-  const specs = [...groupBy(allowed, ({ name }) => name)].map(([name, ofKind]) => {
+  const specs = [...Map.groupBy(allowed, ({ name }) => name)].map(([name, ofKind]) => {
     const random = run.random.fork(name);
     const spec = random.pick(ofKind);
     const isOpen = run.isRandomized && !isModule(name) && Object.keys(spec.options).length === 0;

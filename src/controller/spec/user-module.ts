@@ -5,7 +5,6 @@
 import { statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { ValuesOf } from '../../base/options.ts';
 import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
 import { defineNemesis, type NemesisDefinition, toNemesisKind } from '../../nemesis/define-nemesis.ts';
@@ -249,5 +248,5 @@ function resolveUpgradePaths(upgradeTo: NonNullable<SystemDefinition['upgradeTo'
 function cachedImage<Options, Image>(create: (options: Options) => Image, finish: (image: Image) => Image) {
   const images = new Map<string, Image>();
   return (options: Options) =>
-    getOrCreate(images, JSON.stringify(options), () => finish(withoutWatchdog(() => create(options))));
+    images.getOrInsertComputed(JSON.stringify(options), () => finish(withoutWatchdog(() => create(options))));
 }

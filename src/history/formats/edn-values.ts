@@ -8,13 +8,7 @@ import { stringify } from '../../base/stringify.ts';
  * metadata are dropped. Integers beyond 2^53 become bigints, so distinct integers remain distinct.
  */
 export type EdnValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | readonly EdnValue[]
-  | { readonly [key: string]: EdnValue };
+  null | boolean | number | bigint | string | readonly EdnValue[] | { readonly [key: string]: EdnValue };
 
 /** A location in the source text. Lines and columns are one-based. */
 export interface EdnLocation {

@@ -8,8 +8,7 @@ import type { LogBox, NodeCard, StateView } from '../state-view.ts';
  * otherwise.
  */
 export type DisplayState =
-  | ({ readonly kind: 'view' } & StateView)
-  | { readonly kind: 'lines'; readonly lines: readonly string[] };
+  ({ readonly kind: 'view' } & StateView) | { readonly kind: 'lines'; readonly lines: readonly string[] };
 
 export function toDisplayState<State, Action>(model: Model<State, Action>, state: State): DisplayState {
   const view = model.viewState?.(state) ?? null;

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import { nodeNames } from '../../base/node-names.ts';
 import type { Message } from '../../raft/protocol/messages.ts';
 import type { ActorSymmetry } from '../actors/actor.ts';
@@ -19,8 +18,7 @@ import type { RaftScope } from './scope.ts';
 export function raftSymmetry(scope: RaftScope): ActorSymmetry<RaftLocal, Message, RaftInput, RaftHistory> {
   const permutations = new Map<readonly number[], NodePermutation>();
   const permute = <Value>(value: Value, permutation: readonly number[]): Value => {
-    const nodePermutation = getOrCreate(
-      permutations,
+    const nodePermutation = permutations.getOrInsertComputed(
       permutation,
       () => new NodePermutation(permutation, scope.compat === 'raft-lite'),
     );

@@ -1,7 +1,6 @@
 // Remembers which of the operator's actions have worked in a run. At the end of the run, only these
 // actions are required to work again.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 
 export interface ActionCall {
@@ -25,5 +24,5 @@ interface ActionLog {
 const logs = new WeakMap<Cluster, ActionLog>();
 
 export function actionLogOf(cluster: Cluster): ActionLog {
-  return getOrCreate(logs, cluster, () => ({ calls: new Map(), changes: [], hasTransferred: false }));
+  return logs.getOrInsertComputed(cluster, () => ({ calls: new Map(), changes: [], hasTransferred: false }));
 }

@@ -19,7 +19,6 @@
 // routine work. Of the steady events, only syncs get a point, because an action may make its result
 // durable by syncing a file that is always busy.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Random } from '../../base/random.ts';
 import { redact } from '../../base/secrets/secrets.ts';
 import type { Breakpoint } from '../../cluster/breakpoints.ts';
@@ -148,8 +147,8 @@ const pointsByCluster = new WeakMap<Cluster, Map<string, ActionPoints>>();
  * targets of faults. A replay does not need it, because the history records those targets.
  */
 export function pointsOf(cluster: Cluster, action: string): ActionPoints {
-  const byAction = getOrCreate(pointsByCluster, cluster, () => new Map<string, ActionPoints>());
-  return getOrCreate(byAction, action, () => new ActionPoints());
+  const byAction = pointsByCluster.getOrInsertComputed(cluster, () => new Map<string, ActionPoints>());
+  return byAction.getOrInsertComputed(action, () => new ActionPoints());
 }
 
 function findPoints({ before, during, after }: Recording, isOnPeer: boolean): readonly Point[] {

@@ -82,7 +82,7 @@ export function* overlap(context: SourceContext): Iterable<Episode> {
     meanGap: random.pick(gaps),
   }));
 
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const remaining = context.remainingMs() / unitMs;
     const drawn = random.integer(...episodeLengths);
     isLast = !cluster.view.hasStatus || drawn + episodeLengths[0] > remaining;

@@ -5,7 +5,6 @@
 // The replicated session table keeps each message until the client acknowledges its result, and a
 // retry must return that same result.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { DeliveredMessage } from '../../raft/deliveries.ts';
 import type { NodeId } from '../../raft/protocol/messages.ts';
@@ -126,7 +125,7 @@ export class ApplicationMonitor {
       // A session's messages must be delivered in the order in which they were sent. The returned
       // callback receives the new message's position.
       onSessionMessage: (session) => {
-        const positions = getOrCreate(sessions, session, () => []);
+        const positions = sessions.getOrInsertComputed(session, () => []);
         const call = positions.push(0) - 1;
         return (position) => {
           // The known positions ascend, so of the earlier calls only the nearest one matters.

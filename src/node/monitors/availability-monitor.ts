@@ -15,7 +15,6 @@
 // A node's `applyLag` says how far its application is behind its commit index, or is null if it is
 // not behind.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { timeScaleOf } from '../../base/time-scale.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { RaftError } from '../../raft/errors.ts';
@@ -802,7 +801,7 @@ export class AvailabilityMonitor {
 
   #lastEventsOf(node: NodeId): LastEvents {
     const never = Number.NEGATIVE_INFINITY;
-    return getOrCreate(this.#lastEvents, node, () => ({
+    return this.#lastEvents.getOrInsertComputed(node, () => ({
       membershipChangeMs: never,
       snapshotInstallMs: never,
       failedCallMs: never,

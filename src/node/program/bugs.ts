@@ -4,7 +4,6 @@
 // protocol-bugs.ts.
 
 import { unknownNameError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { type Clock, nowMs } from '../../base/ports/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Step } from '../../raft/protocol/events.ts';
@@ -120,7 +119,7 @@ const earlyWrites: TransactionBug = {
   workload: 'long-fork',
   nemeses: ['partition'],
   plan: (operations, lists) => {
-    const localWrites = getOrCreate(uncommittedWrites, lists, () => new ListStore());
+    const localWrites = uncommittedWrites.getOrInsertComputed(lists, () => new ListStore());
     const writes = operations.filter(([f]) => f !== 'r');
     if (writes.length > 0) {
       localWrites.apply(writes);

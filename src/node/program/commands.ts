@@ -6,8 +6,7 @@ import type { Scalar } from '../../base/value-checks.ts';
 
 /** A replicated command: either a message from the `broadcast` workload or a state change. */
 export type ReplicatedCommand =
-  | { readonly kind: 'message'; readonly text: string }
-  | { readonly kind: 'change'; readonly change: Change };
+  { readonly kind: 'message'; readonly text: string } | { readonly kind: 'change'; readonly change: Change };
 
 /**
  * Generating a unique ID is encoded as zero bytes, so that runs also test how the Raft library

@@ -195,7 +195,7 @@ function encodeRecord({ position, payload }: DeliveredMessage, logId: number | n
 function* readRecords(
   bytes: Uint8Array,
 ): Generator<DeliveredMessage & { readonly logId: number; readonly end: number }> {
-  for (let start = 0; start + headerBytes <= bytes.length; ) {
+  for (let start = 0; start + headerBytes <= bytes.length;) {
     const reader = new ByteReader(bytes, start);
     const sum = reader.u32();
     const position = reader.u53();

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Stall } from '../../system/explanation.ts';
 import type { MessageTrace, TraceEvent } from '../trace.ts';
 import type { ClusterView, NodeView } from './cluster-view.ts';
@@ -29,13 +28,13 @@ export class StallActivity {
     if (node === undefined || timeNs < (this.stall.fromNs + this.stall.untilNs) / 2) {
       return;
     }
-    getOrCreate(this.#before, node.name, () => ({ last: node.last, commit: node.commit }));
+    this.#before.getOrInsertComputed(node.name, () => ({ last: node.last, commit: node.commit }));
     if (event.event === 'role' && event.role === 'leader') {
       this.winners.push(node.name);
     }
     if (event.event === 'send' || event.event === 'drop' || event.event === 'receive') {
       const side = event.event === 'receive' ? 'received' : 'sent';
-      getOrCreate(this.#messages, `${side} ${event.from} ${event.to}`, () => []).push(event);
+      this.#messages.getOrInsertComputed(`${side} ${event.from} ${event.to}`, () => []).push(event);
     }
   }
 

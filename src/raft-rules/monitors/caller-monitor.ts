@@ -11,7 +11,6 @@
 // A *session message* is a message with a stamp. Its caller may retry it, but it must be delivered
 // only once.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { RuleViolation } from '../../checker/protocol.ts';
 import type { BroadcastInfo, RequestResult } from '../../raft/member.ts';
 import { latestConfiguration } from '../../raft/protocol/configuration.ts';
@@ -220,7 +219,7 @@ export class CallerMonitor {
       return;
     }
     this.#logicalTime++;
-    getOrCreate(this.#responseTimes, leaderKey(to, term), () => new Map()).set(from, this.#logicalTime);
+    this.#responseTimes.getOrInsertComputed(leaderKey(to, term), () => new Map()).set(from, this.#logicalTime);
     this.#latestTerm = Math.max(this.#latestTerm, term);
   }
 
@@ -298,7 +297,7 @@ export class CallerMonitor {
   }
 
   #applicationOf(node: NodeId): Application {
-    return getOrCreate(this.#applications, node, () => ({ persistedPosition: 0, hasFailed: false }));
+    return this.#applications.getOrInsertComputed(node, () => ({ persistedPosition: 0, hasFailed: false }));
   }
 
   /** Counts a delivery or a definite failure. Each broadcast may end in only one of the two. */

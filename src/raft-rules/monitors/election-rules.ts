@@ -1,6 +1,5 @@
 // Applies the rules about votes and elections to traces (sections 5.2 and 5.4.1 of the Raft paper).
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { checkDurableVote } from '../../checker/protocol.ts';
 import { checkElectionRestriction, checkSingleVote, checkVoteQuorum, type LogView } from '../invariants.ts';
 import type { MessageTrace, RecoveredTrace } from '../trace.ts';
@@ -132,9 +131,9 @@ export class ElectionRules {
   onReceive(message: MessageTrace): void {
     const { kind, from, term, granted } = message;
     if (kind === 'request-vote') {
-      getOrCreate(this.#requests, `${from} ${term}`, () => ({ request: message, log: this.#node.log.end() }));
+      this.#requests.getOrInsertComputed(`${from} ${term}`, () => ({ request: message, log: this.#node.log.end() }));
     } else if (kind === 'vote' && granted === true) {
-      getOrCreate(this.#supporters, term, () => new Set()).add(from);
+      this.#supporters.getOrInsertComputed(term, () => new Set()).add(from);
     }
   }
 
@@ -157,7 +156,7 @@ export class ElectionRules {
   #onCandidacy(term: number): void {
     const node = this.#node;
     if (node.role === 'candidate' && node.term === term) {
-      getOrCreate(this.#ballots.candidateLogs, `${node.name} ${term}`, () => []).push(node.log.end());
+      this.#ballots.candidateLogs.getOrInsertComputed(`${node.name} ${term}`, () => []).push(node.log.end());
     }
     if (this.#isVoter()) {
       this.#candidacyTerm = term;

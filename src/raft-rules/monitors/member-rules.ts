@@ -4,7 +4,6 @@
 // after a restart. So a difference counts only if a leader has been seen to switch before the
 // commit, as in section 4.1 of the dissertation. Otherwise only `status` can show it.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { checkSameMembers } from '../invariants.ts';
 import { formatMemberSet, type TraceEvent } from '../trace.ts';
 import type { TracedNode } from './traced-node.ts';
@@ -32,7 +31,7 @@ export class MemberRules {
       this.#initial.add(formatMemberSet(node.members));
     } else if (log.last === node.commitIndex && node.members.length > 0 && hasSwitched(node, line)) {
       const own = { node: name, members: formatMemberSet(node.members) };
-      const other = getOrCreate(this.#witnesses, `${log.last} ${log.termAt(log.last)}`, () => own);
+      const other = this.#witnesses.getOrInsertComputed(`${log.last} ${log.termAt(log.last)}`, () => own);
       if (!this.#initial.has(own.members) || !this.#initial.has(other.members)) {
         node.cluster.findings.report(checkSameMembers(log.last, own, other));
       }

@@ -1,7 +1,6 @@
 // Applies the rules about linearizable reads to traces (section 8 of the Raft paper). They find a
 // read that could have been stale, even if it was not in this run.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { checkReadIndex, checkReadQuorum } from '../guarantees.ts';
 import type { MessageTrace, TracedMember } from '../trace.ts';
 import type { TracedNode } from './traced-node.ts';
@@ -55,7 +54,7 @@ export class ReadRules {
 
   /** Records that a read has arrived at this node. */
   onStart(id: string): void {
-    getOrCreate(this.#reads, id, () => ({ sentCount: this.#sentCount, members: this.#node.members }));
+    this.#reads.getOrInsertComputed(id, () => ({ sentCount: this.#sentCount, members: this.#node.members }));
   }
 
   /**

@@ -6,7 +6,6 @@
 // events. The second argument of `findings.report` names a kind without which the violation is not
 // proven: `recovered` (the state that a node loaded at startup) or `append`.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { checkMessageIgnored, staleTermViolation } from '../invariants.ts';
 import type { MessageTrace, RoleTrace } from '../trace.ts';
 import type { TracedNode } from './traced-node.ts';
@@ -75,7 +74,7 @@ export class TermRules {
 
   onReceive(message: MessageTrace): void {
     const { kind, from, term } = message;
-    const peer = getOrCreate(this.#peers, from, (): Peer => ({ terms: new Set() }));
+    const peer = this.#peers.getOrInsertComputed(from, (): Peer => ({ terms: new Set() }));
     if (term < this.#node.term) {
       this.#staleMessage = message;
     } else {
@@ -87,7 +86,11 @@ export class TermRules {
     } else if (kind === 'append-entries' || kind === 'install-snapshot') {
       peer.logRequest = message;
     } else if (kind === 'append-rejected' && term > this.#node.term) {
-      getOrCreate(this.#rejections, from, () => ({ first: message, count: 0, isAnswered: false })).isAnswered = false;
+      this.#rejections.getOrInsertComputed(from, () => ({
+        first: message,
+        count: 0,
+        isAnswered: false,
+      })).isAnswered = false;
     }
   }
 

@@ -15,7 +15,6 @@
 // A system need not trace every kind of event. `findings` collects the violations, and
 // `findings.note` records which kinds of events were seen, to tell which rules could be checked.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import type { ProtocolRule, RuleViolation } from '../../checker/protocol.ts';
 import type { TraceChecker, TraceContext } from '../../system/observer.ts';
 import { ProtocolHistory } from '../facts.ts';
@@ -153,7 +152,10 @@ export class TraceMonitor implements TraceChecker {
   }
 
   #monitorOf(name: string): NodeMonitor {
-    return getOrCreate(this.#monitors, name, () => new NodeMonitor(new TracedNode(name, this.#cluster), this.#ballots));
+    return this.#monitors.getOrInsertComputed(
+      name,
+      () => new NodeMonitor(new TracedNode(name, this.#cluster), this.#ballots),
+    );
   }
 
   /**
@@ -167,7 +169,7 @@ export class TraceMonitor implements TraceChecker {
 
   /** Treats an unusable line as a gap, and remembers the first such problem of each node. */
   #rejectLine(node: string, problem: string): void {
-    getOrCreate(this.problems, node, () => problem);
+    this.problems.getOrInsertComputed(node, () => problem);
     this.markGap(node, true);
   }
 }

@@ -46,7 +46,7 @@ export function encodeFragments(record: Uint8Array, { segment, offset }: Segment
   const bytes = new Uint8Array(fragmentedLength(record.length, offset));
   const paddingBytes = bytesLeftInSector(offset) > fragmentHeaderBytes ? 0 : bytesLeftInSector(offset);
   let position = paddingBytes;
-  for (let consumed = 0; consumed < record.length; ) {
+  for (let consumed = 0; consumed < record.length;) {
     const dataLength = Math.min(record.length - consumed, bytesLeftInSector(offset + position) - fragmentHeaderBytes);
     bytes.set(record.subarray(consumed, consumed + dataLength), position + fragmentHeaderBytes);
 

@@ -97,7 +97,7 @@ async function summarize(directory: Directory, name: string): Promise<FileSummar
   const file = await directory.open(name, 'read');
   const hash = createHash('sha256');
   let bytes = 0;
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     const chunk = await file.closeOnError(() => file.read(bytes, readChunkBytes));
     hash.update(chunk);
     bytes += chunk.length;

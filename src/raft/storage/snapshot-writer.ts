@@ -49,7 +49,7 @@ export class SnapshotWriter {
   }
 
   async write(data: Uint8Array): Promise<void> {
-    for (let consumed = 0; consumed < data.length; ) {
+    for (let consumed = 0; consumed < data.length;) {
       const part = data.subarray(consumed, consumed + this.#chunkBytes - this.#partialBytes);
       this.#partial.set(part, checksumBytes + this.#partialBytes);
       this.#partialBytes += part.length;

@@ -12,5 +12,6 @@ export function cssPixels(name: string): number {
 }
 
 export function translucent(name: string): string {
-  return color(cssVariable(name)).alpha(0.8).rgbString();
+  const opaque = cssVariable(name);
+  return color(opaque).alpha(0.8).rgbString() ?? opaque;
 }

@@ -5,7 +5,6 @@
 // system would not do.
 
 import { isDeepStrictEqual } from 'node:util';
-import { groupBy } from '../../base/multimap.ts';
 import type { AnomalyFocus, DiagramRow, Explanation } from '../../system/explanation.ts';
 import { distanceFrom } from '../rows/embed.ts';
 import { maxImportantPriority } from './diagram-data.ts';
@@ -190,7 +189,7 @@ function findStartNs(allRows: readonly DiagramRow[], { fromNs, rule }: AnomalyFo
 function activeFaultRows(allRows: readonly DiagramRow[], atNs: number): DiagramRow[] {
   const before = allRows.filter(({ fault, timeNs }) => fault !== undefined && timeNs < atNs);
   // A healed fault has two rows, its start and its end, so an active fault has only one.
-  return [...groupBy(before, ({ fault }) => fault).values()].filter((rows) => rows.length === 1).flat();
+  return [...Map.groupBy(before, ({ fault }) => fault).values()].filter((rows) => rows.length === 1).flat();
 }
 
 /** Removes pre-vote rows that were closely followed by an election. */

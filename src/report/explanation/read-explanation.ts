@@ -8,7 +8,6 @@
 // into rows.
 
 import { binarySearch } from '../../base/binary-search.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { rulesOf } from '../../controller/kinds.ts';
 import { traceObserverOf } from '../../controller/spec/definitions.ts';
 import { machinesOf } from '../../controller/spec/run-spec.ts';
@@ -301,7 +300,7 @@ function runEvents({ results, operations }: RunData, pairs: readonly Pair[]): Hi
 
   // The history does not record when a node restarts after crashing by itself. The node's next
   // successful response shows that it is up again.
-  const successes = groupBy(
+  const successes = Map.groupBy(
     pairs.filter(({ completion }) => completion?.type === 'ok'),
     ({ invocation }) => invocation.node,
   );

@@ -9,7 +9,6 @@
 // log.
 
 import { binarySearch } from '../../base/binary-search.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { PairLookup } from '../sections/cited-operations.ts';
@@ -106,7 +105,7 @@ function indexSpans(operations: readonly Operation[], pairOf: PairLookup): Map<s
       continue;
     }
     for (const { key, kind, position } of call.facts) {
-      const { acks, others } = getOrCreate(byKey, key, (): Spans => ({ acks: [], others: [] }));
+      const { acks, others } = byKey.getOrInsertComputed(key, (): Spans => ({ acks: [], others: [] }));
       const spans = kind === 'ack' ? acks : others;
       const span = spans.at(-1);
       // The writes of one transaction may get positions that are far apart, so each has its own

@@ -1,5 +1,4 @@
 import { formatCount, formatDuration } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { quantile } from '../../base/numbers.ts';
 import type { HistoryStats, OutcomeCounts } from '../../checker/verdict.ts';
 import { formatCounts } from '../format.ts';
@@ -21,7 +20,7 @@ ${functionTable(results.stats, pairs)}${outcomeTable(results.stats, pairs)}</sec
 }
 
 function functionTable(stats: HistoryStats, pairs: readonly ClientOperation[]): Html {
-  const byFunction = groupBy(pairs, ({ invocation }) => invocation.f);
+  const byFunction = Map.groupBy(pairs, ({ invocation }) => invocation.f);
   const rows = Object.entries(stats.byFunction).map(([f, counts]) => functionRow(f, counts, byFunction.get(f) ?? []));
   const totals = rows.length > 1 && html`<tfoot>${functionRow('all', stats, [])}</tfoot>`;
   return html`<div class="scroll" role="group" aria-label="Operations by type" tabindex="0"><table class="compact">

@@ -5,7 +5,6 @@
 // axis.
 
 import { binarySearch } from '../../base/binary-search.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { Milestone, NodeTrace, RoleChange } from '../../system/node-trace.ts';
 
 /**
@@ -61,7 +60,7 @@ export function roleSegments(trace: NodeTrace, offsetNs: number, endNs: number):
     }
   }
 
-  return [...groupBy(segments, ({ fromNs }) => Math.floor(fromNs / storm.withinNs)).values()].flatMap((group) => {
+  return [...Map.groupBy(segments, ({ fromNs }) => Math.floor(fromNs / storm.withinNs)).values()].flatMap((group) => {
     // The last period stays, because it may be long.
     const last = group.at(-1)!;
     return group.length < storm.changes

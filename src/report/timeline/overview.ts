@@ -3,7 +3,6 @@
 // imported history whose timestamps have an unknown unit.
 
 import { formatDuration, truncateText } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { describeEffect, mayHaveEffect } from '../../checker/health/faults.ts';
 import { aftermathNs, describeOutage, longWaitNs, onNodes } from '../../checker/health/outages.ts';
 import { preserveQuorum } from '../../checker/health/timeline.ts';
@@ -76,7 +75,7 @@ ${cursorLayer}
  */
 function key(timeline: Timeline, outages: readonly Outage[]): Html {
   const { phases, loadPauses, drawnBands } = timeline;
-  const byStyle = groupBy([...new Set(phases.map(({ kind }) => kind))], (kind) => phaseKinds[kind][0]);
+  const byStyle = Map.groupBy([...new Set(phases.map(({ kind }) => kind))], (kind) => phaseKinds[kind][0]);
   const names: Record<string, string> = {
     episode: 'episode of random faults',
     'final restart': 'final restart of all nodes',
@@ -86,10 +85,10 @@ function key(timeline: Timeline, outages: readonly Outage[]): Html {
   );
   const pauses = loadPauses.length > 0 ? [['phase held', 'load paused by the test'] as const] : [];
   // The first band of a kind names it, so that a run without kills shows only a `final kill`.
-  const faults = [...groupBy(drawnBands, ({ fault }) => fault.nemesis)].map(
+  const faults = [...Map.groupBy(drawnBands, ({ fault }) => fault.nemesis)].map(
     ([kind, [first]]) => [`hit c${first!.colour}`, first!.id === 'final' ? `final ${kind}` : kind] as const,
   );
-  const causes = [...groupBy(outages, (outage) => outageCause(outage, timeline) + onNodes(outage.nodes))].map(
+  const causes = [...Map.groupBy(outages, (outage) => outageCause(outage, timeline) + onNodes(outage.nodes))].map(
     ([cause, { length }]) => `${length} × ${cause}`,
   );
   return html`<div id="key">${legendList('Phases:', [...phaseEntries, ...pauses])}${legendList('Faults:', faults)}

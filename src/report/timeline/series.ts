@@ -2,7 +2,7 @@
 // that the page can zoom in anywhere (zoom.ts). A `pair` is an invocation with its completion.
 
 import { truncateText } from '../../base/format.ts';
-import { addToList, groupBy } from '../../base/multimap.ts';
+import { addToList } from '../../base/multimap.ts';
 import { eventsOf } from '../../history/events.ts';
 import { indicesOf, nodeOf, type Operation } from '../../history/operation.ts';
 import type { ClientOperation, OperationOutcome } from '../outcomes.ts';
@@ -61,7 +61,7 @@ export function operationSeries(pairs: readonly ClientOperation[], cited: Readon
 }
 
 function groupByName(pairs: readonly ClientOperation[]): [string, ClientOperation[]][] {
-  const byName = groupBy(pairs, ({ invocation }) => invocation.f);
+  const byName = Map.groupBy(pairs, ({ invocation }) => invocation.f);
   const groups = [...byName].sort(([, a], [, b]) => b.length - a.length);
   if (groups.length > maxNames) {
     const rare = groups.splice(maxNames - 1);

@@ -4,7 +4,6 @@
 // missing ones.
 
 import { formatList, plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { hardCases } from '../../nemesis/hard-cases/cases.ts';
 import { recentNightlyCount } from './recent-nightlies.ts';
 import { type Situation, situationKey, situationNouns, situationOf } from './situations.ts';
@@ -22,7 +21,7 @@ export function summarizeCoverage(
   pastRuns: readonly PastNightly[],
 ): readonly CoverageEntry[] {
   const entries = new Map<string, Situation & Record<TestCase['backend'], number>>();
-  const entryOf = (key: string) => getOrCreate(entries, key, () => ({ ...situationOf(key), docker: 0, sim: 0 }));
+  const entryOf = (key: string) => entries.getOrInsertComputed(key, () => ({ ...situationOf(key), docker: 0, sim: 0 }));
 
   for (const { test, ended } of parts) {
     const attempted = new Set<string>();

@@ -3,7 +3,6 @@
 
 import { join, resolve } from 'node:path';
 import { formatCount, plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { updateLatest } from '../../base/real/latest-run.ts';
 import { describeVerdicts } from '../../checker/figures.ts';
 import { rotationOf } from '../../controller/scenarios/choice.ts';
@@ -199,7 +198,7 @@ export class EventQueue {
     if (index === this.#current) {
       this.#context.emit(event);
     } else {
-      getOrCreate(this.#waiting, index, () => []).push(event);
+      this.#waiting.getOrInsertComputed(index, () => []).push(event);
     }
   }
 

@@ -4,7 +4,6 @@
 import { join } from 'node:path';
 import { AbortedError, asChaosError, ChaosError } from '../../base/errors.ts';
 import { Interrupt } from '../../base/interrupt.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { readOriginal } from '../../controller/store/replay.ts';
 import { readRunHistory, runFiles } from '../../controller/store/run-folder.ts';
 import type { Context } from '../progress.ts';
@@ -126,7 +125,7 @@ export class SimulatedRuns implements Pool {
   #processesOf({ request }: ResolvedRun): SimulationPool {
     const key = JSON.stringify(modulesOfCode(request));
     const create = () => new SimulationPool(request, { silent: this.#settings.isNightly });
-    const processes = getOrCreate(this.#processes, key, create);
+    const processes = this.#processes.getOrInsertComputed(key, create);
     this.#size = processes.size;
     return processes;
   }
@@ -150,7 +149,7 @@ export class SimulatedRuns implements Pool {
 
   /** Returns whether to store a run that is not valid, and if so counts it. */
   #reserveStorage(test: TestCase, outcome: RunOutcome): boolean {
-    const stored = getOrCreate(this.#stored, test, () => []);
+    const stored = this.#stored.getOrInsertComputed(test, () => []);
     const idsOf = ({ signatures, loggedErrors = [] }: RunOutcome) =>
       [...signatures, ...loggedErrors].map(({ id }) => id);
     const keyOf = (each: RunOutcome) => [each.noVerdict?.code, ...idsOf(each)].join();

@@ -7,7 +7,7 @@
 
 import { availableParallelism, totalmem } from 'node:os';
 import { formatCount, formatList, plural } from '../../base/format.ts';
-import { addToSet, groupBy } from '../../base/multimap.ts';
+import { addToSet } from '../../base/multimap.ts';
 import { quantile } from '../../base/numbers.ts';
 import { mergeErrors } from '../../checker/health/failed-requests.ts';
 import { snapshotSubjects } from '../../checker/health/fault-coverage.ts';
@@ -79,7 +79,7 @@ export function summarize(
   const { accept = [], ...before } = ledger ?? { nights: [], failures: [] };
   const hasLedger = ledger !== undefined;
 
-  const byTest = groupBy(allRecords, ({ test }) => test);
+  const byTest = Map.groupBy(allRecords, ({ test }) => test);
   const parts = plan.tests.map((test) => runsOfTest(test, byTest.get(test.name) ?? [], before));
   const executed = parts.filter(({ counted }) => counted.length > 0);
   const planned = parts.filter(({ test }) => test.failure === undefined);
@@ -192,7 +192,7 @@ const maxErrorGroups = 1000;
 function summarizeTest({ test, counted: runs }: TestRuns): TestResult {
   const { name, backend, system, workload, nemesis, nodes, bug, kind, servers } = test;
   const variantsOf = () =>
-    [...groupBy(runs, (run) => `${run.workload} ${run.scenario}`).values()].map((own) => {
+    [...Map.groupBy(runs, (run) => `${run.workload} ${run.scenario}`).values()].map((own) => {
       return { workload: own[0]!.workload, scenario: own[0]!.scenario, counts: countRecords(own) };
     });
   const total = (outcome: keyof OutcomeCounts): number => runs.reduce((sum, run) => sum + run.outcomes[outcome], 0);
@@ -224,13 +224,15 @@ function summarizeTest({ test, counted: runs }: TestRuns): TestResult {
 
 function countMilestones(runs: readonly RunRecord[]): ReadonlyMap<Milestone, number> {
   const reached = runs.flatMap(({ valid, milestones }) => (valid === 'unknown' ? [] : [...new Set(milestones)]));
-  return new Map([...groupBy(reached, (milestone) => milestone)].map(([milestone, all]) => [milestone, all.length]));
+  return new Map(
+    [...Map.groupBy(reached, (milestone) => milestone)].map(([milestone, all]) => [milestone, all.length]),
+  );
 }
 
 /** Groups runs by why they lack a verdict, the largest group first, in the words of its first. */
 function groupInconclusive(runs: readonly RunRecord[]): readonly InconclusiveReason[] {
   const reasons = runs.flatMap(({ test, noVerdict }) => (noVerdict ? { ...noVerdict, test } : []));
-  return [...groupBy(reasons, ({ code }) => code).values()]
+  return [...Map.groupBy(reasons, ({ code }) => code).values()]
     .map((group) => {
       const { code, sentence, remedy } = group[0]!;
       return { code, sentence, remedy, runs: group.length, tests: [...new Set(group.map(({ test }) => test))] };
@@ -326,7 +328,7 @@ function warningsOfTest(
   });
 
   // The lowest seed is the example, so that it does not depend on the order in which runs end.
-  const groups = groupBy(
+  const groups = Map.groupBy(
     all.sort((a, b) => a.seed - b.seed),
     ({ key }) => key,
   );

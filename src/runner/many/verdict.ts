@@ -1,6 +1,5 @@
 // When runs without a verdict leave their whole test without one.
 
-import { groupBy } from '../../base/multimap.ts';
 import { exitStatus } from '../status.ts';
 import type { RunOutcome, RunRecord } from './record.ts';
 import { noVerdictCodes, wasInterrupted } from './record.ts';
@@ -61,7 +60,7 @@ export function unknownReasonOf(test: TestCase, runs: readonly RunRecord[]): str
 
   // In containers, each scenario has so few runs that the others must not make up for it.
   for (const part of test.backend === 'docker' ? (['workload', 'scenario'] as const) : (['workload'] as const)) {
-    for (const [name, own] of groupBy(runs, (run) => run[part])) {
+    for (const [name, own] of Map.groupBy(runs, (run) => run[part])) {
       const unknown = own.filter(({ valid }) => valid === 'unknown');
       const isTolerated = unknown.length === 1 && unknown.every(isBadLuck);
       if (2 * unknown.length > own.length && !isTolerated) {

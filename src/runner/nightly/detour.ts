@@ -9,7 +9,6 @@
 //
 // The other half keep all faults, because other bugs may need the same ones.
 
-import { groupBy } from '../../base/multimap.ts';
 import { groupBySignature } from '../../controller/signature.ts';
 import type { RunRecord } from '../many/record.ts';
 import { faultsOf } from '../many/situations.ts';
@@ -42,7 +41,7 @@ export function detourOf({ scenario, faults }: Variant, records: readonly RunRec
  * the same for the runs without it, because a kill and a power cut, say, may have the same effect.
  */
 function blameFaults(runs: readonly RunRecord[]): readonly string[] {
-  const suspects = groupBy(
+  const suspects = Map.groupBy(
     endedByKnownFailure(runs).flatMap(({ endedEarlyAfter = [] }) => endedEarlyAfter),
     (fault) => fault,
   );

@@ -9,7 +9,6 @@
 import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { truncateText } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { accepts, failsJob, keyOf, stateWhenSeen } from '../many/failures.ts';
 import { formatNightlyRun, titleOf } from '../many/report/format.ts';
 import { renderFailure } from '../many/report/markdown.ts';
@@ -145,7 +144,7 @@ function groupIntoIssues(failures: readonly LedgerEntry[]): LedgerEntry[][] {
     { system, firstSeen }: LedgerEntry,
     { severity, source, symptom }: LedgerEntry['signature'],
   ): string => JSON.stringify([system, (severity === 'crash' && source) || symptom, firstSeen.id]);
-  const groups = groupBy(failures, (failure) => topicOf(failure, failure.signature));
+  const groups = Map.groupBy(failures, (failure) => topicOf(failure, failure.signature));
 
   for (const [topic, group] of groups) {
     // This loop also visits the failures that it appends.

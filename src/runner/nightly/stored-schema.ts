@@ -4,7 +4,6 @@
 
 import * as v from 'valibot';
 import { shellQuote, shellSplit } from '../../base/escape.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { ErrorGroup } from '../../checker/verdict.ts';
 import type { Milestone } from '../many/milestones.ts';
 import type { RunRecord } from '../many/record.ts';
@@ -139,7 +138,7 @@ const manifest = v.object({
 const knownNames = new Map<string, string>();
 const name = v.pipe(
   string,
-  v.transform((text) => getOrCreate(knownNames, text, () => text)),
+  v.transform((text) => knownNames.getOrInsertComputed(text, () => text)),
 );
 const situationKeys = v.array(v.pipe(name, v.regex(new RegExp(`^(${situationKinds.join('|')}): `))));
 

@@ -6,7 +6,6 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { UsageError } from '../../base/errors.ts';
-import { groupBy } from '../../base/multimap.ts';
 import { stringify } from '../../base/stringify.ts';
 import { marksOf } from '../../checker/findings.ts';
 import { isProtocolRule } from '../../checker/protocol.ts';
@@ -157,8 +156,10 @@ function hasNewUnlisted(results: Results, originals: readonly Operation[], full:
 
 /** Whether some item occurs more often in `after` than in `before`. */
 function hasMore<Item>(after: readonly Item[], before: readonly Item[]): boolean {
-  const known = groupBy(before, (item) => item);
-  return [...groupBy(after, (item) => item)].some(([item, copies]) => copies.length > (known.get(item)?.length ?? 0));
+  const known = Map.groupBy(before, (item) => item);
+  return [...Map.groupBy(after, (item) => item)].some(
+    ([item, copies]) => copies.length > (known.get(item)?.length ?? 0),
+  );
 }
 
 /**

@@ -11,7 +11,6 @@
 // failed.
 
 import { createHash } from 'node:crypto';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { RunSpec } from '../../controller/spec/run-spec.ts';
 import type { RunSize } from '../../controller/store/shrink-record.ts';
 import type { SimulationPool } from '../simulation-pool.ts';
@@ -319,7 +318,7 @@ export class Shrinker {
       while (failing.length === 0 && next < candidates.length && !this.#request.shouldStop()) {
         const index = next++;
         const { run: unseeded, seed } = candidates[index]!;
-        const hash = getOrCreate(hashes, unseeded, () => hashOf(unseeded));
+        const hash = hashes.getOrInsertComputed(unseeded, () => hashOf(unseeded));
         const key = `${hash} ${seed}`;
         if (this.#passedRuns.has(key)) {
           continue;

@@ -3,7 +3,6 @@ import { resolve } from 'node:path';
 import * as v from 'valibot';
 import { present } from '../../base/assert.ts';
 import { UsageError, unknownNameError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { findProblems, nonEmptyString, objectOf, stringsByName } from '../../base/schemas.ts';
 import { isText } from '../../base/value-checks.ts';
 import type { Dependency, PrepareRequest } from '../../system/definition.ts';
@@ -127,7 +126,7 @@ export function postgres(options: PostgresOptions = {}): Required<Pick<Dependenc
   return {
     ...server,
     prepare: (request) =>
-      getOrCreate(prepared, JSON.stringify(request), async () => {
+      prepared.getOrInsertComputed(JSON.stringify(request), async () => {
         const { files, simulate } = createServer(options, await loadMigrations(migrations, options, request));
         return { files, simulate };
       }),

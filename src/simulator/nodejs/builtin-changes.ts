@@ -21,7 +21,6 @@
 import { EventEmitter } from 'node:events';
 import { ClientRequest, IncomingMessage, OutgoingMessage } from 'node:http';
 import { Duplex, PassThrough, Readable, Stream, Transform, Writable } from 'node:stream';
-import { getOrCreate } from '../../base/multimap.ts';
 import { AddedProperty } from './added-property.ts';
 
 // Save the original functions, because the global ones are patched below, and programs may replace
@@ -172,7 +171,7 @@ export class BuiltinChanges {
    * to this process.
    */
   watch(owner: object): void {
-    getOrCreate(this.#snapshots, owner, () => {
+    this.#snapshots.getOrInsertComputed(owner, () => {
       for (const property of addedProperties.filter((each) => each.owner === owner)) {
         property.showOriginal(this);
       }

@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../base/multimap.ts';
 import { callStack, lazyStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { CrashOrigin } from '../../checker/health/crashes.ts';
 import { redisCall } from '../tracing/redis-traffic.ts';
@@ -93,7 +92,7 @@ export class CallSites {
     if (!this.#sources.has(identity)) {
       this.#sources.set(identity, { source: this.source(frames), client: this.#currentClient() });
     }
-    getOrCreate(this.#unsent, text, () => new Map()).set(identity, this.#sources.get(identity)!);
+    this.#unsent.getOrInsertComputed(text, () => new Map()).set(identity, this.#sources.get(identity)!);
   }
 
   /**

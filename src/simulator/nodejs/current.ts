@@ -10,7 +10,6 @@
 // it.
 
 import buffer from 'node:buffer';
-import { IncomingMessage, OutgoingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import process from 'node:process';
 import type { Clock } from '../../base/ports/clock.ts';
@@ -161,9 +160,6 @@ export function installPatches(): void {
   patchBlob();
   patchFile();
   patchReflection(() => current);
-  if (Number.parseInt(process.versions.node, 10) <= 22) {
-    speedUpHttpMessages();
-  }
 }
 
 /**
@@ -426,34 +422,6 @@ function patchFile(): void {
   patched.prototype.constructor = patched;
   Object.assign(buffer, { File: patched });
   Object.assign(globalThis, { File: patched });
-}
-
-/**
- * Speeds up Express by switching HTTP requests and responses to V8's dictionary mode.
- *
- * Express changes the prototype of each request and response. Up to Node 22, V8 then creates a new
- * hidden class for every property that is added to them, so inline caches miss throughout Node's
- * HTTP code. Objects in dictionary mode share a hidden class. Deleting any property but the last
- * one triggers that mode, so two dummy properties are added and deleted.
- *
- * Runs of an Express service take a sixth less time this way. On Node 24 they would take a sixth
- * more, so it is not done there.
- */
-function speedUpHttpMessages(): void {
-  const real = Object.setPrototypeOf;
-  const dummyKeys = [Symbol(), Symbol()];
-  Object.setPrototypeOf = function setPrototypeOf(object: unknown, prototype: object | null): unknown {
-    real(object, prototype);
-    if (current !== null && (object instanceof IncomingMessage || object instanceof OutgoingMessage)) {
-      for (const key of dummyKeys) {
-        Reflect.set(object, key, null);
-      }
-      for (const key of dummyKeys) {
-        Reflect.deleteProperty(object, key);
-      }
-    }
-    return object;
-  };
 }
 
 /** The names that are on the real `globalThis` only because of `shareGlobal`. */

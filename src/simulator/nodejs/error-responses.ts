@@ -9,11 +9,10 @@
 //                                                   -> setImmediate -> Express logs the stack
 //
 // A request's `AsyncLocalStorage` context would not do. A pooled connection receives its data in
-// the context of the request that opened it, and before Node 24 a context slows down every promise.
+// the context of the request that opened it.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { stripVTControlCharacters } from 'node:util';
-import { getOrCreate } from '../../base/multimap.ts';
 import { callStack, parseStack } from '../../base/subprocess/call-stack.ts';
 import type { DatabaseError } from '../../checker/health/failed-requests.ts';
 import type { ServerLog } from '../../system/server-log.ts';
@@ -63,7 +62,7 @@ export class ErrorResponses {
 
   /** Scans the bytes that the process receives for error messages from PostgreSQL. */
   onData(socket: object, bytes: Uint8Array): void {
-    const error = getOrCreate(this.#errorReaders, socket, () => new PostgresErrorReader()).push(bytes);
+    const error = this.#errorReaders.getOrInsertComputed(socket, () => new PostgresErrorReader()).push(bytes);
     if (error !== undefined) {
       this.#currentReaction().databaseError = error;
     }

@@ -1,5 +1,4 @@
 import { Console } from 'node:console';
-import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import { sharedGlobalNames, shareGlobal } from './current.ts';
 import { createPerformanceGlobals } from './modules/performance.ts';
@@ -92,7 +91,7 @@ export function createGlobals(simProcess: SimProcess, { process, timers, crypto,
   const webClasses = new Map<string, Constructor>();
   const undiciFiles = new Map<string, Record<string, unknown>>();
   const loadUndici = (file: string) =>
-    getOrCreate(undiciFiles, file, () => {
+    undiciFiles.getOrInsertComputed(file, () => {
       const exports = asPartOfNode(() => undici(file));
       // Make `response.constructor === Response` hold. The program's `Response` is a proxy from
       // `lazyClass`, and so are the other web classes.

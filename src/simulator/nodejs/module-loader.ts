@@ -12,7 +12,6 @@ import { createRequire, isBuiltin } from 'node:module';
 import { basename, dirname, join, resolve as resolvePath, sep } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { errorCode } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { FileSystem } from '../../base/ports/file-system.ts';
 import { builtFolder } from '../../base/real/package-folder.ts';
 import { type BuiltinChanges, findAssignedBuiltins } from './builtin-changes.ts';
@@ -99,7 +98,7 @@ interface ModuleInfo {
 const moduleInfoCache = new Map<string, ModuleInfo>();
 
 function getModuleInfo(file: string): ModuleInfo {
-  return getOrCreate(moduleInfoCache, file, () => {
+  return moduleInfoCache.getOrInsertComputed(file, () => {
     const folder = dirname(file);
     const isUserCode = !folder.split(sep).includes('node_modules') && !folder.startsWith(builtFolder);
     const realRequire = createRequire(file);
@@ -320,7 +319,7 @@ export class ModuleLoader {
 
   #resolve(id: string, importer: string, condition: Condition): string {
     try {
-      return getOrCreate(getModuleInfo(importer).resolvedImports[condition], id, () =>
+      return getModuleInfo(importer).resolvedImports[condition].getOrInsertComputed(id, () =>
         runAsHarness(() => resolveFile(id, importer, condition)),
       );
     } catch (error) {
@@ -462,7 +461,7 @@ export class ModuleLoader {
       return { __esModule: true, default: exports };
     }
 
-    return getOrCreate(this.#namespaces, exports, () => {
+    return this.#namespaces.getOrInsertComputed(exports, () => {
       // Also define the exports as own properties, because `export *` and `Object.keys` ignore
       // inherited ones.
       const names = Object.keys(exports).map((name) => [

@@ -7,7 +7,6 @@
 
 import { readFileSync } from 'node:fs';
 import { compileFunction, Script } from 'node:vm';
-import { getOrCreate } from '../../base/multimap.ts';
 import { packageType } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
 import { globalNames } from './globals.ts';
@@ -69,15 +68,15 @@ const sourceCache = new Map<string, ProgramSource>();
 const codeCache = new Map<number, Map<string, ProgramCode>>();
 
 export function getSource(file: string): ProgramSource {
-  return getOrCreate(sourceCache, file, () => parseSource(file, readFileSync(file, 'utf8')));
+  return sourceCache.getOrInsertComputed(file, () => parseSource(file, readFileSync(file, 'utf8')));
 }
 
 export function getCompiledCode(file: string, options: CompileOptions): ProgramCode {
   // Number the four combinations of the options.
   const kind = 2 * Number(options.mustBeSync) + Number(options.isInstrumented);
-  const cache = getOrCreate(codeCache, kind, () => new Map());
+  const cache = codeCache.getOrInsertComputed(kind, () => new Map());
   // The compiler is harness code, so it must not run as part of the simulated process.
-  return getOrCreate(cache, file, () =>
+  return cache.getOrInsertComputed(file, () =>
     runAsHarness(() => compile(file, getSource(file), typeScript.compile(file), options)),
   );
 }
@@ -98,7 +97,7 @@ const jsonFactories = new Map<string, () => unknown>();
  * tables at each start.
  */
 export function loadJson(file: string): unknown {
-  const createCopy = getOrCreate(jsonFactories, file, () => compileJson(file));
+  const createCopy = jsonFactories.getOrInsertComputed(file, () => compileJson(file));
   return createCopy();
 }
 

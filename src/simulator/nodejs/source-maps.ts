@@ -9,7 +9,6 @@
 import { readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload } from 'node:module';
 import { dirname, isAbsolute, relative, resolve } from 'node:path';
-import { getOrCreate } from '../../base/multimap.ts';
 import { isUserCode, toPath } from '../../base/subprocess/call-stack.ts';
 import { isInPackage } from '../../system/program.ts';
 import { runAsHarness } from './current.ts';
@@ -93,7 +92,7 @@ function lazily(create: () => Translate): Translate {
   let translate: Translate | undefined;
   const results = new Map<string, Position | null>();
   return (position) =>
-    getOrCreate(results, `${position.line}:${position.column}`, () => {
+    results.getOrInsertComputed(`${position.line}:${position.column}`, () => {
       // Reading a source map is the harness's work, so it runs outside the simulated process.
       translate ??= runAsHarness(create);
       return translate(position);

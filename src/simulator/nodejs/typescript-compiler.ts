@@ -3,7 +3,6 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { createRequire, isBuiltin } from 'node:module';
 import { dirname, relative } from 'node:path';
 import type TypeScript from 'typescript';
-import { getOrCreate } from '../../base/multimap.ts';
 import { withoutWatchdog } from '../../base/subprocess/watchdog.ts';
 import { isInPackage, packageType } from '../../system/program.ts';
 import { cachedCode } from './code-cache.ts';
@@ -95,7 +94,7 @@ export class TypeScriptCompiler {
    * slash stands for a folder.
    */
   #digest(path: string): string | null {
-    return getOrCreate(this.#digests, path, () => {
+    return this.#digests.getOrInsertComputed(path, () => {
       if (path.endsWith('/')) {
         return existsSync(path) ? 'folder' : null;
       }
@@ -158,7 +157,7 @@ export class TypeScriptCompiler {
             return undefined;
           }
           const key = JSON.stringify([file, options]);
-          return getOrCreate(parsedFiles, key, () => host.getSourceFile(file, format));
+          return parsedFiles.getOrInsertComputed(key, () => host.getSourceFile(file, format));
         },
       });
 

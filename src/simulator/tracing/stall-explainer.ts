@@ -8,7 +8,6 @@
 // node was handling when it made the call.
 
 import { formatElapsed, formatList, plural } from '../../base/format.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { AnomalyFocus, StallCause } from '../../system/explanation.ts';
 import { hasStatusClass } from './content.ts';
 import type { Transmission } from './traffic-cause.ts';
@@ -194,7 +193,7 @@ function describeAwait({ source, promise, sinceNs = 0 }: TracedWait, nowNs: numb
 
 function describeLoans({ node, time, loans }: TracedWaits): string[] {
   const old = loans.filter(({ sinceNs }) => time - sinceNs >= minAgeNs);
-  const byPlace = groupBy(old, ({ source }) => (source === undefined ? '' : ` at ${source}`));
+  const byPlace = Map.groupBy(old, ({ source }) => (source === undefined ? '' : ` at ${source}`));
   return [...byPlace].map(
     ([place, { length }]) =>
       `${node} took ${plural(length, 'connection')} from a pool${place}, and never returned ${length === 1 ? 'it' : 'them'}`,

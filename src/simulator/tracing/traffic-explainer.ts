@@ -8,7 +8,6 @@
 // lost subscription, and shutdown-cause.ts explains a failed shutdown.
 
 import { unescape as decodeUrl } from 'node:querystring';
-import { getOrCreate } from '../../base/multimap.ts';
 import { isRecord, recordOf, tryParseJson } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
 import type { AnomalyFocus, DiagramRow, StallCause } from '../../system/explanation.ts';
@@ -275,7 +274,7 @@ class TrafficExplainer implements TraceExplainer {
     if (!this.#nodes.includes(sent.receiver)) {
       return;
     }
-    getOrCreate(this.#inFlight, `${from} ${to}`, () => []).push(sent);
+    this.#inFlight.getOrInsertComputed(`${from} ${to}`, () => []).push(sent);
     if (content.kind === 'request') {
       this.#stalls?.addCall(sent);
       this.#dependencyCalls.add(sent);
@@ -318,7 +317,7 @@ class TrafficExplainer implements TraceExplainer {
       this.#createTransmission(timeNs, message);
     received.arrivedNs = timeNs;
     if (message.content.kind === 'request') {
-      getOrCreate(this.#unanswered, connection, () => []).push(received);
+      this.#unanswered.getOrInsertComputed(connection, () => []).push(received);
       this.#latestRequests.set(`${received.receiver} ${message.from}`, received);
     }
 

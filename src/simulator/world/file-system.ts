@@ -9,7 +9,6 @@
 // `list`.
 
 import { type Callback, ChaosError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { DiskImage, FileStatus, FileSyscalls, FileSystem, OpenFlags } from '../../base/ports/file-system.ts';
 import {
@@ -65,7 +64,7 @@ export class FileStore {
   }
 
   #storedStatus(inode: Inode): MutableStatus {
-    return getOrCreate(this.#statuses, inode, () => {
+    return this.#statuses.getOrInsertComputed(inode, () => {
       this.#lastInode += 1;
       const isDirectory = inode instanceof StoredDirectory;
       return {

@@ -10,7 +10,6 @@
 import { assert } from '../../base/assert.ts';
 import { ChaosError } from '../../base/errors.ts';
 import { isHarnessFile } from '../../base/harness-files.ts';
-import { groupBy } from '../../base/multimap.ts';
 import type { DiscardedChange, DiskChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { DiskImage } from '../../base/ports/file-system.ts';
 import type { Random } from '../../base/random.ts';
@@ -253,7 +252,7 @@ function splitIntoSectors(change: FileChange): readonly FileChange[] {
   }
   const { position, bytes } = change;
   const sectors: FileChange[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const bytesLeftInSector = sectorBytes - ((position + start) % sectorBytes);
     const end = Math.min(bytes.length, start + bytesLeftInSector);
     sectors.push({ kind: 'write', position: position + start, bytes: bytes.subarray(start, end) });
@@ -540,7 +539,7 @@ export function losePower(root: StoredDirectory, random: Random, extent: Unsynce
       lost.push({ operation: isTorn ? 'torn-write' : change.kind, path });
     }
   }
-  const groups = groupBy(lost, (change) => JSON.stringify(change));
+  const groups = Map.groupBy(lost, (change) => JSON.stringify(change));
   return { discarded: [...groups.values()].map((group) => ({ ...group[0]!, count: group.length })), fileChanges };
 }
 

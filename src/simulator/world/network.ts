@@ -7,7 +7,6 @@
 
 import { assert } from '../../base/assert.ts';
 import { ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { type DelayDistribution, idleMs, type LinkCondition, type LinkTraffic } from '../../base/ports/conditions.ts';
 import { type Address, type Connection, formatAddress, type Listener, type Network } from '../../base/ports/network.ts';
 import type { Sockets } from '../../base/ports/sockets.ts';
@@ -200,7 +199,7 @@ class Topology {
   }
 
   host(name: string): Host {
-    return getOrCreate(this.#hosts, name, () => ({
+    return this.#hosts.getOrInsertComputed(name, () => ({
       powered: true,
       listeners: new Map(),
       endpoints: new Set(),
@@ -210,8 +209,11 @@ class Topology {
   }
 
   link(from: string, to: string): VirtualLink {
-    const senderLinks = getOrCreate(this.#links, from, () => new Map<string, VirtualLink>());
-    return getOrCreate(senderLinks, to, () => new VirtualLink(from, to, this.#random.fork(`link ${from} ${to}`)));
+    const senderLinks = this.#links.getOrInsertComputed(from, () => new Map<string, VirtualLink>());
+    return senderLinks.getOrInsertComputed(
+      to,
+      () => new VirtualLink(from, to, this.#random.fork(`link ${from} ${to}`)),
+    );
   }
 
   setAddress(name: string, address: string): void {

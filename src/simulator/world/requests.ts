@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { ByteReader, ByteWriter, concatBytes, readU32 } from '../../base/bytes.ts';
 import { type Callback, ChaosError, failure, type Outcome, success } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import {
   type Address,
@@ -38,7 +37,8 @@ export function networkRequestClient(network: Network, clock: Clock): RequestCli
   const connections = new Set<ClientConnection>();
   let closed = false;
 
-  const idlePoolFor = (address: Address): ClientConnection[] => getOrCreate(idle, formatAddress(address), () => []);
+  const idlePoolFor = (address: Address): ClientConnection[] =>
+    idle.getOrInsertComputed(formatAddress(address), () => []);
   const connect = (address: Address): ClientConnection => {
     const pool = idlePoolFor(address);
     const connection = new ClientConnection(network, clock, address, {

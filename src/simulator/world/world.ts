@@ -6,7 +6,6 @@
 // on one does not shift the random numbers of another.
 
 import { assert, present } from '../../base/assert.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { Clock } from '../../base/ports/clock.ts';
 import type { ClockChange, DiscardedChange, UnsyncedLoss } from '../../base/ports/conditions.ts';
 import type { Disk } from '../../base/ports/disk.ts';
@@ -110,7 +109,9 @@ export function memoryWorld(seed: number | Random, options: MemoryWorldOptions =
     random: rootRandom.fork('world'),
     network,
     host: (name) =>
-      getOrCreate(hosts, name, () => memoryHost(name, clock, network, rootRandom.fork(`host ${name}`), options.disk)),
+      hosts.getOrInsertComputed(name, () =>
+        memoryHost(name, clock, network, rootRandom.fork(`host ${name}`), options.disk),
+      ),
   };
 }
 

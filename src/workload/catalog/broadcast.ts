@@ -1,5 +1,4 @@
 import { UsageError } from '../../base/errors.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, sleep } from '../../base/ports/clock.ts';
 import { checkTotalOrder } from '../../checker/log/total-order.ts';
 import type { BroadcastValue, DeliveriesValue } from '../../history/operation.ts';
@@ -199,6 +198,6 @@ export class BroadcastRun implements WorkloadRun {
   }
 
   #cursor(node: string): ReadCursor {
-    return getOrCreate(this.#cursors, node, () => ({ boot: 0, next: 1, skipped: 0, rereadEnd: 0 }));
+    return this.#cursors.getOrInsertComputed(node, () => ({ boot: 0, next: 1, skipped: 0, rereadEnd: 0 }));
   }
 }

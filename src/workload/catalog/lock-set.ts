@@ -1,5 +1,4 @@
 import { formatElapsed, plural } from '../../base/format.ts';
-import { getOrCreate } from '../../base/multimap.ts';
 import type { CheckerResult } from '../../checker/verdict.ts';
 import { AnomalyCollector } from '../../checker/verdict.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -63,7 +62,7 @@ function checkLostUpdates(history: readonly Operation[]): CheckerResult {
   for (const operation of history) {
     // `key` names the lock, and `value` its owner.
     const { type, f, key, value } = operation;
-    const { writes, reads } = getOrCreate(sets, key, () => ({ writes: [], reads: new Map() }));
+    const { writes, reads } = sets.getOrInsertComputed(key, () => ({ writes: [], reads: new Map() }));
     if (f === 'acquire' && type === 'ok') {
       reads.set(value, { operation, writes: writes.length });
     }

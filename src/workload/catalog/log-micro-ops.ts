@@ -8,8 +8,7 @@ import { expectResult, PartialFailure, type ResultType } from '../results.ts';
 
 export type MicroOp = readonly ['send', key: string, value: number] | readonly ['poll'];
 export type MicroOpResult =
-  | readonly ['send', key: string, record: readonly [offset: number, value: number]]
-  | readonly ['poll', PolledRecords];
+  readonly ['send', key: string, record: readonly [offset: number, value: number]] | readonly ['poll', PolledRecords];
 
 /** The error code of a transaction that the workload aborts on purpose. */
 export const abortedCode = 'aborted';

@@ -6,7 +6,6 @@
 // `assign` or `subscribe`. It assigns or subscribes again after any error that may have moved or
 // closed its consumer.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
 import { checkOffsets } from '../../checker/log/offsets.ts';
 import { localRead } from '../../history/operation-traits.ts';
@@ -178,7 +177,7 @@ class LogRun implements WorkloadRun {
 
   /** Reads all logs to their ends on each node, after the faults have been healed. */
   settle(perform: Perform, deadline: Deadline, nodes: readonly string[]): Promise<boolean> {
-    const scans = nodes.map((node) => getOrCreate(this.#scans, node, () => this.#startScan(node)));
+    const scans = nodes.map((node) => this.#scans.getOrInsertComputed(node, () => this.#startScan(node)));
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 

@@ -9,7 +9,6 @@
 // client's place in the stream, which outlasts broken subscriptions. A generator returns `pending`
 // if it has no operation for the client at the moment.
 
-import { getOrCreate } from '../../base/multimap.ts';
 import { type Deadline, nowMs } from '../../base/ports/clock.ts';
 import { isNumber, isTexts, recordOf } from '../../base/value-checks.ts';
 import { isIntegerFrom } from '../../checker/log/calls.ts';
@@ -165,7 +164,10 @@ class WatchRun implements WorkloadRun {
       return this.#read(client);
     }
     const { number, node } = client;
-    const watcher = getOrCreate(this.#watchers, number, () => ({ ...this.#createWatcher(), next: this.#last + 1 }));
+    const watcher = this.#watchers.getOrInsertComputed(number, () => ({
+      ...this.#createWatcher(),
+      next: this.#last + 1,
+    }));
     if (watcher.node === null) {
       return this.#open(watcher, node);
     }
@@ -176,14 +178,14 @@ class WatchRun implements WorkloadRun {
     if (this.#last === 0) {
       return 'pending';
     }
-    const keepsWatches = getOrCreate(this.#keepsWatches, number, () => this.#keepsWatches.size % 2 === 1);
+    const keepsWatches = this.#keepsWatches.getOrInsertComputed(number, () => this.#keepsWatches.size % 2 === 1);
     const isDue = nowMs(this.#context.clock) >= (this.#watchers.get(number)?.endMs ?? 0);
     if (keepsWatches ? isDue : random.fraction() < 0.1) {
       this.#watchers.delete(number);
     }
 
     const isNew = !this.#watchers.has(number);
-    const watcher = getOrCreate(this.#watchers, number, () => this.#createWatcher());
+    const watcher = this.#watchers.getOrInsertComputed(number, () => this.#createWatcher());
     if (watcher.node === null) {
       const isFromNow = isNew && watcher.next === this.#last + 1 && this.#currentStarts++ % 2 === 1;
       return this.#open(watcher, node, isFromNow && !this.#context.clientLacks?.('watchFromNow'));
@@ -231,7 +233,7 @@ class WatchRun implements WorkloadRun {
     if (this.#last === 0) {
       return true;
     }
-    const scans = nodes.map((node) => getOrCreate(this.#scans, node, () => this.#startScan(node)));
+    const scans = nodes.map((node) => this.#scans.getOrInsertComputed(node, () => this.#startScan(node)));
     return scanAll(scans, this.#context.clock, perform, deadline);
   }
 

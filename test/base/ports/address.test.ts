@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { formatAddress, parseAddress } from '../../../src/base/ports/network.ts';
 
@@ -41,9 +41,9 @@ describe('parseAddress', () => {
     expect(() => parseAddress(text)).toThrow(expect.objectContaining(bad));
   });
 
-  it('accepts only strings that format back to themselves', () => {
+  it('accepts only strings that format back to themselves', async () => {
     const text = fc.oneof(fc.string(), fc.stringMatching(/^[[\]:.%\w-]{0,12}:\d{0,6}$/));
-    fc.assert(
+    await fc.assert(
       fc.property(text, (one) => {
         let address: ReturnType<typeof parseAddress>;
         try {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Analysis } from '../../../src/checker/elle/analysis.ts';
 import { withImplied } from '../../../src/checker/elle/anomalies.ts';
@@ -152,8 +152,8 @@ function nameOf(path: readonly Kind[]): string | null {
 const edge = fc.record({ from: fc.nat(5), to: fc.nat(5), kind: fc.constantFrom('ww', 'wr', 'rw', 'rw', 'rw') });
 const requested = fc.subarray(scopes.slice(1));
 
-test(`the search finds a shortest cycle of every kind that exists (seed ${seed})`, { timeout: 3_600_000 }, () => {
-  fc.assert(
+test(`the search finds a shortest cycle of every kind that exists (seed ${seed})`, { timeout: 3_600_000 }, async () => {
+  await fc.assert(
     fc.property(
       fc.array(edge, { maxLength: 14 }),
       fc.array(fc.boolean(), { minLength: 3, maxLength: 3 }),

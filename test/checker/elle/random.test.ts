@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { checkListAppend } from '../../../src/checker/elle/check.ts';
 import type { CheckerResult } from '../../../src/checker/verdict.ts';
@@ -18,8 +18,8 @@ const runs = scaled(100);
 const decisions = fc.array(fc.nat(119), { minLength: 120, maxLength: 400, size: 'max' });
 
 function property(name: string, check: (choices: Choices) => void, share = 1): void {
-  test(`${name} (seed ${seed})`, { timeout: 3_600_000 }, () => {
-    fc.assert(
+  test(`${name} (seed ${seed})`, { timeout: 3_600_000 }, async () => {
+    await fc.assert(
       fc.property(decisions, (numbers) => check(new Choices(numbers))),
       { numRuns: Math.ceil(runs * share), seed },
     );
@@ -128,9 +128,9 @@ property('strictly serializable histories satisfy the session guarantees', (choi
   }
 });
 
-test('the random histories include all kinds of results', () => {
+test('the random histories include all kinds of results', async () => {
   const counts = { possible: 0, impossible: 0, exact: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(decisions, (numbers) => {
       const history = historyOf(new Choices(numbers), 'append');
       counts[isSerializable(history, true) ? 'possible' : 'impossible']++;

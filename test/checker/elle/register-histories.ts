@@ -58,7 +58,7 @@ function interleave(
     history.push({ index: history.length, process, type, f: 'txn', value });
   };
   const pending = new Map<number, number>();
-  for (let started = 0; started < plans.length || pending.size > 0; ) {
+  for (let started = 0; started < plans.length || pending.size > 0;) {
     const client = choices.below(3);
     const transaction = pending.get(client);
     if (transaction !== undefined) {

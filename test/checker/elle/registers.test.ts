@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import { checkRwRegister } from '../../../src/checker/elle/check.ts';
@@ -37,7 +37,7 @@ const levels: readonly (readonly [model: string, level: LevelName, scope: ScopeN
   ['strong-serializable', 'serial', 'realtime'],
 ];
 
-test.each(levels)(`%s agrees with its axioms (seed ${seed})`, { timeout: 3_600_000 }, (model, level, scope) => {
+test.each(levels)(`%s agrees with its axioms (seed ${seed})`, { timeout: 3_600_000 }, async (model, level, scope) => {
   const check = (numbers: readonly number[]): void => {
     const history = registerHistory(new Choices(numbers));
     const { valid, reason } = checkRwRegister(history, { consistencyModels: [model] });
@@ -62,7 +62,7 @@ test.each(levels)(`%s agrees with its axioms (seed ${seed})`, { timeout: 3_600_0
       expect(untimed.valid, format(history, untimed.reason)).toBe(isPossible);
     }
   };
-  fc.assert(fc.property(decisions, check), { numRuns: runs, seed });
+  await fc.assert(fc.property(decisions, check), { numRuns: runs, seed });
 });
 
 const nothingTested = /^no (committed )?transaction read/;

@@ -3,12 +3,7 @@ import type { Choices } from '../choices.ts';
 import { type MicroOperation, withoutResults } from './scripts.ts';
 
 export type Isolation =
-  | 'serializable'
-  | 'snapshot'
-  | 'stale snapshot'
-  | 'stale reads'
-  | 'read committed'
-  | 'read uncommitted';
+  'serializable' | 'snapshot' | 'stale snapshot' | 'stale reads' | 'read committed' | 'read uncommitted';
 
 export const isolations: readonly Isolation[] = [
   'serializable',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { checkProgress } from '../../../src/checker/health/progress.ts';
 import type { Results } from '../../../src/checker/verdict.ts';
@@ -9,7 +9,7 @@ import { scaled, testSeed } from '../../support/scale.ts';
 import { moduleOf, withService } from '../../support/tiny-service.ts';
 import { NemesisScript } from '../nemesis-script.ts';
 
-it('a fault that touched nothing excuses no outage, wherever it falls', () => {
+it('a fault that touched nothing excuses no outage, wherever it falls', async () => {
   const second = fc.integer({ min: 0, max: 10 });
   const property = fc.property(second, second, fc.boolean(), (a, b, leavesQuorum) => {
     const script = new NemesisScript().success();
@@ -25,7 +25,7 @@ it('a fault that touched nothing excuses no outage, wherever it falls', () => {
     }
     expect(checkProgress(script.history).valid).toBe(false);
   });
-  fc.assert(property, { seed: testSeed(), numRuns: scaled(100) });
+  await fc.assert(property, { seed: testSeed(), numRuns: scaled(100) });
 });
 
 /** Uses neither its disk nor its peers, and fails every third request from 4 s to 6 s. */
@@ -57,7 +57,7 @@ it.each([
       'server.cjs': prelude + flakyServer,
       'system.ts': moduleOf('nodes: 2, actions: { nothing: async () => {} }'),
     };
-    const property = fc.asyncProperty(fc.tuple(...kinds.map(fault)), (faults) =>
+    const property = fc.property(fc.tuple(...kinds.map(fault)), (faults) =>
       withService(files, async (_, folder) => {
         const paths = ['--system', join(folder, 'system.ts'), '--runs-dir', folder];
         const options = `--backend sim --seed 1 --rate 20 --time-limit 8 --nemesis ${faults.join(',')}`;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'vitest';
 import type { NewOperation, Operation } from '../../../src/history/operation.ts';
 import { scaled, testSeed } from '../../support/scale.ts';
@@ -11,8 +11,8 @@ const decisions = fc.array(fc.nat(119), { minLength: 20, maxLength: 200, size: '
 /** `runs` is the number at the nightly scale of 20. */
 export function checkRandomly(name: string, runs: number, property: (choices: Choices) => void): void {
   const numRuns = scaled(runs / 20);
-  test(`${name} (seed ${seed})`, () => {
-    fc.assert(
+  test(`${name} (seed ${seed})`, async () => {
+    await fc.assert(
       fc.property(decisions, (numbers) => property(new Choices(numbers))),
       { numRuns, seed },
     );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Call, Problem, SequentialModel } from '../../../src/checker/linearizability/model.ts';
 import { longestOrders } from '../../../src/checker/linearizability/orders.ts';
@@ -60,7 +60,7 @@ function maxLinearized(left: readonly Call<Action>[], state: number): number {
   return Math.max(0, ...lengths);
 }
 
-it('finds the longest valid orders, and the operations that cannot follow them', () => {
+it('finds the longest valid orders, and the operations that cannot follow them', async () => {
   const property = fc.property(calls, (drawn) => {
     const problem: Problem<number, Action> = { model: register, initial: 0, calls: drawn };
     const orders = longestOrders(problem, unlimited) ?? [];
@@ -82,5 +82,5 @@ it('finds the longest valid orders, and the operations that cannot follow them',
       }
     }
   });
-  fc.assert(property, { seed, numRuns });
+  await fc.assert(property, { seed, numRuns });
 });

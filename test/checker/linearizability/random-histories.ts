@@ -294,7 +294,7 @@ class Recording {
   }
 
   run(operations: number, clients: number): Operation[] {
-    for (let started = 0; started < operations || this.#pending.length > 0; ) {
+    for (let started = 0; started < operations || this.#pending.length > 0;) {
       const choice = this.#random.integer(0, 9);
       if (choice < 4 && started < operations && this.#pending.length < clients) {
         this.#invoke();

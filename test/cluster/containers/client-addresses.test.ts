@@ -2,10 +2,11 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { Duplex, PassThrough } from 'node:stream';
+import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { builtFolder } from '../../../src/base/real/package-folder.ts';
+import { duplexOf } from '../../../src/cluster/agent/pipe.ts';
 import type { AgentLink } from '../../../src/cluster/containers/agent-link.ts';
 import { type ClientAddresses, clientAddresses } from '../../../src/cluster/containers/client-addresses.ts';
 
@@ -18,7 +19,7 @@ function relayHere() {
   const output = new PassThrough();
   relay.stdout.on('data', (piece) => output.write(piece));
   relay.on('exit', () => output.destroy());
-  return { relay, carrier: Duplex.from({ writable: relay.stdin, readable: output }) };
+  return { relay, carrier: duplexOf(output, relay.stdin) };
 }
 
 describe('forwarded ports', () => {

@@ -94,6 +94,12 @@ describe.skipIf(!(await needsDocker()))('a container that testcontainers creates
     expect((await podContainer(docker, definition)).createOptions.Env).toEqual(['SHARED=1']);
   });
 
+  it("adds variables to its definition's", async () => {
+    const definition = new GenericContainer(image).withEnvironment({ KEPT: 'a=b', REPLACED: '1' });
+    const container = (await podContainer(docker, definition)).withEnvironment({ REPLACED: '2' });
+    expect(container.createOptions.Env).toEqual(['KEPT=a=b', 'REPLACED=2']);
+  });
+
   it('can be left unstarted, and belongs to no session of Ryuk', async () => {
     const { State, Config } = await (await run('created', image)).inspect();
     expect(State.Status).toBe('created');

@@ -140,7 +140,7 @@ const seed = testSeed();
 describe(`a valid history that is cut anywhere is not invalid (seed ${seed})`, () => {
   it.each(Object.entries(subjects))('%s', { timeout: 600_000 }, (_, { request, hasGlobalVersions, generate }) => {
     const random = seededRandom(seed);
-    for (let found = 0; found < scaled(10); ) {
+    for (let found = 0; found < scaled(10);) {
       const history = generate(random);
       if (
         checkHistory(history, { ...request, format: 'jsonl' }).checkers[request.checker ?? 'linearizability']?.valid !==

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isReproduced, readOriginal, summarizeReplays, wilsonInterval } from '../../../src/controller/store/replay.ts';
 import { readRunHistory } from '../../../src/controller/store/run-folder.ts';
@@ -34,8 +34,8 @@ describe('the confidence interval of a rate', () => {
     expect(upper).toBeCloseTo(high, 3);
   });
 
-  it('contains the rate, and stays between 0 and 1', () => {
-    fc.assert(
+  it('contains the rate, and stays between 0 and 1', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 500 }), fc.nat(), (trials, drawn) => {
         const successes = drawn % (trials + 1);
         const [low, high] = wilsonInterval(successes, trials);

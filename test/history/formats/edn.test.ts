@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EdnReader, parseEdn } from '../../../src/history/formats/edn.ts';
 import { EdnError, type EdnValue } from '../../../src/history/formats/edn-values.ts';
@@ -61,7 +61,7 @@ describe('values', () => {
     }
   });
 
-  it('round-trip', () => {
+  it('round-trip', async () => {
     const write = (value: unknown): string => {
       if (value === null) {
         return 'nil';
@@ -90,7 +90,7 @@ describe('values', () => {
         fc.dictionary(fc.string(), tie('value')),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(value, fc.integer({ min: 1, max: 20 }), (tree, length) => {
         expect(forms(write(tree), length).found).toEqual([tree]);
       }),

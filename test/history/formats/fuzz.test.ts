@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
 import type { HistoryFormat } from '../../../src/history/formats/format.ts';
@@ -80,9 +80,8 @@ function read(bytes: Uint8Array, format: HistoryFormat | 'auto'): HistoryFile | 
   }
 }
 
-const property = <T>(damage: fc.Arbitrary<T>, check: (damage: T) => void): void => {
+const property = <T>(damage: fc.Arbitrary<T>, check: (damage: T) => void): Promise<void> =>
   fc.assert(fc.property(damage, check), { seed, numRuns });
-};
 
 describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
   const whole = textOf(name);
@@ -94,9 +93,9 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
     expect((found as HistoryFile).operations).toHaveLength(2 * pairs);
   });
 
-  it('truncated anywhere, yields a prefix and never loses an operation silently', () => {
+  it('truncated anywhere, yields a prefix and never loses an operation silently', async () => {
     const all = (read(whole, format) as HistoryFile).operations;
-    property(fc.nat(whole.length), (length) => {
+    await property(fc.nat(whole.length), (length) => {
       const found = read(whole.subarray(0, length), format);
       if (found instanceof UsageError) {
         return;
@@ -110,8 +109,8 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
     });
   });
 
-  it('with flipped bits, is parsed or rejected with a location', () => {
-    property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(7)), { minLength: 1, maxLength: 4 }), (flips) => {
+  it('with flipped bits, is parsed or rejected with a location', async () => {
+    await property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(7)), { minLength: 1, maxLength: 4 }), (flips) => {
       const damaged = Buffer.from(whole);
       for (const [at, bit] of flips) {
         damaged[at] = damaged[at]! ^ (1 << bit);
@@ -127,8 +126,8 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
     });
   });
 
-  it('with shuffled chunks, is parsed or rejected', () => {
-    property(fc.tuple(fc.nat(whole.length), fc.nat(whole.length), fc.nat(whole.length)), (cuts) => {
+  it('with shuffled chunks, is parsed or rejected', async () => {
+    await property(fc.tuple(fc.nat(whole.length), fc.nat(whole.length), fc.nat(whole.length)), (cuts) => {
       const [a, b, c] = cuts.toSorted((x, y) => x - y) as [number, number, number];
       const moved = Buffer.concat([
         whole.subarray(0, a),
@@ -143,22 +142,25 @@ describe.each(Object.keys(texts))(`%s (seed ${seed})`, (name) => {
 });
 
 describe('arbitrary bytes', () => {
-  it.each(['jsonl', 'edn', 'porcupine', 'auto'] as const)(`as %s are parsed or rejected (seed ${seed})`, (format) => {
-    property(fc.uint8Array({ maxLength: 200 }), (bytes) => void read(bytes, format));
-    const alphabet = fc.constantFrom(
-      ...'{}[]()":\\#_^;, \n\t09aE.-+'.split(''),
-      ':type',
-      ':invoke',
-      '"f"',
-      'nil',
-      '##Inf',
-      '#_',
-    );
-    property(fc.array(alphabet, { maxLength: 80 }), (parts) => void read(Buffer.from(parts.join('')), format));
-  });
+  it.each(['jsonl', 'edn', 'porcupine', 'auto'] as const)(
+    `as %s are parsed or rejected (seed ${seed})`,
+    async (format) => {
+      await property(fc.uint8Array({ maxLength: 200 }), (bytes) => void read(bytes, format));
+      const alphabet = fc.constantFrom(
+        ...'{}[]()":\\#_^;, \n\t09aE.-+'.split(''),
+        ':type',
+        ':invoke',
+        '"f"',
+        'nil',
+        '##Inf',
+        '#_',
+      );
+      await property(fc.array(alphabet, { maxLength: 80 }), (parts) => void read(Buffer.from(parts.join('')), format));
+    },
+  );
 });
 
-describe('nesting', () => {
+describe('nesting', async () => {
   const deep = (open: string, close: string): string => open.repeat(100_000) + close.repeat(100_000);
 
   it.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseEdn } from '../../../src/history/formats/edn.ts';
 import { EdnHistoryParser } from '../../../src/history/formats/edn-history.ts';
@@ -85,16 +85,16 @@ describe('round trip', () => {
     expect(formatEdn(given)).toBe(text);
   });
 
-  it('any value in EDN', () => {
-    fc.assert(
+  it('any value in EDN', async () => {
+    await fc.assert(
       fc.property(value, (given) => {
         expect(parseEdn(formatEdn(given))).toEqual(given);
       }),
     );
   });
 
-  it.each([false, true])('any history in EDN, with keys: %s', (keyed) => {
-    fc.assert(
+  it.each([false, true])('any history in EDN, with keys: %s', async (keyed) => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
         const history = historyOf(steps, keyed);
         const parser = new EdnHistoryParser('history.edn');
@@ -111,8 +111,8 @@ describe('round trip', () => {
     );
   });
 
-  it.each([false, true])('any history in JSONL, with keys: %s', (keyed) => {
-    fc.assert(
+  it.each([false, true])('any history in JSONL, with keys: %s', async (keyed) => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 6 }), (steps) => {
         const history = historyOf(steps, keyed);
         const parser = new JsonlParser('history.jsonl');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import {
@@ -10,14 +10,14 @@ import {
 
 const nodes = (count: number) => Array.from({ length: count }, (_, index) => `n${index + 1}`);
 
-it('always changes the membership, leaves a voter, and gives each node one role', () => {
+it('always changes the membership, leaves a voter, and gives each node one role', async () => {
   const inputs = fc.record({
     shape: fc.constantFrom(...membershipShapes),
     count: fc.integer({ min: 2, max: 9 }),
     share: fc.integer({ min: 1, max: 8 }),
     seed: fc.nat(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(inputs, ({ shape, count, share: targetCount, seed }) => {
       const all = nodes(count);
       const stages = membershipStages(shape, all, all.slice(0, Math.min(targetCount, count - 1)), seededRandom(seed));

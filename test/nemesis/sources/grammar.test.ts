@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
@@ -18,11 +18,11 @@ const vocabularies = fc.record({
   hasBreakpoints: fc.boolean(),
 });
 
-function forAllEpisodes(check: (episode: Episode, vocabulary: Vocabulary) => void): void {
+function forAllEpisodes(check: (episode: Episode, vocabulary: Vocabulary) => void): Promise<void> {
   const property = fc.property(fc.nat(), vocabularies, (episodeSeed, vocabulary) =>
     check(drawEpisode(seededRandom(episodeSeed), vocabulary), vocabulary),
   );
-  fc.assert(property, { seed, numRuns: scaled(200) });
+  return fc.assert(property, { seed, numRuns: scaled(200) });
 }
 
 describe(`a drawn episode (seed ${seed})`, () => {

@@ -1,6 +1,6 @@
 // @module-tag integration
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
 import type { Step } from '../../../src/raft/protocol/events.ts';
@@ -12,7 +12,7 @@ import { scaled } from '../../support/scale.ts';
  * Runs random schedules until the nodes violate a rule, and returns that rule. `step` replaces the
  * protocol's own function.
  */
-function firstViolation(maxSchedules: number, step?: Step): RuleViolation | undefined {
+async function firstViolation(maxSchedules: number, step?: Step): Promise<RuleViolation | undefined> {
   let violation: RuleViolation | undefined;
   const keepsRules = fc.property(schedules, ({ config, events: faults }) => {
     const player = new Player(config, { ...(step && { step }), goesOn: true });
@@ -27,15 +27,16 @@ function firstViolation(maxSchedules: number, step?: Step): RuleViolation | unde
     return violation === undefined;
   });
   // Unlike `fc.sample`, this generates no more schedules than it plays.
-  const { failed, errorInstance } = fc.check(keepsRules, { numRuns: maxSchedules, seed: 7, endOnFailure: true });
-  if (failed && violation === undefined) {
-    throw errorInstance;
-  }
+  await fc.assert(keepsRules, { numRuns: maxSchedules, seed: 7, endOnFailure: true }).catch((error: unknown) => {
+    if (violation === undefined) {
+      throw error;
+    }
+  });
   return violation;
 }
 
-it('reports nothing for correct nodes, whatever the faults', () => {
-  expect(firstViolation(scaled(50))).toBeUndefined();
+it('reports nothing for correct nodes, whatever the faults', async () => {
+  expect(await firstViolation(scaled(50))).toBeUndefined();
 });
 
 it.each<[string, ProtocolRule, RegExp]>([
@@ -49,7 +50,7 @@ it.each<[string, ProtocolRule, RegExp]>([
   ['an answer is called certain that is not', 'premature-ack', /failed definitely/],
   ['a deposed leader forgets who waits', 'stuck-request', /dropped it$/],
   ['a node never votes for others', 'spurious-rejection', /its vote in term \d+/],
-])('reports the violated rule if %s', (name, rule, sentence) => {
-  const violations = firstViolation(1000, mutants.find((mutant) => mutant.name === name)?.step);
+])('reports the violated rule if %s', async (name, rule, sentence) => {
+  const violations = await firstViolation(1000, mutants.find((mutant) => mutant.name === name)?.step);
   expect(violations).toMatchObject({ rule, nodes: expect.any(Array), sentence: expect.stringMatching(sentence) });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, type TestOptions } from 'vitest';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { ProtocolRule, RuleViolation } from '../../../src/checker/protocol.ts';
@@ -98,25 +98,29 @@ const mutations: readonly (readonly [string, number])[] = [
 ];
 
 function testMutations(cases: typeof mutations, options: TestOptions): void {
-  it.each(cases)('finds the same violations in complete traces as in node states if %s', options, (name, numRuns) => {
-    const random = seededRandom(7);
-    const step = mutants.find((mutant) => mutant.name === name)?.step;
-    const ofFacts = (rules: readonly RuleViolation[]) => rules.filter(({ rule }) => traceableRules.includes(rule));
-    let count = 0;
-    for (const schedule of fc.sample(schedules, { numRuns, seed: 7 })) {
-      const { seen, whole } = played(schedule, random, step);
-      expect(ofFacts(whole)).toEqual(ofFacts(seen));
-      count += ofFacts(seen).length;
-    }
-    expect(count).toBeGreaterThan(0);
-  });
+  it.each(cases)(
+    'finds the same violations in complete traces as in node states if %s',
+    options,
+    async (name, numRuns) => {
+      const random = seededRandom(7);
+      const step = mutants.find((mutant) => mutant.name === name)?.step;
+      const ofFacts = (rules: readonly RuleViolation[]) => rules.filter(({ rule }) => traceableRules.includes(rule));
+      let count = 0;
+      for (const schedule of await fc.sample(schedules, { numRuns, seed: 7 })) {
+        const { seen, whole } = played(schedule, random, step);
+        expect(ofFacts(whole)).toEqual(ofFacts(seen));
+        count += ofFacts(seen).length;
+      }
+      expect(count).toBeGreaterThan(0);
+    },
+  );
 }
 
 it('accepts the traces of correct nodes, despite faults, wrong clocks and missing last lines', {
   tags: 'integration',
-}, () => {
+}, async () => {
   const random = seededRandom(7);
-  for (const schedule of fc.sample(schedules, { numRuns: scaled(40), seed: 7 })) {
+  for (const schedule of await fc.sample(schedules, { numRuns: scaled(40), seed: 7 })) {
     expect(played(schedule, random)).toEqual({ seen: [], whole: [], real: [] });
   }
 });
@@ -135,7 +139,7 @@ it.each<[string, ProtocolRule, RegExp]>([
     'durable-vote',
     /^\w had cast its vote for \w in term \d+, but restarted without it$/,
   ],
-])('reports the rule violated across a restart if %s', { tags: 'integration' }, (name, rule, sentence) => {
+])('reports the rule violated across a restart if %s', { tags: 'integration' }, async (name, rule, sentence) => {
   const random = seededRandom(7);
   const step = mutants.find((mutant) => mutant.name === name)?.step;
   let violations: RuleViolation | undefined;
@@ -143,7 +147,7 @@ it.each<[string, ProtocolRule, RegExp]>([
     violations = played(schedule, random, step).real.find((found) => found.rule === rule);
     return violations === undefined;
   });
-  fc.check(keepsRule, { numRuns: 300, seed: 7, endOnFailure: true });
+  await expect(fc.assert(keepsRule, { numRuns: 300, seed: 7, endOnFailure: true })).rejects.toThrow();
   expect(violations?.sentence).toMatch(sentence);
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, type TestOptions } from 'vitest';
 import type { Step } from '../../../src/raft/protocol/events.ts';
 import { scaled } from '../../support/scale.ts';
@@ -16,12 +16,9 @@ function play({ config, events }: Schedule, step?: Step): Player {
 }
 
 function testMutants(cases: typeof mutants, options: TestOptions = {}): void {
-  it.each(cases)('detects the mutant: $name', options, ({ step }) => {
-    const caught = fc.check(
-      fc.property(schedules, (schedule) => void play(schedule, step)),
-      { numRuns: 2000, endOnFailure: true },
-    );
-    expect(caught.failed).toBe(true);
+  it.each(cases)('detects the mutant: $name', options, async ({ step }) => {
+    const keepsGuarantees = fc.property(schedules, (schedule) => void play(schedule, step));
+    await expect(fc.assert(keepsGuarantees, { numRuns: 2000, endOnFailure: true })).rejects.toThrow('Property failed');
   });
 }
 
@@ -31,9 +28,9 @@ describe('any schedule', () => {
   testMutants(mutants.slice(0, 2));
   testMutants(mutants.slice(2), { tags: 'slow' });
 
-  it('keeps all guarantees, and the cluster recovers once everything works again', { tags: 'slow' }, () => {
+  it('keeps all guarantees, and the cluster recovers once everything works again', { tags: 'slow' }, async () => {
     const seen = { elections: 0, committed: 0, installed: 0, changes: 0, transfers: 0, reads: 0 };
-    fc.assert(
+    await fc.assert(
       fc.property(schedules, (schedule) => {
         const { cluster } = play(schedule);
         seen.elections += cluster.invariants.elections;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { NodeId } from '../../../src/raft/protocol/messages.ts';
 import { ProtocolCluster } from './cluster.ts';
@@ -202,9 +202,9 @@ describe('leases and clocks', () => {
    * Election timeouts are 100 ms at least: a lease of 60 tolerates a clock that goes 1.6 times as
    * fast as another.
    */
-  it('serve no stale read while the clocks drift less than the lease allows', { tags: 'slow' }, () => {
+  it('serve no stale read while the clocks drift less than the lease allows', { tags: 'slow' }, async () => {
     let served = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(schedules, (schedule) => {
         served += runSchedule(schedule, 1.6, 60);
       }),

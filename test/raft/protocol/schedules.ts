@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isConfigurationCommitted, isJoint, latestConfiguration } from '../../../src/raft/protocol/configuration.ts';
 import type { Configuration, MemberRole, NodeId, SessionStamp } from '../../../src/raft/protocol/messages.ts';
 import type { ProtocolConfig } from '../../../src/raft/protocol/state.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { writeU32 } from '../../../src/base/bytes.ts';
 import { ChaosError } from '../../../src/base/errors.ts';
@@ -54,8 +54,8 @@ async function rejection(disk: PlainDisk): Promise<ChaosError> {
 }
 
 describe('fragments', () => {
-  it('are read as they were written, at any offset and of any length, and cross no sector', () => {
-    fc.assert(
+  it('are read as they were written, at any offset and of any length, and cross no sector', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ minLength: 1, maxLength: 1800 }), { minLength: 1, maxLength: 6 }),
         fc.nat(2000),

@@ -139,7 +139,7 @@ function partsOf(change: DiskChange): DiskChange[] {
   }
   const { file, position, bytes } = change;
   const parts: DiskChange[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const end = Math.min(bytes.length, start + sectorBytes - ((position + start) % sectorBytes));
     parts.push({ kind: 'write', file, position: position + start, bytes: bytes.subarray(start, end) });
     start = end;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Clock, sleep, toPromise } from '../../../src/base/ports/clock.ts';
 import type { Message, NodeId } from '../../../src/raft/protocol/messages.ts';
@@ -57,7 +57,7 @@ export function transportConformance(name: string, make: () => TransportSubject 
 
     scenario('carries messages of every kind both ways, unaltered, with the same id on both sides', async (cluster) => {
       const { a, b } = await cluster.pair();
-      const args = fc.sample(cluster.messages, { numRuns: 300, seed: 1 });
+      const args = await fc.sample(cluster.messages, { numRuns: 300, seed: 1 });
       for (const [from, to] of [[a, b] as const, [b, a] as const]) {
         const before = { sent: from.sent.length, received: to.received.length };
         for (const word of args) {

@@ -20,7 +20,7 @@ import {
 const tallies: string[] = [];
 
 const SEED = 20;
-const originals = validFrames(5000, SEED);
+const originals = await validFrames(5000, SEED);
 
 /** Runs the fuzzer. A failure reports the bytes, and the seed reproduces it. */
 function fuzz(description: string, count: number, item: (random: Random, tally: Tally) => void): void {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from '../../../src/base/bytes.ts';
 import { checksum } from '../../../src/raft/checksum.ts';
@@ -33,16 +33,16 @@ function sealed(body: ByteWriter): Uint8Array {
 }
 
 describe('frames', () => {
-  it.each(Object.entries(messages))('carry %s, in whatever chunks', (_kind, message) => {
-    fc.assert(
+  it.each(Object.entries(messages))('carry %s, in whatever chunks', async (_kind, message) => {
+    await fc.assert(
       fc.property(fc.array(framed(message), { minLength: 1, maxLength: 4 }), fc.array(fc.nat()), (frames, cuts) => {
         expect(readInChunks(bytesOf(...frames), cuts)).toEqual(frames);
       }),
     );
   });
 
-  it('of all kinds can be read from a stream, however it is cut', () => {
-    fc.assert(
+  it('of all kinds can be read from a stream, however it is cut', async () => {
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 8 }), fc.array(fc.nat(), { maxLength: 20 }), (frames, cuts) => {
         const stream = bytesOf(...frames);
         expect(readInChunks(stream, cuts)).toEqual(frames);
@@ -63,8 +63,8 @@ describe('frames', () => {
     expect(input).toEqual([...nothing(ping), ['ping'], ...nothing(pong), ['pong']]);
   });
 
-  it('are malformed with any flipped bit; a longer length yields no frame', () => {
-    fc.assert(
+  it('are malformed with any flipped bit; a longer length yields no frame', async () => {
+    await fc.assert(
       fc.property(frame, fc.nat(), fc.nat(7), (item, index, bit) => {
         const bytes = encodeFrame(item);
         const at = index % bytes.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeU32 } from '../../../src/base/bytes.ts';
 import { ChaosError } from '../../../src/base/errors.ts';
 import type { Random } from '../../../src/base/random.ts';
@@ -14,8 +14,9 @@ export const fuzzCount = scaled(8000);
 export const headerBytes = 8;
 
 /** Valid frames of every kind, as bytes. */
-export function validFrames(count: number, seed: number): Uint8Array[] {
-  return fc.sample(frame, { numRuns: count, seed }).map((item) => encodeFrame(item));
+export async function validFrames(count: number, seed: number): Promise<Uint8Array[]> {
+  const frames = await fc.sample(frame, { numRuns: count, seed });
+  return frames.map((item) => encodeFrame(item));
 }
 
 type Mutation = (bytes: Uint8Array, random: Random) => Uint8Array;

@@ -7,7 +7,7 @@ import { chunks, flipped, fuzzCount, joined, mutated, randomBytes, validFrames }
 import { addressOf, forward, hello, numbersOf, pass, port, range, start } from './peers.ts';
 
 const rounds = Math.ceil(fuzzCount / 500);
-const noise = validFrames(1000, 7);
+const noise = await validFrames(1000, 7);
 
 /**
  * The frames of c, a peer of b, on one connection: true messages of these numbers, and a bad frame

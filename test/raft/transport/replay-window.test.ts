@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ReplayWindow, windowSize } from '../../../src/raft/transport/replay-window.ts';
 
@@ -18,9 +18,9 @@ describe('a replay window', () => {
     expect(window.accept(9 * windowSize + 1)).toBe(false);
   });
 
-  it('behaves like a set of all received numbers', () => {
+  it('behaves like a set of all received numbers', async () => {
     const jump = fc.oneof(fc.integer({ min: -20, max: 20 }), fc.integer({ min: -2 * windowSize, max: 3000 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(jump, { maxLength: 400 }), (jumps) => {
         const window = new ReplayWindow();
         const came = new Set<number>();

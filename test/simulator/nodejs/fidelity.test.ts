@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { getOrCreate } from '../../../src/base/multimap.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { Program } from '../../../src/simulator/nodejs/program.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
@@ -44,7 +43,7 @@ type LinesByPart = Readonly<Record<string, readonly string[]>>;
 function linesByPart(output: string): LinesByPart {
   const lines = new Map<string, string[]>();
   for (const [, part = '', fields = ''] of output.matchAll(/^> (.*?): (.*)/gm)) {
-    getOrCreate(lines, part, () => []).push(fields);
+    lines.getOrInsertComputed(part, () => []).push(fields);
   }
   return Object.fromEntries(lines);
 }

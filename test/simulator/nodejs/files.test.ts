@@ -4,7 +4,7 @@ import fs, { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { DiskFault } from '../../../src/base/ports/conditions.ts';
 import { needsLinux } from '../../support/needs.ts';
@@ -74,7 +74,7 @@ const operation = fc.oneof(
 it.runIf(needsLinux("Linux's error codes"))('matches a real disk on random file operations', async () => {
   const seed = testSeed();
   const numRuns = scaled(60);
-  const cases = fc.sample(fc.array(operation, { minLength: 5, maxLength: 25 }), { seed, numRuns });
+  const cases = await fc.sample(fc.array(operation, { minLength: 5, maxLength: 25 }), { seed, numRuns });
   const main = `
     const run = require('./run.cjs');
     (async () => {

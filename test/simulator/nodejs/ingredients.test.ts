@@ -67,7 +67,6 @@ describe('published packages', { tags: 'slow' }, () => {
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'raft-chaos-test-'));
     cpSync(join(import.meta.dirname, 'programs/packages'), folder, { recursive: true });
-    // argon2 stays at 0.44, because the prebuilt add-on of 0.45 crashes Node.js 20.
     execFileSync('npm', ['install', '--ignore-scripts', '--no-audit', '--no-engine-strict'], { cwd: folder });
   }, 600_000);
   afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { HostTime } from '../../../src/simulator/world/host-time.ts';
 import { memoryWorld } from '../../../src/simulator/world/world.ts';
@@ -78,14 +78,14 @@ describe('a host’s clock', () => {
     expect(next.wallMs() - other.wallMs()).toBe(30);
   });
 
-  it('stays monotonic and never fires timers early under any fault', () => {
+  it('stays monotonic and never fires timers early under any fault', async () => {
     const change = fc.record({
       afterNs: fc.nat(1e10),
       rate: fc.oneof(fc.constantFrom(0.5, 0.9999, 1, 1.0001, 2), fc.double({ min: 0.01, max: 50, noNaN: true })),
       jumpMs: fc.integer({ min: -1e6, max: 1e6 }),
       timerMs: fc.oneof(fc.nat(1000), fc.double({ min: 0, max: 1000, noNaN: true })),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 20 }), (changes) => {
         const time = new HostTime();
         let trueNs = 0;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { DiskOutcome } from '../../../src/simulator/world/disk-scheduler.ts';
@@ -224,7 +224,7 @@ describe('a power loss', () => {
       sync: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 0, max: 0xffffffff }),
         fc.array(sector, { maxLength: 12 }),
         async (seed, writes) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
 import { toPromise } from '../../../src/base/ports/clock.ts';
@@ -182,7 +182,7 @@ describe('a partition', () => {
       fc.record({ kind: fc.constant('wait' as const), ms: fc.nat(3000) }),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.nat(0xffffffff),
         fc.array(action, { maxLength: 40 }),
         fc.nat(3),

@@ -1,6 +1,6 @@
 import { connect, createServer, type Socket as NodeSocket } from 'node:net';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ChaosError } from '../../../src/base/errors.ts';
 import type { Address } from '../../../src/base/ports/network.ts';
@@ -192,7 +192,7 @@ class Expected {
 describe('a socket', () => {
   it('behaves like a simple model of TCP', async () => {
     const script = fc.array(fc.record({ at: fc.constantFrom(0, 1), action: actions }), { maxLength: 25 });
-    const property = fc.asyncProperty(script, fc.integer({ min: 1, max: 1000 }), async (steps, worldSeed) => {
+    const property = fc.property(script, fc.integer({ min: 1, max: 1000 }), async (steps, worldSeed) => {
       const { pair, runFor } = hosts(steady, worldSeed);
       const ends = await pair();
       const expected = [new Expected(), new Expected()] as const;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../../src/base/ports/clock.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
@@ -8,7 +8,7 @@ const MS = 1e6;
 describe('virtualClock', () => {
   it('runs events in time order, and ties in scheduling order', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(20)), async (delays) => {
+      fc.property(fc.array(fc.nat(20)), async (delays) => {
         const clock = virtualClock();
         const ran: { at: number; number: number }[] = [];
         delays.forEach((delay, number) => {

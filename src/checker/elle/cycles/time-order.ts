@@ -2,7 +2,6 @@
 // as strict serializability need real-time order. Models such as strong session serializability
 // need process order, the order of each client's own transactions.
 
-import { getOrCreate } from '../../../base/multimap.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
 import { edgeKinds, type GraphBuilder } from './graph.ts';
@@ -39,7 +38,7 @@ function addOrderByClock(transactions: Transactions, graph: GraphBuilder): void 
     const { process, node } = transactions.recorded[position]!;
     const clocks = node === undefined ? [`process ${process}`] : [`process ${process}`, `node ${node}`];
     for (const clock of clocks) {
-      const timeline = getOrCreate(timelines, clock, () => new Timeline(graph, edgeKinds.realtime));
+      const timeline = timelines.getOrInsertComputed(clock, () => new Timeline(graph, edgeKinds.realtime));
       if (isInvocation) {
         timeline.begin(transaction);
       } else {

@@ -1,7 +1,6 @@
 // Checks session guarantees in list-append histories. The longest list read from a key gives the
 // *order* of that key's appends, and an element's *position* is its index in that list.
 
-import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import { none } from '../versions.ts';
 import { formatRead, hasUnknownPosition, isAmbiguous, isCompatible, type ListOrder } from './list-order.ts';
@@ -39,7 +38,12 @@ export function reportSessionAnomalies(order: ListOrder, report: ReportAnomaly):
     }
     const sessionFor = (key: number): Session => {
       const id = processes[transaction]! * versions.keyCount + key;
-      return getOrCreate(sessions, id, () => ({ read: none, readLength: 0, append: none, appendPosition: none }));
+      return sessions.getOrInsertComputed(id, () => ({
+        read: none,
+        readLength: 0,
+        append: none,
+        appendPosition: none,
+      }));
     };
 
     // Check all accesses before recording any, because session guarantees do not constrain the

@@ -10,7 +10,6 @@
 // transaction. A `back` edge leads to the previous operation.
 
 import { binarySearch } from '../../../base/binary-search.ts';
-import { getOrCreate } from '../../../base/multimap.ts';
 import { isCommitted, writerOf } from '../analysis.ts';
 import { edgeKinds, forEachEdge, GraphBuilder, isHelperEdge, type Subgraph } from '../cycles/graph.ts';
 import type { UnreadOrder } from '../cycles/unread-order.ts';
@@ -78,7 +77,7 @@ export function buildOperationGraph(order: ListOrder, subgraph: Subgraph, unread
       }
       previous = node;
 
-      const operations = getOrCreate(keys, key, () => ({ writes: [], reads: [] }));
+      const operations = keys.getOrInsertComputed(key, () => ({ writes: [], reads: [] }));
       operations[isWrite ? 'writes' : 'reads'].push({ node, transaction: local, position });
     }
   }

@@ -1,7 +1,6 @@
 // `owners[mop]` is a mop's transaction. `operands[mop]` is the version that it read or wrote, or
 // `none` if it read the initial state.
 
-import { getOrCreate } from '../../../base/multimap.ts';
 import { describeSession, isCommitted, type ReportAnomaly } from '../analysis.ts';
 import type { Transactions } from '../transactions.ts';
 import { none } from '../versions.ts';
@@ -60,7 +59,11 @@ export function reportRegisterSessions(
 
     for (const [key, mop] of firstAccesses) {
       const sessionKey = processes[transaction]! * versions.keyCount + key;
-      const session = getOrCreate(sessions, sessionKey, () => ({ read: none, written: none, superseded: new Map() }));
+      const session = sessions.getOrInsertComputed(sessionKey, () => ({
+        read: none,
+        written: none,
+        superseded: new Map(),
+      }));
       if (writes[mop] === 0) {
         checkRead(transactions, session, mop, report);
       }

@@ -2,7 +2,7 @@
 // partial order distinguishes a lost write from an overwritten one. For example, if a transaction
 // read x = 1 and wrote x = 2, then 2 follows 1, and a final read of 1 shows that 2 is lost.
 
-import { addToList, getOrCreate } from '../../../base/multimap.ts';
+import { addToList } from '../../../base/multimap.ts';
 import { findComponents } from '../cycles/components.ts';
 import { buildGraph, type Edge, edgeKinds, packEdge, shortestPath } from '../cycles/graph.ts';
 import { outcomes, type Transactions } from '../transactions.ts';
@@ -116,7 +116,7 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
 
   // Number the versions, to use them as the nodes of a graph.
   const numbers = new Map<unknown, number>();
-  const numberOf = (version: unknown): number => getOrCreate(numbers, version, () => numbers.size);
+  const numberOf = (version: unknown): number => numbers.getOrInsertComputed(version, () => numbers.size);
   const sources = Int32Array.from(edges, ({ from }) => numberOf(from));
   const targets = Int32Array.from(edges, ({ to }) => packEdge(numberOf(to), edgeKinds.ww));
   const graph = buildGraph(numbers.size, sources, targets);
@@ -128,7 +128,7 @@ export function findVersionCycles<Step extends { readonly from: unknown; readonl
   for (const edge of edges) {
     const component = components[numberOf(edge.from)];
     if (component === components[numberOf(edge.to)]) {
-      getOrCreate(firstEdges, component, () => edge);
+      firstEdges.getOrInsertComputed(component, () => edge);
     }
   }
 

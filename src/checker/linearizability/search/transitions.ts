@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../base/multimap.ts';
 import { PairTable } from '../../../base/pair-table.ts';
 import { type Budget, BudgetExceeded } from '../../budget.ts';
 import type { SequentialModel } from '../model.ts';
@@ -57,14 +56,14 @@ export class Transitions {
 
   stateNumber(state: unknown): number {
     const key = this.#model.stateKey(state);
-    return getOrCreate(this.#stateNumbers, key, () => {
+    return this.#stateNumbers.getOrInsertComputed(key, () => {
       this.#textLength += key.length;
       return this.#states.push(state) - 1;
     });
   }
 
   actionNumber(action: unknown): number {
-    return getOrCreate(this.#actionNumbers, this.#model.actionKey(action), () => this.#actions.push(action) - 1);
+    return this.#actionNumbers.getOrInsertComputed(this.#model.actionKey(action), () => this.#actions.push(action) - 1);
   }
 
   get actions(): readonly unknown[] {

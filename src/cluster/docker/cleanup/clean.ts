@@ -1,4 +1,3 @@
-import { getOrCreate } from '../../../base/multimap.ts';
 import { connectEngine, describeOwner, type Engine, labelNames, ownerState } from '../engine.ts';
 import { type RemovedResource, removeCluster } from './removal.ts';
 
@@ -71,7 +70,7 @@ async function findClusters({ docker }: Engine): Promise<FoundCluster[]> {
   const clustersById = new Map<string, FoundCluster>();
   const getCluster = (labels: Readonly<Record<string, string>>): FoundCluster => {
     const id = labels[labelNames.cluster] ?? '';
-    return getOrCreate(clustersById, id, () => ({
+    return clustersById.getOrInsertComputed(id, () => ({
       id,
       run: labels[labelNames.run] ?? id,
       owner: labels[labelNames.owner],

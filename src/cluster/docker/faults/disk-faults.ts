@@ -7,8 +7,7 @@ import type { AgentLink } from '../../containers/agent-link.ts';
 
 /** An `impaired` disk is full or slow, or returns errors. `flipped` is a bit flip in a file. */
 type ActiveDiskFault =
-  | { readonly kind: 'impaired'; readonly diskFault: DiskFault }
-  | ({ readonly kind: 'flipped' } & FlippedBit);
+  { readonly kind: 'impaired'; readonly diskFault: DiskFault } | ({ readonly kind: 'flipped' } & FlippedBit);
 
 const pollIntervalMs = 5;
 

@@ -100,8 +100,8 @@ const checkFile = 'check-add-ons.js';
 
 /**
  * The files that a container needs to run a TypeScript program. They include the compiler jiti,
- * because Node.js 20 cannot load TypeScript files itself. The script that checks native add-ons is
- * added here too.
+ * because Node.js only strips types, and so cannot load enums or decorators. The script that checks
+ * native add-ons is added here too.
  */
 async function loaderFiles(): Promise<readonly (readonly [string, ContextFile])[]> {
   const contextPath = 'packages/raft-chaos';

@@ -6,7 +6,6 @@
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../../../base/format.ts';
-import { groupBy } from '../../../base/multimap.ts';
 import {
   describeError,
   type FailedRequest,
@@ -201,8 +200,8 @@ function overloadTest(run: ServiceRun): (failure: FailedRequest) => boolean {
   const { successes, recoveryNs } = run;
   const slow = new Set(slowSuccesses(run));
   const byTime = indexPeriods([...slow]);
-  const byNode = groupBy(successes, ({ node }) => node);
-  const byRoute = groupBy(successes, routeOf);
+  const byNode = Map.groupBy(successes, ({ node }) => node);
+  const byRoute = Map.groupBy(successes, routeOf);
   return (failure) =>
     byTime.has(failure.beginNs - recoveryNs, failure.endNs + recoveryNs) ||
     [byNode.get(failure.node), byRoute.get(routeOf(failure))]

@@ -1,6 +1,5 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import { formatDuration, formatElapsed, plural } from '../../../base/format.ts';
-import { groupBy } from '../../../base/multimap.ts';
 import type { Checks } from '../../../checker/health/recorded-run.ts';
 import { excusingFaults, indexPeriods, type Period, withoutPeriods } from '../../../checker/health/timeline.ts';
 import { AnomalyCollector } from '../../../checker/verdict.ts';
@@ -128,7 +127,7 @@ function isTimeoutExpected({ f }: Operation, expectedErrors: ExpectedErrors): bo
 type Timeouts = ReturnType<typeof indexTimeouts>;
 
 function indexTimeouts(timeouts: readonly Timeout[]) {
-  const groups = groupBy(timeouts, ({ invocation }) => invocation.node);
+  const groups = Map.groupBy(timeouts, ({ invocation }) => invocation.node);
   const byNode = new Map([...groups].map(([node, group]) => [node, indexPeriods(group)]));
   return {
     lastBefore: ({ node, startNs }: Hang) => byNode.get(node)?.findLast(-Infinity, startNs, () => true),

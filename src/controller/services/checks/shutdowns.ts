@@ -7,7 +7,6 @@
 
 import { formatElapsed, plural } from '../../../base/format.ts';
 import type { IntervalIndex } from '../../../base/interval-index.ts';
-import { groupBy } from '../../../base/multimap.ts';
 import { describeError, type FailedRequest, messagePattern } from '../../../checker/health/failed-requests.ts';
 import { indexPeriods } from '../../../checker/health/timeline.ts';
 import { AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
@@ -54,7 +53,7 @@ export function checkShutdowns(run: ServiceRun): CheckerResult | null {
   const anomalies = new AnomalyCollector();
   const failures = indexPeriods(run.failures);
   const failedBy = failureFinder(run, failures);
-  const timeouts = groupBy(
+  const timeouts = Map.groupBy(
     run.history.filter(({ error }) => error?.code === 'timeout'),
     ({ node }) => node,
   );
@@ -135,8 +134,8 @@ function failureFinder(
   { history, successes, failures, disruptions }: ServiceRun,
   byTime: IntervalIndex<FailedRequest>,
 ) {
-  const served = groupBy(successes, ({ node }) => node);
-  const failed = groupBy(failures, ({ node }) => node);
+  const served = Map.groupBy(successes, ({ node }) => node);
+  const failed = Map.groupBy(failures, ({ node }) => node);
   const callsPeers = lastEvent(history, 'connections')?.value.some(({ to }) => served.has(to));
   const faulty = indexPeriods(disruptions);
   const usualMessages = new Set(

@@ -3,7 +3,6 @@
 
 import { spawnSync } from 'node:child_process';
 import { ChaosError, UsageError } from '../../../base/errors.ts';
-import { getOrCreate } from '../../../base/multimap.ts';
 import { findDockerEngine } from '../../../base/real/docker-address.ts';
 import type { ServerRequest } from '../../../system/dependencies.ts';
 import { findPrograms } from './installed/programs.ts';
@@ -41,7 +40,7 @@ const missingServerErrors = new Map<PostgresServerKind, ChaosError | null>();
  * of a swarm get the same kind.
  */
 function missingServerError(kind: PostgresServerKind): ChaosError | null {
-  return getOrCreate(missingServerErrors, kind, () => {
+  return missingServerErrors.getOrInsertComputed(kind, () => {
     try {
       requireServer[kind]();
       return null;

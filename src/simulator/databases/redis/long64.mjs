@@ -1,6 +1,6 @@
 /**
  * WebAssembly's `long` has 32 bits, and Redis and Lua use `long` for the indexes, counts and
- * integers that clients see. Node.js 20 has no 64-bit WebAssembly, so the build rewrites the
+ * integers that clients see. WASI's C library is for 32-bit WebAssembly, so the build rewrites the
  * sources instead. Only pointers and `size_t` keep 32 bits.
  */
 

@@ -215,7 +215,11 @@ function exec(simProcess: SimProcess, command: Command): EventEmitter {
   const { line, shellError, options, callback } = command;
   const { encoding = 'utf8' } = options;
   const fail = (error: Error): void =>
-    callback?.(Object.assign(error, { cmd: line }), encode('', encoding), encode(shellError ?? '', encoding));
+    callback?.(
+      Object.assign(error, { cmd: line, timedOut: false }),
+      encode('', encoding),
+      encode(shellError ?? '', encoding),
+    );
   const child = spawn(simProcess, { ...command, options: {} });
   if (shellError === null) {
     return child.on('error', fail);
@@ -237,9 +241,7 @@ function spawnSync(simProcess: SimProcess, command: Command): ModuleExports {
   const { shellError, options } = command;
   if (shellError === null) {
     const error = missingFileError('spawnSync', command);
-    // Node's value for the missing output depends on its version.
-    const none = Number.parseInt(process.versions.node, 10) < 22 ? null : undefined;
-    return { error, status: null, signal: null, output: null, pid: 0, stdout: none, stderr: none };
+    return { error, status: null, signal: null, output: null, pid: 0, stdout: undefined, stderr: undefined };
   }
 
   if (stdioMode(command, stderrFd) === 'inherit') {

@@ -1,4 +1,4 @@
-import crypto, { type KeyPairKeyObjectResult } from 'node:crypto';
+import crypto from 'node:crypto';
 import { promisify } from 'node:util';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { NodeCallback, SimProcess } from '../sim-process.ts';
@@ -73,7 +73,7 @@ function createThreadPoolFunctions(simProcess: SimProcess): ModuleExports {
     const compute = (): unknown => Reflect.apply(crypto.generateKeyPairSync, crypto, args.slice(0, -1));
     const done = args.at(-1) as NodeCallback;
     simProcess.runWithCallback(compute, (error, pair) => {
-      const { publicKey, privateKey } = (pair ?? {}) as Partial<KeyPairKeyObjectResult>;
+      const { publicKey, privateKey } = (pair ?? {}) as { publicKey?: unknown; privateKey?: unknown };
       done(error, publicKey, privateKey);
     });
   };

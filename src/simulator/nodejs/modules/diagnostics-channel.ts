@@ -1,5 +1,4 @@
 import diagnostics, { type Channel, type TracingChannelCollection } from 'node:diagnostics_channel';
-import { getOrCreate } from '../../../base/multimap.ts';
 import { isCurrentProcess } from '../current.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
@@ -12,7 +11,7 @@ const tracingEvents = ['start', 'end', 'asyncStart', 'asyncEnd', 'error'];
 /** A version of `node:diagnostics_channel` whose channels belong to one process. */
 export function createDiagnosticsChannelModule(simProcess: SimProcess): ModuleExports {
   const channels = new Map<Name, Channel>();
-  const channel = (name: Name): Channel => getOrCreate(channels, name, () => createChannel(simProcess, name));
+  const channel = (name: Name): Channel => channels.getOrInsertComputed(name, () => createChannel(simProcess, name));
   const channelsOf = (name: string) =>
     Object.fromEntries(tracingEvents.map((event) => [event, channel(`tracing:${name}:${event}`)]));
 
@@ -23,7 +22,7 @@ export function createDiagnosticsChannelModule(simProcess: SimProcess): ModuleEx
     unsubscribe: (name: Name, subscriber: Subscriber) => channel(name).unsubscribe(subscriber),
     tracingChannel: (from: unknown) =>
       diagnostics.tracingChannel(
-        (typeof from === 'string' ? channelsOf(from) : from) as TracingChannelCollection<unknown, object>,
+        (typeof from === 'string' ? channelsOf(from) : from) as TracingChannelCollection<object, object>,
       ),
   });
 }

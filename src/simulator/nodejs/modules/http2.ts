@@ -82,11 +82,9 @@ function createHttp2ServerClass(context: Http2Context, BaseServer: ServerClass<S
 
     constructor(...args: readonly unknown[]) {
       const options = findOptions<{ readonly unknownProtocolTimeout: number }>(args);
-      // Pass the response class under both option names: older Node versions read
-      // `Http1ServerResponse`, and newer ones read `http1Options`. Also set
-      // `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below
+      // Set `unknownProtocolTimeout` so high that Node's real-time timer never fires. `emit` below
       // applies that timeout in virtual time instead.
-      const defaults = { Http1ServerResponse: ServerResponse, http1Options: { ServerResponse } };
+      const defaults = { http1Options: { ServerResponse } };
       super({ ...defaults, ...options, unknownProtocolTimeout: maxTimerDelayMs }, findListener(args));
       this.#unknownProtocolTimeoutMs = options.unknownProtocolTimeout ?? unknownProtocolTimeoutMs;
     }

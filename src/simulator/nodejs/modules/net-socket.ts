@@ -560,7 +560,7 @@ export class SimSocket extends legacyBaseClass(Duplex) {
 
   /** Implements the option `onread`, by which a program receives data in its own buffer. */
   #readInto(bytes: Uint8Array, { buffer, callback }: OnReadOptions): void {
-    for (let offset = 0; offset < bytes.length; ) {
+    for (let offset = 0; offset < bytes.length;) {
       const target = typeof buffer === 'function' ? buffer() : buffer;
       const chunk = bytes.subarray(offset, offset + target.length);
       target.set(chunk);

@@ -3,7 +3,6 @@
 // are cached.
 
 import { createHash } from 'node:crypto';
-import { getOrCreate } from '../../../base/multimap.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import type { NativeFunction } from './types.ts';
@@ -100,7 +99,7 @@ const saltCounts = new WeakMap<object, Map<string, number>>();
  * seed, so that all runs of a swarm can share cached hashes.
  */
 function saltsOf({ machine }: SimProcess): (password?: unknown) => Buffer {
-  const counts = getOrCreate(saltCounts, machine.random, () => new Map<string, number>());
+  const counts = saltCounts.getOrInsertComputed(machine.random, () => new Map<string, number>());
   return (password) => {
     const count = (counts.get(String(password)) ?? 0) + 1;
     counts.set(String(password), count);
@@ -130,14 +129,14 @@ function memoize(id: string, real: NativeFunction): NativeFunction {
 
     const callback = args.at(-1);
     if (typeof callback !== 'function') {
-      const result = getOrCreate(results, key, () => real(...args));
+      const result = results.getOrInsertComputed(key, () => real(...args));
       return result instanceof Promise ? result.then(copy) : copy(result);
     }
 
     // Cache a promise of the arguments that the add-on passes to its callback.
     const inputs = args.slice(0, -1);
     const start = () => new Promise((resolve) => real(...inputs, (...values: unknown[]) => resolve(values)));
-    const outcome = getOrCreate(results, key, start) as Promise<readonly unknown[]>;
+    const outcome = results.getOrInsertComputed(key, start) as Promise<readonly unknown[]>;
     void outcome.then(([error, value]) => callback(error, copy(value)), callback as NativeFunction);
     return undefined;
   };

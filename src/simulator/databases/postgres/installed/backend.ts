@@ -91,7 +91,7 @@ export class PostgresBackend {
   ) {
     this.#host = host;
     this.#socket = connect(address);
-    this.#socket.on('data', (bytes) => this.#onData(bytes));
+    this.#socket.on('data', (bytes: Buffer) => this.#onData(bytes));
     // `close` follows every error.
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {

@@ -8,7 +8,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { present } from '../../../../base/assert.ts';
 import { UsageError } from '../../../../base/errors.ts';
-import { getOrCreate } from '../../../../base/multimap.ts';
 import { loadScaledDeadline } from '../../../../base/real/load-scaling.ts';
 import { type InitialContent, initialContentTimeUs, migrationError } from '../content.ts';
 import { PostgresBackend } from './backend.ts';
@@ -95,7 +94,9 @@ const noTemplate = '';
 let directoryCount = 0;
 
 function hostFor(image: string | null): Promise<PostgresHost> {
-  return getOrCreate(hosts, image, () => (image === null ? InstalledHost.create() : ContainerHost.create(image)));
+  return hosts.getOrInsertComputed(image, () =>
+    image === null ? InstalledHost.create() : ContainerHost.create(image),
+  );
 }
 
 /**
@@ -133,7 +134,7 @@ export class PostgresInstance {
       rejectServerSideCopy(sql);
     }
     const host = await hostFor(image);
-    const template = getOrCreate(templates, JSON.stringify([image, content]), () =>
+    const template = templates.getOrInsertComputed(JSON.stringify([image, content]), () =>
       new PostgresInstance(host, content, noTemplate).#initialize(),
     );
     return new PostgresInstance(host, content, await template);
