@@ -234,7 +234,7 @@ function patchTimers(): void {
   }
 
   intercept(performance, 'now', () => (current === null ? undefined : current.machine.clock.nowNs() / 1e6));
-  intercept(AbortSignal, 'timeout', (delayMs) => current?.timeoutSignal(delayMs));
+  intercept(AbortSignal, 'timeout', (delayMs: number) => current?.timeoutSignal(delayMs));
 }
 
 /**
@@ -322,10 +322,13 @@ function forwardGlobal(name: string): void {
 export function patchRealm(realm: typeof globalThis): void {
   // A context may have been given objects of the main realm, which are patched already. They are
   // recognized by being instances of the main realm's `Object`.
-  const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String'): boolean =>
-    realm === globalThis || (realm[name] !== undefined && !(realm[name] instanceof Object));
+  const needsPatch = (name: 'Date' | 'Math' | 'Intl' | 'Number' | 'String' | 'Temporal'): boolean =>
+    realm[name] !== undefined && (realm === globalThis || !(realm[name] instanceof Object));
   if (needsPatch('Math')) {
     intercept(realm.Math, 'random', () => current?.random.fraction());
+  }
+  if (needsPatch('Temporal')) {
+    patchTemporal(realm.Temporal);
   }
   if (!needsPatch('Date')) {
     return;
@@ -340,6 +343,17 @@ export function patchRealm(realm: typeof globalThis): void {
     enumerable: false,
     configurable: true,
   });
+}
+
+/** Makes `Temporal.Now` read the virtual clock. */
+function patchTemporal({ Now, Instant }: typeof Temporal): void {
+  const instant = () => current && Instant.fromEpochMilliseconds(Math.floor(current.machine.clock.wallMs()));
+  const zoned = (zone: Temporal.TimeZoneLike = Now.timeZoneId()) => instant()?.toZonedDateTimeISO(zone);
+  intercept(Now, 'instant', instant);
+  intercept(Now, 'zonedDateTimeISO', zoned);
+  intercept(Now, 'plainDateTimeISO', (zone?: Temporal.TimeZoneLike) => zoned(zone)?.toPlainDateTime());
+  intercept(Now, 'plainDateISO', (zone?: Temporal.TimeZoneLike) => zoned(zone)?.toPlainDate());
+  intercept(Now, 'plainTimeISO', (zone?: Temporal.TimeZoneLike) => zoned(zone)?.toPlainTime());
 }
 
 /**
@@ -382,11 +396,9 @@ function patchBlob(): void {
   replace('text', async function () {
     return new TextDecoder().decode(await readAll(this));
   });
-  if ('bytes' in prototype) {
-    replace('bytes', async function () {
-      return new Uint8Array(await readAll(this));
-    });
-  }
+  replace('bytes', async function () {
+    return new Uint8Array(await readAll(this));
+  });
 
   replace('stream', function () {
     const reader = current;
@@ -454,9 +466,9 @@ export function shareGlobal(name: string): void {
  * Patches a function to return the result of `override`. If `override` returns undefined, for
  * example because no simulated program is running, the call falls through to the real function.
  */
-function intercept(owner: object, name: string, override: (arg: number) => unknown): void {
+function intercept<Arg>(owner: object, name: string, override: (arg: Arg) => unknown): void {
   const real = Reflect.get(owner, name) as () => unknown;
-  const value = function (this: unknown, ...args: [number]): unknown {
+  const value = function (this: unknown, ...args: [Arg]): unknown {
     return override(...args) ?? Reflect.apply(real, this, args);
   };
   Object.defineProperty(owner, name, { value, writable: true, configurable: true });

@@ -56,7 +56,10 @@ type Callable = (...args: unknown[]) => unknown;
 export function patchLocale(realm: typeof globalThis, currentProcess: GetProcess): void {
   const intlClasses = Object.getOwnPropertyNames(realm.Intl).filter((name) => /^[A-Z]/.test(name) && name !== 'Locale');
   patchLocaleArgument(realm.Intl, intlClasses, 0, currentProcess);
-  for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String]) {
+  // Some builds of Node.js lack `Temporal`.
+  const temporalNames = Object.getOwnPropertyNames(realm.Temporal ?? {}).filter((name) => name !== 'Now');
+  const temporalClasses = temporalNames.map((name) => Reflect.get(realm.Temporal, name) as Callable);
+  for (const { prototype } of [realm.Date, realm.Number, realm.BigInt, realm.String, ...temporalClasses]) {
     const methods = Object.getOwnPropertyNames(prototype).filter((name) => name.startsWith('toLocale'));
     patchLocaleArgument(prototype, methods, 0, currentProcess);
   }

@@ -63,7 +63,7 @@ const operations: readonly (readonly [name: string, ...given: fc.Arbitrary<unkno
   ['close', fd],
 ];
 const operation = fc.oneof(
-  // Only these functions take descriptors; with callbacks, Node 20 reports their errors wrongly.
+  // Only these functions take descriptors.
   fc.tuple(fc.constant('sync'), fc.constant('writeFile'), fd, text),
   fc.tuple(fc.constant('sync'), fc.constant('readFile'), fd, fc.constant('utf8')),
   ...operations.map(([name, ...args]) =>

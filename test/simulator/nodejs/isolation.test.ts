@@ -42,6 +42,22 @@ it('hides the real process from evaluated code', async () => {
   expect(await evaluated(routes, {}, { REAL: 'real' })).toBe(',,,0,0');
 });
 
+it('gives Temporal and UUIDs the virtual time', async () => {
+  const times = `[Temporal.Now.instant().epochMilliseconds, Temporal.Now.zonedDateTimeISO().epochMilliseconds,
+    Temporal.Now.plainDateTimeISO('UTC').toZonedDateTime('UTC').epochMilliseconds,
+    require('vm').runInNewContext('Temporal.Now.instant().epochMilliseconds'),
+    parseInt(require('crypto').randomUUIDv7().replace('-', '').slice(0, 12), 16)].map((ms) => ms - Date.now())`;
+  expect(await evaluated(times)).toBe('0,0,0,0,0');
+});
+
+it.each(['util.debounce', 'util.throttle', 'zlib.zipFiles'])('refuses %s', (name) => {
+  const [module, method] = name.split('.');
+  const server = serverOf(`const extra = () => require('${module}').${method}(() => {}, 100);`);
+  return withService({ 'server.cjs': server }, async (args) => {
+    expect((await runInProcess(args)).stderr).toContain(`${name} is not simulated`);
+  });
+});
+
 it('treats an exit of the real process as a crash of the node', () =>
   withService(
     { 'server.cjs': serverOf("const extra = (n) => n === 9 && new Function('process.exit(0)')();") },
@@ -54,6 +70,8 @@ it('gives a program the time zone and the locale of its own environment', async 
   const zone = process.env['TZ'];
   const files = { 'system.ts': moduleOf("environment: () => ({ TZ: 'Asia/Tokyo', LANG: 'de_DE.UTF-8' })") };
   expect(await evaluated('[new Date(0).getHours(), 1234.5.toLocaleString()]', files)).toBe('9,1.234,5');
+  const temporal = '[Temporal.Now.timeZoneId(), new Temporal.PlainDate(2020, 3, 4).toLocaleString()]';
+  expect(await evaluated(temporal, files)).toBe('Asia/Tokyo,4.3.2020');
   expect(process.env['TZ']).toBe(zone);
 });
 

@@ -4,9 +4,10 @@ import { createRequire, isBuiltin } from 'node:module';
 import os from 'node:os';
 import perfHooks from 'node:perf_hooks';
 import { fileURLToPath } from 'node:url';
+import util from 'node:util';
 import v8 from 'node:v8';
 import { createModuleBuiltin } from '../isolate-process.ts';
-import { NotSimulatedError, stubModule, stubRemaining } from '../not-simulated.ts';
+import { NotSimulatedError, stubFunction, stubModule, stubRemaining } from '../not-simulated.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { SimProcess } from '../sim-process.ts';
 import { createChildProcessModule } from './child-process.ts';
@@ -26,8 +27,7 @@ import { createZlibModule } from './zlib.ts';
 const pureModules = new Set([
   ...['assert', 'assert/strict', 'async_hooks', 'buffer', 'constants', 'events', 'path'],
   ...['path/posix', 'path/win32', 'punycode', 'querystring', 'readline', 'readline/promises', 'stream'],
-  ...['stream/consumers', 'stream/promises', 'stream/web', 'string_decoder', 'sys', 'url', 'util', 'util/types'],
-  ...['_stream_duplex', '_stream_passthrough', '_stream_readable', '_stream_transform', '_stream_writable'],
+  ...['stream/consumers', 'stream/promises', 'stream/web', 'string_decoder', 'url', 'util/types'],
 ]);
 
 /**
@@ -115,10 +115,12 @@ class Builtins {
       perf_hooks: () => createPerfHooksModule(simProcess),
       process: () => process,
       sqlite: () => stubModule('sqlite', nodeRequire('node:sqlite')),
+      sys: () => this.get('util'),
       timers: () => timers,
       'timers/promises': () => timers.promises,
       tls: () => this.#tls().module,
       tty: () => stubModule('tty', nodeRequire('node:tty'), [], { isatty: () => false }),
+      util: createUtilModule,
       v8: createV8Module,
       vm: createVmModule,
       zlib: () => createZlibModule(simProcess),
@@ -161,7 +163,7 @@ function createPerfHooksModule({ globals, machine: { clock } }: SimProcess): Mod
     performance: globals?.performance,
     PerformanceObserver: globals?.PerformanceObserver,
     monitorEventLoopDelay: monitorEventLoopDelay.bind(null, clock),
-    ...('eventLoopUtilization' in perfHooks && { eventLoopUtilization: eventLoopUtilization.bind(null, clock) }),
+    eventLoopUtilization: eventLoopUtilization.bind(null, clock),
   });
 }
 
@@ -173,6 +175,11 @@ function createClusterModule(): object {
   const cluster = Object.assign(new EventEmitter(), { isPrimary: true, isMaster: true, isWorker: false, workers: {} });
   stubRemaining(cluster as unknown as ModuleExports, nodeRequire('node:cluster'), 'cluster', new Set());
   return cluster;
+}
+
+/** Creates `node:util` without the functions that start real timers. */
+function createUtilModule(): ModuleExports {
+  return overrideModule(util, { debounce: stubFunction('util.debounce'), throttle: stubFunction('util.throttle') });
 }
 
 /** Creates `node:v8` with fixed heap statistics. */

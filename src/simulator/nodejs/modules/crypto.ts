@@ -49,7 +49,12 @@ function createRandomFunctions(simProcess: SimProcess) {
       crypto.randomInt(low, high);
       return low + Math.floor(random.fraction() * (high - low));
     }),
-    randomUUID: (): string => formatUuid(randomBytes(16)),
+    randomUUID: (): string => formatUuid(randomBytes(16), 4),
+    randomUUIDv7: (): string => {
+      const bytes = randomBytes(16);
+      bytes.writeUIntBE(Math.floor(simProcess.machine.clock.wallMs()), 0, 6);
+      return formatUuid(bytes, 7);
+    },
     getRandomValues: fill,
   };
 }
@@ -107,10 +112,10 @@ function syncOrCallback(simProcess: SimProcess, compute: (...args: never[]) => u
   };
 }
 
-/** Builds a version 4 UUID from 16 random bytes. */
-function formatUuid(bytes: Buffer): string {
+/** Builds a UUID from 16 bytes. */
+function formatUuid(bytes: Buffer, version: 4 | 7): string {
   // Set the bits for the version and for the variant.
-  bytes[6] = (bytes[6]! & 0x0f) | 0x40;
+  bytes[6] = (bytes[6]! & 0x0f) | (version << 4);
   bytes[8] = (bytes[8]! & 0x3f) | 0x80;
   return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }

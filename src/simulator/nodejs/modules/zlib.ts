@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import zlib from 'node:zlib';
+import { stubFunction } from '../not-simulated.ts';
 import { type ModuleExports, overrideModule } from '../override-module.ts';
 import type { NodeCallback, SimProcess } from '../sim-process.ts';
 
@@ -16,7 +17,10 @@ export function createZlibModule(simProcess: SimProcess): ModuleExports {
   const overrides: ModuleExports = {};
   for (const [name, value] of Object.entries(real)) {
     const compute = real[`${name}Sync`];
-    if (/^create[A-Z]/.test(name)) {
+    if (/^(Zip|zip|createZip)/.test(name)) {
+      // ZIP archives may be read from the real disk.
+      overrides[name] = stubFunction(`zlib.${name}`);
+    } else if (/^create[A-Z]/.test(name)) {
       overrides[name] = (...args: readonly unknown[]) =>
         pauseClockDuringTransform(simProcess, value(...args) as ZlibStream);
     } else if (compute !== undefined) {
