@@ -16,8 +16,8 @@ interface Driver {
   readonly name: string;
   /** The versions that the module was written for, as `npm install` takes them. */
   readonly version: string;
-  /** What the module imports, if that is not `name`. */
-  readonly specifier?: string;
+  /** What the module imports, if that is not just `name`. */
+  readonly specifiers?: readonly string[];
 }
 
 export interface ShippedSystem {
@@ -29,7 +29,7 @@ export interface ShippedSystem {
   readonly programs?: readonly HostProgram[];
 }
 
-const mysql2 = { name: 'mysql2', version: '3', specifier: 'mysql2/promise' };
+const mysql2 = { name: 'mysql2', version: '3', specifiers: ['mysql2/promise'] };
 
 export const shippedSystems: readonly ShippedSystem[] = [
   { name: 'consul', summary: "Consul's key-value store", programs: ['micromamba'] },
@@ -41,7 +41,11 @@ export const shippedSystems: readonly ShippedSystem[] = [
   {
     name: 'kafka',
     summary: 'replicated topics',
-    driver: { name: '@platformatic/kafka', version: '2.20.0' },
+    driver: {
+      name: '@platformatic/kafka',
+      version: '2.20.0',
+      specifiers: ['@platformatic/kafka', '@platformatic/kafka/apis'],
+    },
     programs: ['mvn'],
   },
   { name: 'maelstrom', summary: "your Maelstrom node, with Maelstrom's workloads, such as lin-kv" },

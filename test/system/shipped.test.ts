@@ -36,7 +36,7 @@ describe('the table of shipped systems', () => {
   it.each(shippedSystems)('has the driver of $name, in the version that is tested', (system) => {
     const { driver } = system;
     const packages = importsOf(sourceOf(shippedFileOf(system))).filter((name) => !/^(\.|node:|raft-chaos)/.test(name));
-    expect([...new Set(packages)]).toEqual(driver ? [driver.specifier ?? driver.name] : []);
+    expect([...new Set(packages)]).toEqual(driver ? (driver.specifiers ?? [driver.name]) : []);
     if (driver) {
       expect(`${manifest.devDependencies[driver.name]}.`.startsWith(`${driver.version}.`)).toBe(true);
     }

@@ -77,14 +77,14 @@ export async function loadShippedModule(system: ShippedSystem): Promise<unknown>
   }
 
   const { createJiti } = await import('jiti');
-  const { name, specifier = name } = system.driver;
-  const url = [resolve('package.json'), file]
-    .map((importer) => createJiti(importer, { fsCache: false }).esmResolve(specifier, { try: true }))
-    .find((found) => found !== undefined);
-  if (url === undefined) {
+  const { name, specifiers = [name] } = system.driver;
+  const resolvers = [resolve('package.json'), file].map((importer) => createJiti(importer, { fsCache: false }));
+  const resolver = resolvers.find((jiti) => specifiers.every((id) => jiti.esmResolve(id, { try: true }) !== undefined));
+  if (resolver === undefined) {
     throw notInstalledError(system);
   }
-  return loadModule('--system', file, { [specifier]: fileURLToPath(url) });
+  const alias = Object.fromEntries(specifiers.map((id) => [id, fileURLToPath(resolver.esmResolve(id))]));
+  return loadModule('--system', file, alias);
 }
 
 /** The function that an error suggests for the module of each option. */
