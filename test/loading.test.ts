@@ -36,6 +36,7 @@ it('`check FILE` runs from the bundle alone', async () => {
   expect(files.filter((url) => !url.includes('/dist/bundle/')).map((url) => basename(url))).toEqual([
     'main.js',
     'config-files.js',
+    'node-version.js',
   ]);
 });
 

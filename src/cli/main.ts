@@ -7,6 +7,13 @@
 import { existsSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { configFiles } from '../base/config-files.ts';
+import { isSupportedNode, minNodeVersion } from '../base/node-version.ts';
+
+// npm only warns about `engines`, and a missing built-in would look like a bug of the harness.
+if (!isSupportedNode(process.version)) {
+  process.stderr.write(`raft-chaos: Node.js ${minNodeVersion} or newer is required, but this is ${process.version}\n`);
+  process.exit(254);
+}
 
 const args = process.argv.slice(2);
 const [command, path = ''] = args;

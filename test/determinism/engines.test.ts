@@ -3,6 +3,8 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import manifest from '../../package.json' with { type: 'json' };
+import { minNodeVersion } from '../../src/base/node-version.ts';
 import { commandOf } from '../../src/controller/spec/command.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
 import { runInProcess, withDirectory } from '../cli/command-line.ts';
@@ -37,7 +39,6 @@ function historiesIn(stdout: string, stderr: string): readonly (string | undefin
 }
 
 /** The histories that the commands produce on this Node version. */
-let localHashes: Promise<readonly (string | undefined)[]> | null = null;
 const localHistories = () =>
   withDirectory(async (runs) => {
     let printed = '';
@@ -47,8 +48,8 @@ const localHistories = () =>
     return historiesIn(printed, '');
   });
 
-describe.each(['22', '24'])('Node %s', (version) => {
-  const other = needsNode(version);
+describe('the oldest supported Node.js', () => {
+  const other = needsNode(`${minNodeVersion}.0.0`);
 
   it.skipIf(other === false)('produces a byte-identical history for the same seed', async () => {
     if (other === false) {
@@ -57,8 +58,15 @@ describe.each(['22', '24'])('Node %s', (version) => {
     await withDirectory(async (runs) => {
       const args = ['--input-type=module', '--eval', script, JSON.stringify(toArgs(runs))];
       const { stdout, stderr } = spawnSync(other, args, { encoding: 'utf8', maxBuffer: 1 << 28 });
-      localHashes ??= localHistories();
-      expect(historiesIn(stdout, stderr)).toEqual(await localHashes);
+      expect(historiesIn(stdout, stderr)).toEqual(await localHistories());
     });
   });
+});
+
+it('refuses an older Node.js, as `engines` does', ({ skip }) => {
+  expect(manifest.engines.node).toBe(`>=${minNodeVersion}`);
+  const older = needsNode('24') || skip();
+  const { status, stderr } = spawnSync(older, [join(program, '../main.js'), 'list'], { encoding: 'utf8' });
+  expect(stderr).toMatch(/^raft-chaos: Node\.js \d+ or newer is required, but this is v24\./);
+  expect(status).toBe(254);
 });

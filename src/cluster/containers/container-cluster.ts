@@ -14,6 +14,7 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { assert, present } from '../../base/assert.ts';
 import { type Callback, ChaosError, failure } from '../../base/errors.ts';
+import { isSupportedNode, minNodeVersion } from '../../base/node-version.ts';
 import { withTimeout } from '../../base/ports/clock.ts';
 import type { Address, ApiRequest, ApiResponse } from '../../base/ports/network.ts';
 import { realClock } from '../../base/real/clock.ts';
@@ -418,11 +419,17 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
   /** Waits until the system is ready. Resolves to its version, or null if it reports none. */
   async #waitForSystem(pods: readonly Pod[]): Promise<string | null> {
     const { system } = this;
-    await this.#waitForDependencyPods(pods.filter(({ node }) => workersOf(system).includes(node)));
     const serving = pods.filter(({ node }) => servingNodes(this).includes(node));
+    const { nodeVersion } = present(serving[0], 'no node serves clients').state;
+    if (!isSupportedNode(nodeVersion)) {
+      throw new ChaosError('no-base-image', `the base image has Node.js ${nodeVersion}, which is too old`, {
+        remedy: `Use a base image with Node.js ${minNodeVersion} or newer. RAFT_CHAOS_BASE_IMAGE selects one.`,
+      });
+    }
+
+    await this.#waitForDependencyPods(pods.filter(({ node }) => workersOf(system).includes(node)));
     await this.#waitForProgram(system, serving);
 
-    const { nodeVersion } = present(serving[0], 'no node serves clients').state;
     if (system.image === undefined && nodeVersion.split('.')[0] !== process.version.split('.')[0]) {
       this.options.log(
         `warning: the base image runs the program on Node.js ${nodeVersion}, but this machine has ${process.version}; check RAFT_CHAOS_BASE_IMAGE`,

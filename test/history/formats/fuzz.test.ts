@@ -160,7 +160,7 @@ describe('arbitrary bytes', () => {
   );
 });
 
-describe('nesting', async () => {
+describe('nesting', () => {
   const deep = (open: string, close: string): string => open.repeat(100_000) + close.repeat(100_000);
 
   it.each([

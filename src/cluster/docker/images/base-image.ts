@@ -205,6 +205,6 @@ function noBaseImageError(failure: string, pullFailure: string): ChaosError {
   return new ChaosError('no-base-image', message, {
     remedy:
       'give Docker access to a registry; or install mmdebstrap (apt-get install mmdebstrap) if a Debian mirror is ' +
-      `reachable; or load ${defaultBase} with \`docker load\`; or set RAFT_CHAOS_BASE_IMAGE to an image with Node.js`,
+      `reachable; or load ${defaultBase} with \`docker load\`; or set RAFT_CHAOS_BASE_IMAGE to an image with Node.js 26`,
   });
 }

@@ -123,7 +123,7 @@ function agentContext(): Promise<BuildContext> {
 }
 
 const baseRemedy =
-  "The base image needs Node.js, and apt-get with access to Debian's mirrors. RAFT_CHAOS_BASE_IMAGE selects another.";
+  "The base image needs Node.js 26, and apt-get with access to Debian's mirrors. RAFT_CHAOS_BASE_IMAGE selects another.";
 const setupRemedy = 'Check the packages and the `run` commands of `image` in the system definition.';
 
 interface BuildSettings extends Pick<Build, 'dockerfile' | 'platform' | 'remedy'> {
