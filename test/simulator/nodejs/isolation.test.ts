@@ -58,6 +58,18 @@ it.each(['util.debounce', 'util.throttle', 'zlib.zipFiles'])('refuses %s', (name
   });
 });
 
+it.each([
+  ['response.writeHead(200)', true],
+  ["response.write('event')", false],
+])('a response that stops after %s hangs: %s', (statement, isHang) => {
+  const server = `let n = 0;
+    require('http').createServer((_, response) => ++n === 5 ? ${statement} : response.end(String(n))).listen(process.env.PORT);`;
+  return withService({ 'server.cjs': server }, async (args, folder) => {
+    await runInProcess(args);
+    expect(stored(folder, 'history.jsonl').includes('"hangs"')).toBe(isHang);
+  });
+});
+
 it('treats an exit of the real process as a crash of the node', () =>
   withService(
     { 'server.cjs': serverOf("const extra = (n) => n === 9 && new Function('process.exit(0)')();") },

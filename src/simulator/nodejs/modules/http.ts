@@ -171,14 +171,15 @@ export function createHttpServerClass(
 /** Registers a request with the harness, which reports it if the server never responds. */
 function watchForHang({ machine, waits }: SimProcess, request: IncomingMessage, response: http.ServerResponse): void {
   const { socket, method, url } = request;
-  const { bytesWritten } = socket;
   const peer = getTransport(socket)?.simulatedPeer;
   if (peer === undefined) {
     return;
   }
   // The request does not count as hung if its response is a stream, such as server-sent events,
-  // which may never end. Nor does it if the client has disconnected.
-  const isStream = () => socket.bytesWritten > bytesWritten && !response.hasHeader('content-length');
+  // which may never end. Nor does it if the client has disconnected. `headersSent` would be true
+  // even for headers that were never flushed, and a TLS socket's `bytesWritten` throws during a
+  // write, which is when the tracer asks.
+  const isStream = () => Reflect.get(response, '_headerSent') === true && !response.hasHeader('content-length');
   const isPending = () => !response.writableEnded && socket.writable && !isStream();
   // Leave out the query string, which may contain credentials.
   machine.watchRequest?.(peer.host, `${method} ${url?.split('?')[0]}`, isPending);
