@@ -12,7 +12,7 @@ const timeoutMs = 1_200_000;
 
 function swarm(mistake: string, seeds: number) {
   return withDirectory(async (runs) => {
-    const flags = `--backend sim --seed 1 --seeds ${seeds} --option mistake=${mistake} --json`.split(' ');
+    const flags = `--backend sim --seed 1 --seeds ${seeds} --shrink 10m --option mistake=${mistake} --json`.split(' ');
     const { status, stdout, stderr } = await run([
       'run',
       '--system',
