@@ -1,7 +1,7 @@
-import { closeSync, openSync, readSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { closeSync, fdatasync, open, openSync, readSync, write } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { startLagMonitor } from '../../base/real/lag-monitor.ts';
 import type { AgentLoad } from './protocol.ts';
 
@@ -139,18 +139,19 @@ class ThreadWaits {
  * new write, unless one is still in progress.
  */
 function diskProbe(): { takeWorstMs(): number } {
-  const file = open(join(tmpdir(), 'raft-chaos-disk-probe'), 'w');
+  // The file stays open. A `FileHandle` would throw if it were garbage collected.
+  const file = promisify(open)(join(tmpdir(), 'raft-chaos-disk-probe'), 'w');
   const block = new Uint8Array(4096);
   let writeStartMs: number | null = null;
   let worstMs = 0;
   const elapsedMs = (): number => (writeStartMs === null ? 0 : performance.now() - writeStartMs);
 
-  const write = async (): Promise<void> => {
+  const timeWrite = async (): Promise<void> => {
     writeStartMs = performance.now();
     try {
-      const handle = await file;
-      await handle.write(block, 0, block.length, 0);
-      await handle.datasync();
+      const fd = await file;
+      await promisify(write)(fd, block, 0, block.length, 0);
+      await promisify(fdatasync)(fd);
       worstMs = Math.max(worstMs, elapsedMs());
     } catch {
       // Ignore errors: this probe detects slow disks, not full or read-only ones.
@@ -163,7 +164,7 @@ function diskProbe(): { takeWorstMs(): number } {
       const resultMs = Math.max(worstMs, elapsedMs());
       worstMs = 0;
       if (writeStartMs === null) {
-        void write();
+        void timeWrite();
       }
       return resultMs;
     },
