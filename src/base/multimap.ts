@@ -1,4 +1,4 @@
-// Reports bundle this file, so it avoids `getOrInsertComputed`, which many browsers lack.
+// Reports bundle this file, so it avoids `getOrInsertComputed`, which older browsers lack.
 
 /** Appends `value` to the list stored under `key`, creating the list if needed. */
 export function addToList<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {

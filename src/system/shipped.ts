@@ -16,7 +16,7 @@ interface Driver {
   readonly name: string;
   /** The versions that the module was written for, as `npm install` takes them. */
   readonly version: string;
-  /** What the module imports, if that is not just `name`. */
+  /** The import specifiers that the module uses. The default is `[name]`. */
   readonly specifiers?: readonly string[];
 }
 
