@@ -6,7 +6,7 @@
 // own, `@raft-chaos/raft`. That has the README, description and commands in scripts/packages/,
 // and the files which those commands and the part's entry in package.json reach.
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
@@ -17,29 +17,43 @@ import { rolldown } from 'rolldown';
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const parts = ['raft', 'checker'];
+/** The address of the repository on GitHub. The release workflow sets it. */
+const repository = main.repository?.url.replace(/^git\+/, '').replace(/\.git$/, '');
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { light: { type: 'boolean' } } });
 const target = resolve(positionals[0] ?? join(root, 'packages'));
 mkdirSync(target, { recursive: true });
 if (!values.light) {
-  pack(root);
+  await pack(assembleHarness);
 }
 for (const part of parts) {
-  const folder = mkdtempSync(join(tmpdir(), 'raft-chaos-package-'));
-  try {
-    await assemble(part, folder);
-    pack(folder);
-  } finally {
-    rmSync(folder, { recursive: true });
+  await pack((folder) => assemblePart(part, folder));
+}
+
+/** Packs what `assemble` writes into an empty folder, and prints the tarball's name. */
+async function pack(assemble) {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'raft-chaos-package-'));
+  await assemble(folder.path);
+  const args = ['pack', '--silent', '--ignore-scripts', '--pack-destination', target];
+  execFileSync('npm', args, { cwd: folder.path, stdio: 'inherit' });
+}
+
+/** Writes the files that package.json lists into a folder, with no link to a file that it omits. */
+function assembleHarness(folder) {
+  const name = execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root, encoding: 'utf8' });
+  const tarball = join(folder, name.trim());
+  execFileSync('tar', ['-xzf', tarball, '--strip-components=1', '-C', folder]);
+  rmSync(tarball);
+
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
+  const packed = new Map(names.map((name) => [join(root, name), name]));
+  for (const page of names.filter((name) => name.endsWith('.md'))) {
+    writeFileSync(join(folder, page), withPackageLinks(packed, join(root, page)));
   }
 }
 
-function pack(folder) {
-  execFileSync('npm', ['pack', '--silent', '--pack-destination', target], { cwd: folder, stdio: 'inherit' });
-}
-
 /** Writes the package of a part into a folder: its code, its documents and its manifest. */
-async function assemble(part, folder) {
+async function assemblePart(part, folder) {
   const source = join(root, 'scripts/packages', part);
   const own = JSON.parse(readFileSync(join(source, 'package.json'), 'utf8'));
   const entry = main.exports[`./${part}`];
@@ -78,8 +92,8 @@ async function assemble(part, folder) {
     ...own,
     version: main.version,
     license: main.license,
-    // The release workflow sets it. npm derives the homepage and the page for bugs from it. It
-    // names no `directory`, because the README's links are relative to the repository's root.
+    // npm derives the homepage and the page for bugs from it. It names no `directory`, because the
+    // README's links are relative to the repository's root.
     repository: main.repository,
     type: main.type,
     engines: main.engines,
@@ -152,22 +166,27 @@ function versionOf(name) {
 }
 
 /**
- * Returns a document with its links rewritten for the package. A link to a file that the package
- * lacks becomes plain text, and pictures are removed.
+ * Returns the document at `path` with its links rewritten for a package. `packed` maps paths to the
+ * package's names for them. A link to any other file leads to this version in the repository. If
+ * its address is unknown, the link becomes plain text, and a picture is removed.
  */
-function withPackageLinks(documents, path) {
-  const from = dirname(documents.get(path));
+function withPackageLinks(packed, path) {
+  const from = dirname(packed.get(path));
   return readFileSync(path, 'utf8').replaceAll(
     /```.*?```|`[^`]+`|(!?)\[([^\]]*)\]\(([^)#:\s]+)(#[^)]*)?\)/gs,
     (found, picture, label, link, anchor = '') => {
       if (link === undefined) {
         return found; // code
       }
-      if (picture !== '') {
-        return '';
+      const linked = resolve(dirname(path), link);
+      if (packed.has(linked)) {
+        return `${picture}[${label}](${relative(from, packed.get(linked))}${anchor})`;
       }
-      const linked = documents.get(join(dirname(path), link));
-      return linked === undefined ? label : `[${label}](${relative(from, linked)}${anchor})`;
+      if (repository === undefined) {
+        return picture === '' ? label : '';
+      }
+      const view = picture === '' ? 'blob' : 'raw';
+      return `${picture}[${label}](${repository}/${view}/v${main.version}/${relative(root, linked)}${anchor})`;
     },
   );
 }

@@ -1,11 +1,21 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  globSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import vm from 'node:vm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeAddresses } from '../examples/library/addresses.ts';
+import { relativeLinksIn } from './support/pages.ts';
 import { userProject } from './support/user-project.ts';
 
 const root = join(import.meta.dirname, '..');
@@ -77,6 +87,20 @@ describe('the installed packages', { tags: 'slow' }, () => {
     for (const tarball of tarballs) {
       expect(runNode(root, tool('publint/src/cli.js'), 'run', '--strict', tarball)).toContain('All good!');
       expect(runNode(root, tool('@arethetypeswrong/cli/dist/index.js'), tarball)).toContain('No problems found');
+    }
+  });
+
+  it('link to no file that they lack', () => {
+    for (const tarball of tarballs) {
+      const unpacked = mkdtempSync(join(folder, 'links-'));
+      execFileSync('tar', ['-xf', tarball, '-C', unpacked]);
+      const targets = globSync(join(unpacked, 'package/{,.github/}**/*.md')).flatMap((page) =>
+        relativeLinksIn(readFileSync(page, 'utf8')).map((link) => join(dirname(page), link.replace(/#.*/, ''))),
+      );
+      expect(
+        targets.filter((path) => !existsSync(path)),
+        tarball,
+      ).toEqual([]);
     }
   });
 

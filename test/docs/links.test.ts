@@ -2,21 +2,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { anchorOf } from '../../docs/.vitepress/sections.ts';
-import { captured, pageAt, pagePaths, root, withoutBlocks } from '../support/pages.ts';
-
-/**
- * The targets of links and pictures, whether inline, by reference or in HTML, without those on
- * other sites.
- */
-function relativeLinksIn(text: string): string[] {
-  const prose = withoutBlocks(text).replaceAll(/`[^`\n]*`/g, '');
-  const patterns = [
-    /\]\(([^)\s]+)(?: "[^"]*")?\)/g,
-    /^\[[^\]^]+\]: +(\S+)/gm,
-    /<[^>]*\b(?:href|src|srcset)="([^"]+)"/g,
-  ];
-  return patterns.flatMap((pattern) => captured(prose, pattern)).filter((link) => !/^\w+:/.test(link));
-}
+import { captured, pageAt, pagePaths, relativeLinksIn, root, withoutBlocks } from '../support/pages.ts';
 
 /** The anchors of a page's headings. A repeated heading gets a number. */
 function anchorsIn(text: string): string[] {

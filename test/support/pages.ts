@@ -69,3 +69,17 @@ function after(page: string, phrase: string): string {
   }
   return page.slice(index + phrase.length);
 }
+
+/**
+ * The targets of links and pictures, whether inline, by reference or in HTML, without those on
+ * other sites.
+ */
+export function relativeLinksIn(text: string): string[] {
+  const prose = withoutBlocks(text).replaceAll(/`[^`\n]*`/g, '');
+  const patterns = [
+    /\]\(([^)\s]+)(?: "[^"]*")?\)/g,
+    /^\[[^\]^]+\]: +(\S+)/gm,
+    /<[^>]*\b(?:href|src|srcset)="([^"]+)"/g,
+  ];
+  return patterns.flatMap((pattern) => captured(prose, pattern)).filter((link) => !/^\w+:/.test(link));
+}
