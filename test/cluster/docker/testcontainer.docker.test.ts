@@ -2,12 +2,14 @@
 
 // `PodContainer` uses protected members of GenericContainer. These tests fail if an upgrade of
 // testcontainers changes one of them.
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import { GenericContainer } from 'testcontainers';
+import { PortForwarderInstance } from 'testcontainers/build/port-forwarder/port-forwarder.js';
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { podContainer } from '../../../src/cluster/docker/create-pods.ts';
 import { connectEngine } from '../../../src/cluster/docker/engine.ts';
@@ -23,8 +25,12 @@ describe.skipIf(!(await needsDocker()))('a container that testcontainers creates
     image = (await baseImage(docker, process.env, () => {})).reference;
   });
 
-  async function run(until: 'created' | 'started', definition: GenericContainer | string): Promise<Docker.Container> {
-    const pending = (await podContainer(docker, definition)).withNetworkMode('none');
+  async function run(
+    until: 'created' | 'started',
+    definition: GenericContainer | string,
+    network = 'none',
+  ): Promise<Docker.Container> {
+    const pending = (await podContainer(docker, definition)).withNetworkMode(network);
     if (pending.createOptions.Cmd === undefined) {
       pending.withCommand(['true']);
     }
@@ -105,6 +111,20 @@ describe.skipIf(!(await needsDocker()))('a container that testcontainers creates
     expect(State.Status).toBe('created');
     expect(Config.Labels).toHaveProperty(['org.testcontainers']);
     expect(Config.Labels).not.toHaveProperty(['org.testcontainers.session-id']);
+  });
+
+  it('gets no network that partitions do not cut, after TestContainers.exposeHostPorts', async () => {
+    // The real forwarder is an image from Docker Hub. testcontainers needs only its addresses here.
+    const forwarder = { getIpAddress: () => '192.0.2.1', getNetworkId: () => 'bridge' };
+    onTestFinished(() => void vi.restoreAllMocks());
+    vi.spyOn(PortForwarderInstance, 'isRunning').mockReturnValue(true);
+    vi.spyOn(PortForwarderInstance, 'getInstance').mockResolvedValue(forwarder as never);
+    const network = await docker.createNetwork({ Name: `raft-chaos-test-${randomUUID()}`, Internal: true });
+    onTestFinished(() => network.remove());
+
+    const { HostConfig, NetworkSettings } = await (await run('started', image, network.id)).inspect();
+    expect(Object.values(NetworkSettings.Networks).map(({ NetworkID }) => NetworkID)).toEqual([network.id]);
+    expect(HostConfig.ExtraHosts ?? []).toEqual([]);
   });
 
   it('uses a local image although testcontainers has a mirror', async () => {
