@@ -13,12 +13,11 @@ import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { rolldown } from 'rolldown';
+import { withPackageLinks } from './packages/links.mjs';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const main = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const parts = ['raft', 'checker'];
-/** The address of the repository on GitHub. The release workflow sets it. */
-const repository = main.repository?.url.replace(/^git\+/, '').replace(/\.git$/, '');
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { light: { type: 'boolean' } } });
 const target = resolve(positionals[0] ?? join(root, 'packages'));
@@ -40,15 +39,15 @@ async function pack(assemble) {
 
 /** Writes the files that package.json lists into a folder, with no link to a file that it omits. */
 function assembleHarness(folder) {
-  const name = execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root, encoding: 'utf8' });
-  const tarball = join(folder, name.trim());
+  execFileSync('npm', ['pack', '--silent', '--pack-destination', folder], { cwd: root });
+  const tarball = join(folder, readdirSync(folder)[0]);
   execFileSync('tar', ['-xzf', tarball, '--strip-components=1', '-C', folder]);
   rmSync(tarball);
 
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
   const packed = new Map(names.map((name) => [join(root, name), name]));
   for (const page of names.filter((name) => name.endsWith('.md'))) {
-    writeFileSync(join(folder, page), withPackageLinks(packed, join(root, page)));
+    writeFileSync(join(folder, page), withPackageLinks(join(root, page), packed, main));
   }
 }
 
@@ -85,15 +84,14 @@ async function assemblePart(part, folder) {
     }
   }
   for (const [path, name] of documents) {
-    write(name, withPackageLinks(documents, path));
+    write(name, withPackageLinks(path, documents, main));
   }
 
   const manifest = {
     ...own,
     version: main.version,
     license: main.license,
-    // npm derives the homepage and the page for bugs from it. It names no `directory`, because the
-    // README's links are relative to the repository's root.
+    // The release workflow sets it. npm derives the homepage and the page for bugs from it.
     repository: main.repository,
     type: main.type,
     engines: main.engines,
@@ -163,30 +161,4 @@ function versionOf(name) {
     throw new Error(`${name} is imported, and is no dependency`);
   }
   return version;
-}
-
-/**
- * Returns the document at `path` with its links rewritten for a package. `packed` maps paths to the
- * package's names for them. A link to any other file leads to this version in the repository. If
- * its address is unknown, the link becomes plain text, and a picture is removed.
- */
-function withPackageLinks(packed, path) {
-  const from = dirname(packed.get(path));
-  return readFileSync(path, 'utf8').replaceAll(
-    /```.*?```|`[^`]+`|(!?)\[([^\]]*)\]\(([^)#:\s]+)(#[^)]*)?\)/gs,
-    (found, picture, label, link, anchor = '') => {
-      if (link === undefined) {
-        return found; // code
-      }
-      const linked = resolve(dirname(path), link);
-      if (packed.has(linked)) {
-        return `${picture}[${label}](${relative(from, packed.get(linked))}${anchor})`;
-      }
-      if (repository === undefined) {
-        return picture === '' ? label : '';
-      }
-      const view = picture === '' ? 'blob' : 'raw';
-      return `${picture}[${label}](${repository}/${view}/v${main.version}/${relative(root, linked)}${anchor})`;
-    },
-  );
 }

@@ -71,6 +71,16 @@ it('Jest can require the package, although its `require` does not support ES mod
   expect(requireInJest(join(root, 'dist/commonjs/index.cjs'))).toHaveProperty('runChaos');
 });
 
+it('a released page links to the tagged repository for what its package omits', async () => {
+  const { withPackageLinks } = await import(join(root, 'scripts/packages/links.mjs'));
+  const packed = new Map(['README.md', 'docs/raft/library.md'].map((name) => [join(root, name), name]));
+  const manifest = { version: '1.2.3', repository: { url: 'git+https://github.com/owner/name.git' } };
+  const readme = withPackageLinks(join(root, 'README.md'), packed, manifest);
+  expect(readme).toContain('](docs/raft/library.md)');
+  expect(readme).toContain('](https://github.com/owner/name/blob/v1.2.3/docs/evidence.md)');
+  expect(readme).toContain('](https://github.com/owner/name/raw/v1.2.3/docs/report.png)');
+});
+
 const tool = (path: string) => join(root, 'node_modules', path);
 
 describe('the installed packages', { tags: 'slow' }, () => {
@@ -97,6 +107,7 @@ describe('the installed packages', { tags: 'slow' }, () => {
       const targets = globSync(join(unpacked, 'package/{,.github/}**/*.md')).flatMap((page) =>
         relativeLinksIn(readFileSync(page, 'utf8')).map((link) => join(dirname(page), link.replace(/#.*/, ''))),
       );
+      expect(targets, tarball).not.toHaveLength(0);
       expect(
         targets.filter((path) => !existsSync(path)),
         tarball,
