@@ -72,14 +72,14 @@ describe('docs/evidence.md', () => {
   });
 
   it.each([
-    ['--subject hashicorp', 'subjects/hashicorp', 0],
-    ['--subject textbook', 'subjects/textbook', Number(/since\s+gained\s+(\d+)/.exec(page)?.[1] ?? 0)],
-    ['--subject library-app', 'subjects/library-app', 0],
-    ['--set hand-written', 'planted', 0],
-  ])('counts all mistakes of %s', async (args, module, unmeasured) => {
+    ['--subject hashicorp', 'subjects/hashicorp'],
+    ['--subject textbook', 'subjects/textbook'],
+    ['--subject library-app', 'subjects/library-app'],
+    ['--set hand-written', 'planted'],
+  ])('counts all mistakes of %s', async (args, module) => {
     const { mistakes } = await load(`scripts/mutants/${module}.mjs`);
     const [, found] = rowsOf(page, '| Program |').find((cells) => cells[3]?.includes(args)) ?? [];
-    expect(found).toContain(` of ${mistakes.length - unmeasured} `);
+    expect(found).toContain(` of ${mistakes.length} `);
   });
 });
 
