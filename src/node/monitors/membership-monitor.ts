@@ -7,7 +7,8 @@
 // - A leader enters joint consensus only after a majority of the future voters has stored an entry
 //   that was appended after the change began, which proves that they are alive. The library's
 //   option `force` would skip this, but the built-in node never uses it.
-// - A leader does not promote a learner that is still restoring a snapshot.
+// - A leader does not promote a learner that is still restoring a snapshot with messages that it
+//   has not applied.
 // - Nodes that have committed the same entries have the same members.
 //
 // In a node's state, `configurations[0]` is its last committed configuration.
@@ -94,9 +95,12 @@ export class MembershipMonitor {
 
   stepped(node: NodeId, step: ObservedStep): void {
     const { before, after } = step;
-    // A leader's snapshot must be restored if it has messages that the node has not applied.
-    if (installsSnapshot(before, after) && (after.snapshot?.position ?? 0) > before.applied.position) {
-      this.#unrestored.set(node, after.logStart.index);
+    if (installsSnapshot(before, after)) {
+      // Forget the previous snapshot. A store that had already reached it reports no restore.
+      this.#unrestored.delete(node);
+      if ((after.snapshot?.position ?? 0) > before.applied.position) {
+        this.#unrestored.set(node, after.logStart.index);
+      }
     }
     if (after.commitIndex === this.#commitIndex && after.commitIndex > before.commitIndex) {
       this.#checkSameMembers(node, after);

@@ -85,3 +85,25 @@ pair(
     step({ configurations: promoting }, receive('n2', 'append-accepted', { matchIndex: 3 }));
   },
 );
+// A store that has already reached the first snapshot does not restore it.
+pair(
+  'membership-change: n1 promotes n3, which is still restoring the snapshot at entry 2',
+  { wrong: 2, allowed: [1] },
+  ({ monitor, start, step, promote }, position) => {
+    const learner = start('n3');
+    const install = (index: number, position: number) =>
+      learner({
+        commitIndex: index,
+        logStart: { index, term: 1 },
+        snapshot: snapshotAt(index, { position }),
+        applied: { position, sessions: [] },
+      });
+    install(1, 1);
+    step({ commitIndex: 2 });
+    install(2, position);
+    monitor.onRestoring('n3', true);
+    promote();
+    step(changingTo(three, 2));
+    step({ configurations: promoting }, receive('n2', 'append-accepted', { matchIndex: 3 }));
+  },
+);
