@@ -9,7 +9,7 @@
 // - `absent` cuts nodes off during several changes.
 // - `wipe` brings one node back with an empty disk. It has no stages: see replacement.ts.
 
-import { nowMs } from '../../base/ports/clock.ts';
+import { nowMs, sleep } from '../../base/ports/clock.ts';
 import { type Cluster, servingNodes } from '../../cluster/cluster.ts';
 import {
   awaitMembership,
@@ -229,26 +229,41 @@ async function restoreVoters(cluster: Cluster, offline: readonly string[]): Prom
 function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
   const fault = createFault(stage.learners.length > 0 ? 'demote' : 'remove', [stage], cluster);
-  /** Until this time, `via` may be working on the change without reporting it. */
-  let appliedByMs = Number.POSITIVE_INFINITY;
+  let wasAccepted = false;
+  /**
+   * Until this time, a leader may be working on the change without reporting it. That holds even
+   * if the request has failed, because `via` may have forwarded it.
+   */
+  let appliedByMs = 0;
+
+  /** Returns the nodes that report no change, or null unless they are a majority with the leader. */
+  const findWitnesses = async (): Promise<readonly string[] | null> => {
+    const statuses = await cluster.view.recentStatuses(all.voters);
+    const isWitness = (node: string): boolean => node !== via || (wasAccepted && nowMs(cluster.clock) > appliedByMs);
+    const witnesses = statuses
+      .filter((status) => isWitness(status.node) && hasMembers(status, all))
+      .map(({ node }) => node);
+    const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
+    return leader !== undefined && witnesses.includes(leader.node) && isMajority(witnesses, all) ? witnesses : null;
+  };
+
   return {
     ...fault,
     title: `ask ${via} to change the members (${describeMembership(all.voters, stage)})`,
     inject: async () => {
       const evidence = await sendSingleRequest(cluster, () => requestOnce(cluster, via, stage));
-      if (evidence.observed['error'] === null) {
-        appliedByMs = nowMs(cluster.clock) + confirmTimeoutMs * cluster.timeScale;
-      }
+      wasAccepted = evidence.observed['error'] === null;
+      appliedByMs = nowMs(cluster.clock) + confirmTimeoutMs * cluster.timeScale;
       return evidence;
     },
     heal: async (name) => {
-      const statuses = await cluster.view.recentStatuses(all.voters);
-      const isWitness = (node: string): boolean => node !== via || nowMs(cluster.clock) > appliedByMs;
-      const witnesses = statuses
-        .filter((status) => isWitness(status.node) && hasMembers(status, all))
-        .map(({ node }) => node);
-      const [leader] = statuses.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term);
-      if (leader === undefined || !witnesses.includes(leader.node) || !isMajority(witnesses, all)) {
+      let witnesses = await findWitnesses();
+      const remainingMs = appliedByMs - nowMs(cluster.clock);
+      if (witnesses !== null && remainingMs > 0) {
+        await sleep(cluster.clock, remainingMs);
+        witnesses = await findWitnesses();
+      }
+      if (witnesses === null) {
         return fault.heal(name);
       }
       const evidence = [`all nodes are voters according to ${witnesses.join(' ')}`];

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { UsageError } from '../../../src/base/errors.ts';
+import { sleep } from '../../../src/base/ports/clock.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MemberNames } from '../../../src/cluster/membership.ts';
 import type { SimCluster } from '../../../src/cluster/sim/sim-cluster.ts';
@@ -91,6 +92,25 @@ describe('a membership change', () => {
       const healing = heal('fault');
       cluster.clock.setTimer(8000, () => void cluster.partitions.heal('cut'));
       expect((await healing).stillActive).toBeUndefined();
+    }));
+
+  it('is reverted if it takes effect after the node that forwarded it has died', () =>
+    withCluster(async (_, cluster) => {
+      const leader = (await cluster.view.leader())!;
+      const [via = '', absent = ''] = allNodes.filter((node) => node !== leader);
+      const target = { shape: 'remove', via, stages: [config([leader, absent].sort())] };
+      const { inject, heal } = getNemesisKind('membership').createFault(target, cluster);
+
+      // The leader waits for a response from `absent` before its log shows the change.
+      await cluster.partitions.cut('cut', isolated(absent));
+      cluster.clock.setTimer(100, () => void cluster.kill(via));
+      await inject('fault');
+      await cluster.partitions.heal('cut');
+      await cluster.restart(via);
+      await heal('fault');
+
+      await sleep(cluster.clock, 3000);
+      expect(await membersOf(cluster, leader)).toEqual(allNodes.map((node) => `${node} voter`));
     }));
 
   it('only requires a majority of its voters and of all nodes', () =>
