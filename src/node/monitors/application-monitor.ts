@@ -21,10 +21,7 @@ function mayOverlap(access: Access, other: Access): boolean {
 /**
  * Checks that calls of the state machine overlap only as allowed, and that none outlasts `stop`.
  */
-function accessChecks(
-  report: (problem: string) => void,
-  onRestoring: (isRestoring: boolean) => void,
-): Pick<ApplicationObserver, 'onAccess' | 'onStopped'> {
+function accessChecks(report: (problem: string) => void): Pick<ApplicationObserver, 'onAccess' | 'onStopped'> {
   const accesses: Access[] = [];
   let hasStopped = false;
   const checkStopped = (): void => {
@@ -40,11 +37,8 @@ function accessChecks(
       }
       accesses.push(access);
       checkStopped();
-      const onChange = access === 'restore' ? onRestoring : null;
-      onChange?.(true);
       return () => {
         accesses.splice(accesses.indexOf(access), 1);
-        onChange?.(false);
       };
     },
     onStopped: () => {
@@ -90,7 +84,7 @@ export class ApplicationMonitor {
   }
 
   /** Creates the observer for a node that is starting. */
-  observer(node: NodeId, onRestoring: (isRestoring: boolean) => void): ApplicationObserver {
+  observer(node: NodeId, onRestore: ApplicationObserver['onRestore']): ApplicationObserver {
     const report = (rule: ProtocolRule, problem: string): void =>
       this.#onViolation({ rule, nodes: [node], sentence: `${node} ${problem}` });
     /**
@@ -120,7 +114,8 @@ export class ApplicationMonitor {
         }
       },
 
-      ...accessChecks((problem) => report('application', problem), onRestoring),
+      ...accessChecks((problem) => report('application', problem)),
+      onRestore,
 
       // A session's messages must be delivered in the order in which they were sent. The returned
       // callback receives the new message's position.

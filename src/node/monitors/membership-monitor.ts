@@ -48,9 +48,10 @@ export class MembershipMonitor {
    * leader's changes are skipped for them.
    */
   #hasCallers = false;
-  /** For each node, the index of a leader's snapshot that it has stored, but not yet restored. */
-  readonly #unrestored = new Map<NodeId, number>();
-  readonly #restoring = new Set<NodeId>();
+  /** For each node, the indexes of the leaders' snapshots that it has yet to restore, by position. */
+  readonly #unrestored = new Map<NodeId, Map<number, number>>();
+  /** For each node, the position of the snapshot that its state machine is restoring. */
+  readonly #restoring = new Map<NodeId, number>();
 
   constructor(onViolation: (violation: RuleViolation) => void) {
     this.#onViolation = onViolation;
@@ -83,24 +84,26 @@ export class MembershipMonitor {
     };
   }
 
-  /** Called with true when a snapshot restore begins, and false when it ends or the node starts. */
-  onRestoring(node: NodeId, hasBegun: boolean): void {
-    if (hasBegun) {
-      this.#restoring.add(node);
-    } else {
+  onStart(node: NodeId): void {
+    this.#restoring.delete(node);
+    this.#unrestored.delete(node);
+  }
+
+  /** Records the start of a snapshot's restore. Returns the function that records its end. */
+  onRestore(node: NodeId, position: number): () => void {
+    this.#restoring.set(node, position);
+    return () => {
       this.#restoring.delete(node);
-      this.#unrestored.delete(node);
-    }
+      this.#unrestored.get(node)?.delete(position);
+    };
   }
 
   stepped(node: NodeId, step: ObservedStep): void {
     const { before, after } = step;
-    if (installsSnapshot(before, after)) {
-      // Forget the previous snapshot. A store that had already reached it reports no restore.
-      this.#unrestored.delete(node);
-      if ((after.snapshot?.position ?? 0) > before.applied.position) {
-        this.#unrestored.set(node, after.logStart.index);
-      }
+    // A leader's snapshot must be restored if it has messages that the node has not applied.
+    const position = after.snapshot?.position ?? 0;
+    if (installsSnapshot(before, after) && position > before.applied.position) {
+      this.#unrestored.getOrInsertComputed(node, () => new Map()).set(position, after.logStart.index);
     }
     if (after.commitIndex === this.#commitIndex && after.commitIndex > before.commitIndex) {
       this.#checkSameMembers(node, after);
@@ -138,8 +141,9 @@ export class MembershipMonitor {
   /** Reports a learner that becomes a voter (`incoming`) while it restores a snapshot. */
   #checkPromotions(node: NodeId, state: State): void {
     for (const { id, role, progress } of followersOf(state)) {
-      const index = this.#unrestored.get(id);
-      if (role === 'incoming' && this.#restoring.has(id) && index !== undefined && index <= progress.match) {
+      const position = this.#restoring.get(id);
+      const index = position === undefined ? undefined : this.#unrestored.get(id)?.get(position);
+      if (role === 'incoming' && index !== undefined && index <= progress.match) {
         this.#report(node, `promotes ${id}, which is still restoring the snapshot at entry ${index}`);
       }
     }

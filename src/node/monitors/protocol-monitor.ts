@@ -156,8 +156,8 @@ export class ProtocolMonitor {
     this.#starting.add(node);
     this.#clocks.set(node, nowMs);
     this.#callers.starting(node);
-    this.#membership.onRestoring(node, false);
-    const application = this.#applications.observer(node, (hasBegun) => this.#membership.onRestoring(node, hasBegun));
+    this.#membership.onStart(node);
+    const application = this.#applications.observer(node, (position) => this.#membership.onRestore(node, position));
     const offered = new Map<number, number>();
 
     return {

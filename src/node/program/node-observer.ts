@@ -88,6 +88,8 @@ export interface ApplicationObserver {
   onApplied(message: DeliveredMessage, result: unknown): void;
   /** Called when the library calls the application. Returns a callback for when that has ended. */
   onAccess(access: Access): () => void;
+  /** The state machine begins to restore a snapshot. Returns a callback for when that has ended. */
+  onRestore(position: number): () => void;
   /** The application's store says that `state`, a snapshot, is the state after `position`. */
   onStored(position: number, state: Uint8Array): void;
   /** `Raft.stop` has resolved. */
@@ -196,7 +198,11 @@ export function observeStateMachine<Result>(
         return data;
       });
     },
-    restore: (...args) => whenSettled(application.onAccess('restore'), () => machine.restore(...args)),
+    restore: (chunks, position, context) => {
+      const callbacks = [application.onAccess('restore'), application.onRestore(position)];
+      const onEnd = () => callbacks.forEach((callback) => void callback());
+      return whenSettled(onEnd, () => machine.restore(chunks, position, context));
+    },
     ...(storedPosition && {
       storedPosition: (context) =>
         andThen(storedPosition(context), (stored) => {

@@ -13,7 +13,7 @@ const pair = pairsFor((report) => {
   const applied = { position: 2, sessions: [session(1, { delivered: [{ sequence: 1, position: 2 }] })] };
   const deliveries = [{ index: 2, position: 2, payload, isInSession: true }];
   stepsOf(monitor)({ commitIndex: 2, applied }, { type: 'deliver', deliveries });
-  return monitor.observer('n1', () => {});
+  return monitor.observer('n1', () => () => {});
 });
 
 describe('calls of the state machine', () => {
@@ -58,7 +58,7 @@ describe('stores', () => {
     const monitor = new ApplicationMonitor(report);
     const deliveries = messages.map((message) => ({ ...message, index: message.position, isInSession: false }));
     stepsOf(monitor)({ commitIndex: 2 }, { type: 'deliver', deliveries });
-    return monitor.observer('n1', () => {});
+    return monitor.observer('n1', () => () => {});
   });
 
   pair(

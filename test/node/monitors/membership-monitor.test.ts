@@ -79,17 +79,20 @@ pair(
   { wrong: true, allowed: [false] },
   ({ monitor, start, step, promote }, isRestoring) => {
     start('n3')({ commitIndex: 1, logStart: { index: 1, term: 1 }, snapshot: snapshotAt(1, { position: 1 }) });
-    monitor.onRestoring('n3', isRestoring);
+    const endRestore = monitor.onRestore('n3', 1);
+    if (!isRestoring) {
+      endRestore();
+    }
     promote();
     step(changingTo(three, 1));
     step({ configurations: promoting }, receive('n2', 'append-accepted', { matchIndex: 3 }));
   },
 );
-// A store that has already reached the first snapshot does not restore it.
+// The last snapshot has no new message. A store that has reached the first one does not restore it.
 pair(
   'membership-change: n1 promotes n3, which is still restoring the snapshot at entry 2',
-  { wrong: 2, allowed: [1] },
-  ({ monitor, start, step, promote }, position) => {
+  { wrong: 1, allowed: [2] },
+  ({ monitor, start, step, promote }, lastPosition) => {
     const learner = start('n3');
     const install = (index: number, position: number) =>
       learner({
@@ -98,12 +101,13 @@ pair(
         snapshot: snapshotAt(index, { position }),
         applied: { position, sessions: [] },
       });
-    install(1, 1);
     step({ commitIndex: 2 });
-    install(2, position);
-    monitor.onRestoring('n3', true);
+    install(2, 1);
+    learner({ applied: { position: lastPosition, sessions: [] } });
+    install(3, lastPosition);
+    monitor.onRestore('n3', lastPosition);
     promote();
-    step(changingTo(three, 2));
+    step(changingTo(three, 3));
     step({ configurations: promoting }, receive('n2', 'append-accepted', { matchIndex: 3 }));
   },
 );
