@@ -229,17 +229,15 @@ async function restoreVoters(cluster: Cluster, offline: readonly string[]): Prom
 function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): Fault {
   const all = { voters: servingNodes(cluster), learners: [] };
   const fault = createFault(stage.learners.length > 0 ? 'demote' : 'remove', [stage], cluster);
-  let wasAccepted = false;
-  /**
-   * Until this time, a leader may be working on the change without reporting it. That holds even
-   * if the request has failed, because `via` may have forwarded it.
-   */
-  let appliedByMs = 0;
+  const confirmMs = confirmTimeoutMs * cluster.timeScale;
+  /** If `via` has accepted the request, it may be working on it without reporting it until then. */
+  let appliedByMs: number | undefined;
 
   /** Returns the nodes that report no change, or null unless they are a majority with the leader. */
   const findWitnesses = async (): Promise<readonly string[] | null> => {
     const statuses = await cluster.view.recentStatuses(all.voters);
-    const isWitness = (node: string): boolean => node !== via || (wasAccepted && nowMs(cluster.clock) > appliedByMs);
+    const isWitness = (node: string): boolean =>
+      node !== via || nowMs(cluster.clock) > (appliedByMs ?? Number.POSITIVE_INFINITY);
     const witnesses = statuses
       .filter((status) => isWitness(status.node) && hasMembers(status, all))
       .map(({ node }) => node);
@@ -252,14 +250,17 @@ function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): 
     title: `ask ${via} to change the members (${describeMembership(all.voters, stage)})`,
     inject: async () => {
       const evidence = await sendSingleRequest(cluster, () => requestOnce(cluster, via, stage));
-      wasAccepted = evidence.observed['error'] === null;
-      appliedByMs = nowMs(cluster.clock) + confirmTimeoutMs * cluster.timeScale;
+      if (evidence.observed['error'] === null) {
+        appliedByMs = nowMs(cluster.clock) + confirmMs;
+      }
       return evidence;
     },
     heal: async (name) => {
       let witnesses = await findWitnesses();
-      const remainingMs = appliedByMs - nowMs(cluster.clock);
-      if (witnesses !== null && remainingMs > 0) {
+      // `via` may have forwarded the request to a leader that does not report the change yet. If
+      // the request failed, other faults may have held up that leader until now.
+      const remainingMs = appliedByMs === undefined ? confirmMs : appliedByMs - nowMs(cluster.clock);
+      if (witnesses !== null && fault.hit.length > 0 && remainingMs > 0) {
         await sleep(cluster.clock, remainingMs);
         witnesses = await findWitnesses();
       }

@@ -94,7 +94,7 @@ describe('a membership change', () => {
       expect((await healing).stillActive).toBeUndefined();
     }));
 
-  it('is reverted if it takes effect after the node that forwarded it has died', () =>
+  it.each([0, 3000])('is reverted if the node that forwarded it dies, and all others pause for %i ms', (pauseMs) =>
     withCluster(async (_, cluster) => {
       const leader = (await cluster.view.leader())!;
       const [via = '', absent = ''] = allNodes.filter((node) => node !== leader);
@@ -105,13 +105,18 @@ describe('a membership change', () => {
       await cluster.partitions.cut('cut', isolated(absent));
       cluster.clock.setTimer(100, () => void cluster.kill(via));
       await inject('fault');
+      const others = allNodes.filter((node) => node !== via);
+      await Promise.all(others.map((node) => cluster.pause(node, 'freezer')));
+      await sleep(cluster.clock, pauseMs);
+      await Promise.all(others.map((node) => cluster.resume(node)));
       await cluster.partitions.heal('cut');
       await cluster.restart(via);
       await heal('fault');
 
       await sleep(cluster.clock, 3000);
       expect(await membersOf(cluster, leader)).toEqual(allNodes.map((node) => `${node} voter`));
-    }));
+    }),
+  );
 
   it('only requires a majority of its voters and of all nodes', () =>
     withCluster(async (fault) => {
