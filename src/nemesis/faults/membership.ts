@@ -233,7 +233,7 @@ function createSingleChange(stage: MemberNames, via: string, cluster: Cluster): 
   /** If `via` has accepted the request, it may be working on it without reporting it until then. */
   let appliedByMs: number | undefined;
 
-  /** Returns the nodes that report no change, or null unless they are a majority with the leader. */
+  /** Returns the nodes that report no change, if they are a majority and include the leader. */
   const findWitnesses = async (): Promise<readonly string[] | null> => {
     const statuses = await cluster.view.recentStatuses(all.voters);
     const isWitness = (node: string): boolean =>

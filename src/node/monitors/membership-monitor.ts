@@ -48,7 +48,7 @@ export class MembershipMonitor {
    * leader's changes are skipped for them.
    */
   #hasCallers = false;
-  /** For each node, the indexes of the leaders' snapshots that it has yet to restore, by position. */
+  /** For each node, the indexes of the received snapshots that await a restore, by position. */
   readonly #unrestored = new Map<NodeId, Map<number, number>>();
   /** For each node, the position of the snapshot that its state machine is restoring. */
   readonly #restoring = new Map<NodeId, number>();
