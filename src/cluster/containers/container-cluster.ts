@@ -326,8 +326,23 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     this.podSet.crashListeners.push(listener);
   }
 
+  /**
+   * Converts a time on the cluster's clock to Unix time. The wall clock has only whole
+   * milliseconds, so this waits for its next tick. Otherwise a node's events could seem up to a
+   * millisecond late, and so follow the response that they preceded.
+   */
+  protected unixTimeMsAt(timeNs: number): number {
+    const startMs = this.clock.wallMs();
+    // The user's test may have frozen `Date`.
+    const deadlineNs = this.clock.nowNs() + 1e6;
+    while (this.clock.wallMs() === startMs && this.clock.nowNs() < deadlineNs) {
+      // A timer would be less precise than the error that this removes.
+    }
+    return this.clock.wallMs() - (this.clock.nowNs() - timeNs) / 1e6;
+  }
+
   async collect(directory: string, originNs = 0): Promise<void> {
-    const originMs = this.clock.wallMs() - (this.clock.nowNs() - originNs) / 1e6;
+    const originMs = this.unixTimeMsAt(originNs);
     // Containers that the harness did not create have output from before the run.
     const sinceS = existingNodesOf(this.system) === null ? 0 : this.#createdAtS;
 

@@ -114,8 +114,7 @@ export class DockerCluster extends ContainerCluster<DockerPod> {
     return {
       cut,
       takeDiscarded: async (node) => this.getPod(node).link.request('takeDiscarded', {}),
-      lostWrites: async (node) =>
-        this.getPod(node).link.request('lostWrites', { originMs: this.clock.wallMs() - this.clock.nowNs() / 1e6 }),
+      lostWrites: async (node) => this.getPod(node).link.request('lostWrites', { originMs: this.unixTimeMsAt(0) }),
       cutBeforeCall: async (node, call, timeoutMs, others = [], files) => {
         const blockedCall = await disks.blockBeforeCall(node, call, timeoutMs);
         await Promise.all([node, ...others].map((name) => cut(name, files)));
