@@ -1,0 +1,35 @@
+// Every document that users keep has its version in the field `format`. A reader brings an older
+// document up to date before it validates it, so the rest of the code knows only one shape.
+
+import { UsageError } from './errors.ts';
+import { type Fields, isRecord } from './value-checks.ts';
+
+/**
+ * Turns a document of one version into one of the next. The document is not yet validated, so this
+ * must pass on what it does not recognize, for the schema to refuse.
+ */
+export type Migration = (document: Fields) => Fields;
+
+/**
+ * Returns `document` in the current version of its format, which is the number of `migrations`.
+ * The first of them takes version 0, a document without the field `format`. `source` names the file.
+ *
+ * Throws a UsageError with the code `newer-format` if a later release wrote the document. Anything
+ * else that is no document of this format is returned as it is, for the schema to refuse.
+ */
+export function migrate(document: unknown, migrations: readonly Migration[], source: string): unknown {
+  if (!isRecord(document)) {
+    return document;
+  }
+  const { format = 0 } = document;
+  if (typeof format !== 'number' || !Number.isInteger(format) || format < 0) {
+    return document;
+  }
+  if (format > migrations.length) {
+    const versions = `has format ${format}, but this release of raft-chaos reads only formats up to ${migrations.length}`;
+    throw new UsageError('newer-format', `${source} ${versions}`, {
+      remedy: 'Upgrade raft-chaos. The file was left as it is.',
+    });
+  }
+  return { ...migrations.slice(format).reduce((older, next) => next(older), document), format: migrations.length };
+}
