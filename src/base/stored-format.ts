@@ -4,6 +4,9 @@
 import { UsageError } from './errors.ts';
 import { type Fields, isRecord } from './value-checks.ts';
 
+/** The entries of the schema of `Stored`. They must cover all its fields, also the optional ones. */
+export type EntriesOf<Stored> = Record<keyof Stored, unknown>;
+
 /**
  * Turns a document of one version into one of the next. The document is not yet validated, so this
  * must pass on what it does not recognize, for the schema to refuse.

@@ -5,6 +5,7 @@ import * as v from 'valibot';
 import { isRecord } from '../../base/value-checks.ts';
 import { severities } from '../../checker/anomaly-kinds.ts';
 import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
+import { errorGroupSchema } from '../../checker/results-schema.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { discardedChanges, hardCase } from '../../history/event-values.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
@@ -152,17 +153,7 @@ export const resultsSchema = v.object({
       faults: v.array(number),
     }),
   ),
-  errors: v.optional(
-    v.array(
-      v.object({
-        message: v.string(),
-        example: v.optional(v.string()),
-        source: v.optional(v.string()),
-        count: number,
-        unexplained: v.optional(number),
-      }),
-    ),
-  ),
+  errors: v.optional(v.array(errorGroupSchema)),
   warnings: v.optional(v.array(v.object({ kind: v.string(), sentence: v.string() }))),
   quotedCheckers: v.optional(strings),
   servers: v.optional(strings),
