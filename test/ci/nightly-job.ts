@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { Summary } from '../../src/runner/many/summary.ts';
-import type { Repository } from '../../src/runner/nightly/issues.ts';
+import type { Repository } from '../../src/runner/nightly/github.ts';
 import type { Job } from './job.ts';
 
 /** One run of two simulated seconds. */

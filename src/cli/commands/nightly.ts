@@ -5,6 +5,7 @@ import { basename, dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { UsageError } from '../../base/errors.ts';
 import { parseOptions, withDefaults } from '../../base/options.ts';
+import { realClock } from '../../base/real/clock.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { keyOf } from '../../runner/many/failures.ts';
 import { mergeShards } from '../../runner/nightly/finalize.ts';
@@ -116,7 +117,7 @@ async function syncIssues(folder: string, { json }: WithJsonFlag<object>): Promi
   const { GITHUB_API_URL: api = 'https://api.github.com', GITHUB_SERVER_URL: server, GITHUB_RUN_ID: run } = process.env;
   const runUrl = server === undefined || run === undefined ? null : `${server}/${name}/actions/runs/${run}`;
   const nightlyDir = dirname(resolve(folder));
-  const repository = { api, name, token: requireEnv('GITHUB_TOKEN') };
+  const repository = { api, name, token: requireEnv('GITHUB_TOKEN'), clock: realClock() };
   const origin = { ledger: basename(nightlyDir), runUrl };
   const { issues, lost, hasUnaccepted } = await reportFailures(nightlyRecord, repository, origin);
   if (lost.length > 0) {

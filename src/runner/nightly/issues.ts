@@ -7,25 +7,17 @@
 // configuration.
 
 import * as v from 'valibot';
-import { asChaosError, ChaosError } from '../../base/errors.ts';
-import { truncateText } from '../../base/format.ts';
+import { ChaosError } from '../../base/errors.ts';
+import { plural, truncateText } from '../../base/format.ts';
 import { accepts, failsJob, keyOf, stateWhenSeen } from '../many/failures.ts';
 import { formatNightlyRun, titleOf } from '../many/report/format.ts';
 import { renderFailure } from '../many/report/markdown.ts';
 import { resultFiles } from '../many/report/write-report.ts';
 import type { Acceptance, LedgerEntry, NightlyRef } from '../many/summary.ts';
 import { parseStored, parseUntrustedJson, readJsonFile } from './folder.ts';
+import { GitHubIssues, type Issue, maxBodyChars, type Repository } from './github.ts';
 import { entrySchema } from './ledger.ts';
 import { ref, runReferences, signatureSchema } from './stored-schema.ts';
-
-export interface Repository {
-  /** The base URL of the REST API, such as `https://api.github.com`. */
-  readonly api: string;
-  /** The name of the repository, in the form `owner/name`. */
-  readonly name: string;
-  /** A token with permission to read and write issues. */
-  readonly token: string;
-}
 
 interface Origin {
   /** The name of the ledger's folder. Each ledger of a repository has its own issues. */
@@ -40,20 +32,11 @@ interface ReportedIssue {
   readonly signatures: readonly string[];
 }
 
-/** The subset of GitHub's issue fields that is used here. */
-interface Issue {
-  readonly number: number;
-  readonly html_url: string;
-  readonly body: string | null;
-  readonly state: 'open' | 'closed';
-  readonly state_reason: string | null;
-  /** Present only on pull requests, which the API also lists as issues. */
-  readonly pull_request?: object;
-}
-
 const label = 'raft-chaos';
-/** GitHub rejects longer issues. */
-const maxBodyChars = 65_000;
+/** The limit for a new issue's hidden comment, which grows as its failures get more retests. */
+const maxNewMarkerChars = 20_000;
+/** The rest of an issue is reserved for its last lines. */
+const maxMarkerChars = maxBodyChars - 2000;
 
 /** The content of the HTML comment with which an issue begins. */
 const markerSchema = v.object({ ledger: v.string(), entries: v.array(entrySchema) });
@@ -98,17 +81,16 @@ export function readSummary(folder: string): ReportedNight {
  * those has not been accepted.
  */
 export async function reportFailures(nightly: ReportedNight, repository: Repository, origin: Origin) {
-  const existing = (await listIssues(repository)).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
+  const github = new GitHubIssues(repository, label);
+  const existing = (await github.list()).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
   const filed = new Set(existing.flatMap(({ stored }) => stored.map(keyOf)));
 
   // A failure is never added to an existing issue.
   const unfiled = nightly.failures.filter((each) => failsJob(each) && !filed.has(keyOf(each)));
 
-  // The requests are sequential, because GitHub rejects too many concurrent changes.
   const issues: ReportedIssue[] = [];
-  for (const entries of groupIntoIssues(unfiled)) {
-    const created = { title: titleOf(entries[0]!), body: issueBody(entries, nightly, origin), labels: [label] };
-    const { html_url } = (await request(repository, 'POST', 'issues', created)).content as Issue;
+  for (const entries of groupIntoIssues(unfiled).flatMap((group) => splitToFit(group, origin))) {
+    const { html_url } = await github.open(titleOf(entries[0]!), issueBody(entries, nightly, origin));
     issues.push({ done: 'opened', issue: html_url, signatures: entries.map(keyOf) });
   }
 
@@ -118,16 +100,11 @@ export async function reportFailures(nightly: ReportedNight, repository: Reposit
     const changed = entries.filter(({ state }, index) => state !== stored[index]!.state);
     lost.push(...entries.filter((entry, index) => entry === stored[index] && entry.state !== 'fixed'));
     if (changed.length > 0) {
-      await request(repository, 'POST', `issues/${issue.number}/comments`, {
-        body: describe(changed, nightly, origin),
-      });
+      await github.comment(issue, describe(changed, nightly, origin, maxBodyChars));
     }
     if (entries.some((entry, index) => entry !== stored[index])) {
       const { done, ...change } = transition(issue, entries, changed, nightly);
-      await request(repository, 'PATCH', `issues/${issue.number}`, {
-        body: issueBody(entries, nightly, origin),
-        ...change,
-      });
+      await github.update(issue, { body: issueBody(entries, nightly, origin), ...change });
       issues.push({ done, issue: issue.html_url, signatures: entries.map(keyOf) });
     }
   }
@@ -157,6 +134,15 @@ function groupIntoIssues(failures: readonly LedgerEntry[]): LedgerEntry[][] {
     }
   }
   return [...groups.values()];
+}
+
+/** Divides a group that is too large for one issue. */
+function splitToFit(group: LedgerEntry[], origin: Origin): LedgerEntry[][] {
+  if (group.length === 1 || encodeMarker(group, origin).length <= maxNewMarkerChars) {
+    return [group];
+  }
+  const half = Math.ceil(group.length / 2);
+  return [group.slice(0, half), group.slice(half)].flatMap((part) => splitToFit(part, origin));
 }
 
 /**
@@ -197,19 +183,6 @@ function transition(issue: Issue, entries: LedgerEntry[], changed: LedgerEntry[]
     : ({ done: 'updated' } as const);
 }
 
-/** All issues opened by earlier nightly runs, oldest first. */
-async function listIssues(repository: Repository): Promise<readonly Issue[]> {
-  const issues: Issue[] = [];
-  for (let page = 1; ; page++) {
-    const query = `issues?labels=${label}&state=all&per_page=100&page=${page}`;
-    const { content, isLastPage } = await request(repository, 'GET', query);
-    issues.push(...(content as readonly Issue[]));
-    if (isLastPage) {
-      return issues.reverse();
-    }
-  }
-}
-
 /** Reads the ledger entries in an issue. Throws a ChaosError if they are corrupt and it is open. */
 function entriesOf({ body, state, html_url, pull_request }: Issue, { ledger }: Origin): readonly LedgerEntry[] {
   const [, data] = /^<!-- raft-chaos: (.*) -->/m.exec(body ?? '') ?? [];
@@ -225,17 +198,46 @@ function entriesOf({ body, state, html_url, pull_request }: Issue, { ledger }: O
   return marker.success && marker.output.ledger === ledger ? marker.output.entries : [];
 }
 
-function issueBody(entries: readonly LedgerEntry[], nightly: ReportedNight, origin: Origin): string {
+function encodeMarker(entries: readonly LedgerEntry[], origin: Origin): string {
   const data = JSON.stringify(v.parse(markerSchema, { ...origin, entries }));
-  const parts = [
-    `<!-- raft-chaos: ${Buffer.from(data).toString('base64')} -->`,
-    describe(entries, nightly, origin),
-    'This issue closes when all its failures are fixed. Until then they fail the job, unless `accept` in the configuration lists them.',
-  ];
-  return truncateText(parts.join('\n\n'), maxBodyChars);
+  return `<!-- raft-chaos: ${Buffer.from(data).toString('base64')} -->`;
 }
 
-function describe(entries: readonly LedgerEntry[], nightly: ReportedNight, { runUrl }: Origin): string {
+/**
+ * The hidden comment of an issue. It is never cut, since its failures would then be filed again. If
+ * it is too long, it keeps only what is needed to recognize and retest each failure. Throws a
+ * ChaosError if even that is too long.
+ */
+function markerOf(entries: readonly LedgerEntry[], origin: Origin): string {
+  const essentials = entries.map(({ signature, retests, ...entry }) => ({
+    ...entry,
+    signature: {
+      ...signature,
+      title: truncateText(signature.title, 200),
+      sentence: truncateText(signature.sentence, 200),
+    },
+    retests: retests.slice(0, 1),
+    commits: [],
+  }));
+  const markers = [entries, essentials].map((each) => encodeMarker(each, origin));
+  const marker = markers.find(({ length }) => length <= maxMarkerChars);
+  if (marker === undefined) {
+    throw new ChaosError('bad-issue', `the failure "${titleOf(entries[0]!)}" is too large for a GitHub issue`, {
+      remedy: 'An issue stores the options of the failed run. Move long values from the options into files.',
+    });
+  }
+  return marker;
+}
+
+function issueBody(entries: readonly LedgerEntry[], nightly: ReportedNight, origin: Origin): string {
+  const start = `${markerOf(entries, origin)}\n\n`;
+  const end =
+    '\n\nThis issue closes when all its failures are fixed. Until then they fail the job, unless `accept` in the configuration lists them.';
+  return start + describe(entries, nightly, origin, maxBodyChars - start.length - end.length) + end;
+}
+
+/** Describes as many whole failures as fit into `maxChars`, and counts the others. */
+function describe(entries: readonly LedgerEntry[], nightly: ReportedNight, { runUrl }: Origin, maxChars: number) {
   const footer = [`As of ${formatNightlyRun(nightly)}.`];
   if (runUrl !== null) {
     footer.push(`The report is among the artifacts of [this run](${runUrl}).`);
@@ -244,35 +246,13 @@ function describe(entries: readonly LedgerEntry[], nightly: ReportedNight, { run
       footer.push(`[Compare the commits](${new URL(`../../compare/${good}...${nightly.commit}`, runUrl)}).`);
     }
   }
-  return [...entries.map(renderFailure), footer.join(' ')].join('\n\n');
-}
 
-/** Sends a request to GitHub. Rejects with a ChaosError if it fails. */
-async function request({ api, name, token }: Repository, method: string, path: string, body?: object) {
-  const url = `${api}/repos/${name}/${path}`;
-  let response: Response;
-  try {
-    response = await fetch(url, {
-      method,
-      headers: {
-        accept: 'application/vnd.github+json',
-        authorization: `Bearer ${token}`,
-        'x-github-api-version': '2022-11-28',
-      },
-      body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(30_000),
-    });
-    if (response.ok) {
-      return { content: await response.json(), isLastPage: !response.headers.get('link')?.includes('rel="next"') };
+  const sections = entries.map(renderFailure);
+  for (let omitted = 0; ; omitted++) {
+    const note = omitted === 0 ? [] : [`The report has ${plural(omitted, 'more failure')}, which did not fit here.`];
+    const text = [...sections, ...note, footer.join(' ')].join('\n\n');
+    if (text.length <= maxChars || sections.pop() === undefined) {
+      return text;
     }
-  } catch (thrown) {
-    throw new ChaosError('no-github', asChaosError(thrown, `${method} ${url}`).message, {
-      remedy: 'Run `raft-chaos nightly issues` again with the folder of the nightly run.',
-      cause: thrown,
-    });
   }
-
-  throw new ChaosError('github-error', `GitHub API request ${method} ${url} failed with status ${response.status}`, {
-    remedy: 'Give the job `permissions: issues: write`, and make sure that issues are enabled in the repository.',
-  });
 }

@@ -1,6 +1,8 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { Repository } from '../../../../src/runner/nightly/issues.ts';
+import type { Clock } from '../../../../src/base/ports/clock.ts';
+import { realClock } from '../../../../src/base/real/clock.ts';
+import type { Repository } from '../../../../src/runner/nightly/github.ts';
 
 export interface StoredIssue {
   readonly number: number;
@@ -14,24 +16,76 @@ export interface StoredIssue {
   pull_request?: object;
 }
 
+/** What happens to a request instead of its normal response. */
+export interface Mishap {
+  /** Without a status, the connection is reset. */
+  readonly status?: number;
+  readonly message?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Whether the request takes effect all the same. */
+  readonly isExecuted?: boolean;
+}
+
+interface Traffic {
+  /** The requests so far, such as `60 s: POST`, by the repository's clock. */
+  readonly requests: string[];
+  mishapOf: (method: string) => Mishap | undefined;
+}
+
+/** A clock that starts at the epoch, and jumps to the end of each wait. */
+function jumpingClock(): Clock {
+  let nowMs = 0;
+  return {
+    ...realClock(),
+    nowNs: () => nowMs * 1e6,
+    wallMs: () => nowMs,
+    setTimer: (delayMs, fire) => {
+      nowMs += delayMs;
+      return realClock().setTimer(0, fire);
+    },
+  };
+}
+
 /**
  * A fake of GitHub's REST API for the issues of one repository
  * (https://docs.github.com/rest/issues/issues). Lists start with the newest issue and have pages of
  * 30 to 100. They include pull requests, and closed issues only on request.
  */
-export async function withGitHub(use: (repository: Repository, issues: StoredIssue[]) => Promise<void>): Promise<void> {
+export async function withGitHub(
+  use: (repository: Repository, issues: StoredIssue[], traffic: Traffic) => Promise<void>,
+): Promise<void> {
   const issues: StoredIssue[] = [];
+  const clock = jumpingClock();
+  const traffic: Traffic = { requests: [], mishapOf: () => undefined };
   const path = '/repos/owner/name/issues';
   const server = createServer(async (request, response) => {
-    const { method, headers, url = '' } = request;
+    const { method = '', headers, url = '' } = request;
     const { pathname, searchParams: query, origin } = new URL(url, 'http://localhost');
+    traffic.requests.push(`${clock.wallMs() / 1000} s: ${method}`);
+    const mishap = traffic.mishapOf(method);
     const respond = (status: number, content: unknown, more = {}): void => {
-      response.writeHead(status, { 'content-type': 'application/json', ...more }).end(JSON.stringify(content));
+      if (mishap === undefined) {
+        response.writeHead(status, { 'content-type': 'application/json', ...more }).end(JSON.stringify(content));
+      } else if (mishap.status === undefined) {
+        response.destroy();
+      } else {
+        const { message } = mishap;
+        response.writeHead(mishap.status, mishap.headers).end(message ? JSON.stringify({ message }) : '<html>');
+      }
     };
     const change = (await contentOf(request)) as Partial<StoredIssue>;
     const issue = issues.find(({ number }) => pathname.replace(/\/comments$/, '') === `${path}/${number}`);
+    if (mishap !== undefined && !mishap.isExecuted) {
+      return respond(500, {});
+    }
     if (headers.authorization !== 'Bearer secret') {
       return respond(401, { message: 'Bad credentials' });
+    }
+    if ((change.body?.length ?? 0) > 65_536) {
+      return respond(422, { message: 'Validation Failed', errors: [{ field: 'body', message: 'body is too long' }] });
+    }
+    if (method === 'GET' && issue !== undefined) {
+      return respond(200, issue.comments?.map((body, id) => ({ id, body })) ?? []);
     }
     if (method === 'POST' && issue !== undefined) {
       issue.comments = [...(issue.comments ?? []), change.body ?? ''];
@@ -64,6 +118,7 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
     const page = query.get('page') ?? 1;
     const found = issues
       .filter((each) => (state === 'all' || each.state === state) && each.labels.includes(query.get('labels') ?? ''))
+      .map((each) => ({ ...each, id: each.number }))
       .reverse();
     const end = Number(page) * Math.min(100, Number(size));
     const next = `<${origin}${pathname}?page=${Number(page) + 1}>; rel="next"`;
@@ -72,7 +127,7 @@ export async function withGitHub(use: (repository: Repository, issues: StoredIss
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   try {
     const { port } = server.address() as AddressInfo;
-    await use({ api: `http://127.0.0.1:${port}`, name: 'owner/name', token: 'secret' }, issues);
+    await use({ api: `http://127.0.0.1:${port}`, name: 'owner/name', token: 'secret', clock }, issues, traffic);
   } finally {
     server.closeAllConnections();
     server.close();

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { present } from '../../../../src/base/assert.ts';
+import { keyOf } from '../../../../src/runner/many/failures.ts';
 import { reportFailures } from '../../../../src/runner/nightly/issues.ts';
 import { failingNightly, hostileNightly } from './fixtures.ts';
 import { withGitHub } from './github-api.ts';
@@ -65,13 +66,43 @@ describe('issues for the failures of a nightly run', () => {
     });
   });
 
-  it('suggests a remedy if GitHub rejects a request', async () => {
-    await withGitHub(async (repository) => {
-      const reported = reportFailures(failingNightly(), { ...repository, token: 'other' }, origin);
-      await expect(reported).rejects.toMatchObject({
-        code: 'github-error',
-        remedy: expect.stringContaining('issues: write'),
-      });
+  it('files each failure once, however many and however large they become', async () => {
+    const nightly = failingNightly();
+    const model = present(nightly.failures[0], 'failure');
+    const failures = Array.from({ length: 100 }, (_, at) => ({
+      ...model,
+      signature: { ...model.signature, id: `${model.signature.id} ${at}` },
+    }));
+    await withGitHub(async (repository, issues) => {
+      const first = await reportFailures({ ...nightly, failures }, repository, origin);
+      expect(first.issues.flatMap(({ signatures }) => signatures)).toEqual(failures.map(keyOf));
+
+      const retest = { ...model.retests[0], option: [`note=${'x'.repeat(500)}`] };
+      const grown = failures.map((each) => ({
+        ...each,
+        state: 'regressed' as const,
+        lastSeen: { ...each.lastSeen, startedAt: '2036-01-01T00:00:00.000Z' },
+        retests: Array.from({ length: 20 }, () => retest),
+        commits: ['y'.repeat(20_000)],
+      }));
+      await reportFailures({ ...nightly, failures: grown }, repository, origin);
+      for (const text of [issues[0]?.body, issues[0]?.comments?.[0]]) {
+        expect(text).toMatch(/\d+ more failures, which did not fit here.\n\nAs of/);
+      }
+
+      const { lost } = await reportFailures({ ...nightly, failures: [] }, repository, origin);
+      expect(lost.map((each) => [keyOf(each), each.retests])).toEqual(failures.map((each) => [keyOf(each), [retest]]));
+      expect(issues).toHaveLength(first.issues.length);
+    });
+  });
+
+  it('opens no issue that could not be found again', async () => {
+    const nightly = failingNightly();
+    const failures = nightly.failures.map((each) => ({ ...each, retests: [{ option: ['x'.repeat(70_000)] }] }));
+    await withGitHub(async (repository, issues) => {
+      const reported = reportFailures({ ...nightly, failures }, repository, origin);
+      await expect(reported).rejects.toMatchObject({ code: 'bad-issue' });
+      expect(issues).toEqual([]);
     });
   });
 });
