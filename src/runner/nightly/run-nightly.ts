@@ -14,6 +14,7 @@ import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import { Interrupt } from '../../base/interrupt.ts';
 import { argsOf, parseOptions, withDefaults } from '../../base/options.ts';
+import { realClock } from '../../base/real/clock.ts';
 import { refuseOnWindows } from '../../base/real/platform.ts';
 import { revealOptions } from '../../controller/spec/secret-options.ts';
 import { poolSizeOf } from '../many/cluster-pool.ts';
@@ -180,7 +181,7 @@ export async function executeNightly(
 
   // The deadline stops the runs in progress, but does not make the nightly run an interrupted one.
   const interrupt = new Interrupt();
-  const timer = setTimeout(() => interrupt.request(), deadlineMs - Date.now());
+  const timer = realClock().setTimer(Math.max(0, deadlineMs - Date.now()), () => interrupt.request());
   context.interrupt.onRequest(() => interrupt.request());
   context.interrupt.onForce(() => interrupt.force());
   const settings = { folder, runsDirectory: join(folder, resultFiles.runs), isNightly: true, interrupt };
@@ -219,7 +220,7 @@ export async function executeNightly(
       }
     }
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
     await simulations.close();
   }
 }
