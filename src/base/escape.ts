@@ -54,3 +54,22 @@ export function shellSplit(command: string): string[] {
   const words = command.match(/(?:'[^']*'|\\'|[^\s'\\])+/g) ?? [];
   return words.map((word) => word.replace(/'([^']*)'|\\'/g, (_, quoted: string | undefined) => quoted ?? "'"));
 }
+
+const unportable = /[%":<>|*?\\]|(?=\p{ASCII})\p{Cc}/gu;
+const maxFileNameBytes = 255;
+
+/**
+ * Makes a relative path acceptable to CI artifacts, which refuse a whole folder for one bad name.
+ * ASCII controls and `%":<>|*?\` are percent-encoded. A name that is then too long for a file
+ * system is divided into folders by `%/%`. To reverse this, remove those and decode the rest.
+ */
+export function escapePath(path: string): string {
+  const encode = (text: string): string =>
+    text.replace(unportable, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`);
+  const escapeName = (name: string): string =>
+    new TextEncoder().encode(encode(name)).length <= maxFileNameBytes
+      ? encode(name)
+      : // A character takes at most four bytes, encoded or not.
+        Array.from(name.matchAll(/.{1,60}/gsu), ([part]) => encode(part)).join('%/%');
+  return path.split('/').map(escapeName).join('/');
+}

@@ -141,6 +141,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
       expect(blocks * 512).toBeLessThan(1e6);
     }
     expect([file('nodes/n1/data/kept.txt'), file('nodes/n1/data/dropped.txt')]).toEqual(['kept.txt', null]);
+    expect(file('nodes/n1/data/kept-n1%3A80')).toBe('kept-n1:80');
   },
   addOns: async ({ probe, backend, directory }) => {
     const file = compileAddOn(join(directory, 'app'));

@@ -1,5 +1,6 @@
 import { appendFile, mkdir, writeFile } from 'node:fs/promises';
 import { basename, join, normalize } from 'node:path';
+import { escapePath } from '../../base/escape.ts';
 import { traceFile } from '../../base/harness-files.ts';
 import { withWriteError } from '../../base/real/sparse-file.ts';
 
@@ -53,7 +54,7 @@ export function copyData(directory: string, keep: RegExp, extract: Extract): Pro
     const isData = path !== traceName && !path.startsWith('..') && !path.startsWith('/');
     // Use `search` rather than `test`, which resumes from the previous match if the regex has the
     // `g` flag.
-    return isData && path.search(keep) >= 0 ? join(directory, 'data', path) : null;
+    return isData && path.search(keep) >= 0 ? join(directory, 'data', escapePath(path)) : null;
   });
 }
 

@@ -1,5 +1,6 @@
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
+import { escapePath } from '../../base/escape.ts';
 import { minCompressedTraceBytes } from '../cluster.ts';
 import type { SimNode } from './sim-node.ts';
 
@@ -51,7 +52,7 @@ export function collectSimData({ name, host }: SimNode, directory: string, keepP
   const copy = (path: string): void => {
     const content = host.disk.content(posix.join('/data', path));
     if (content !== null && path.search(keepPattern) >= 0) {
-      writeFile(join(directory, name, 'data', path), [content]);
+      writeFile(join(directory, name, 'data', escapePath(path)), [content]);
     }
     for (const entry of host.disk.names(posix.join('/data', path))) {
       copy(posix.join(path, entry));

@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 const { NODE_NAME, PORT, GREETING, PRINT, CRASH, HANG, ROLE, RUN, ADD_ON, FAIL, WAL_BYTES } = process.env;
 const print = (line) => process.stdout.write(`${line}\n`);
 const isFirstStart = !existsSync('/data/kept.txt');
-for (const name of ['kept.txt', 'dropped.txt']) {
+for (const name of ['kept.txt', 'dropped.txt', 'kept-n1:80']) {
   writeFileSync(`/data/${name}`, name);
 }
 if (WAL_BYTES !== undefined) {
