@@ -35,6 +35,8 @@ runs:
       env:
         NAME: ${{ inputs.name }}
         SHARD: ${{ inputs.shard }}
+        MERGE: ${{ inputs.merge }}
+        ISSUES: ${{ inputs.issues }}
       run: bash "$GITHUB_ACTION_PATH/scripts/action/prepare.sh"
 
     - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
@@ -66,13 +68,17 @@ runs:
 
     # All shards of a nightly run need the same ledger.
     - uses: actions/cache/restore@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      id: ledger
       with:
         path: nightly-runs/${{ steps.prepare.outputs.name }}/ledger.json
         key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
         restore-keys: raft-chaos/${{ steps.prepare.outputs.name }}/
 
     - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+      id: download
       if: ${{ inputs.merge == 'true' }}
+      # The failures of the shards that did arrive must reach the ledger. The report fails the job.
+      continue-on-error: true
       with:
         pattern: ${{ steps.prepare.outputs.name }}-shard-*
         path: ${{ steps.prepare.outputs.temp }}/shards
@@ -95,9 +101,11 @@ runs:
         ACTION_TEMP: ${{ steps.prepare.outputs.temp }}
       run: |
         if [ "$MERGE" = true ]; then
-          shopt -s globstar
-          shards=("$ACTION_TEMP"/shards/**/manifest.json)
-          set -- merge "${shards[@]%/manifest.json}"
+          # Each artifact has a folder, unless it is the only one. A deeper manifest.json is a node's file.
+          shopt -s nullglob
+          manifests=("$ACTION_TEMP"/shards/*/manifest.json)
+          [ ${#manifests[@]} -gt 0 ] || manifests=("$ACTION_TEMP/shards/manifest.json")
+          set -- merge "${manifests[@]%/manifest.json}"
         fi
         # A cancellation signals only the step's own process, so the command must replace the shell.
         exec "$NODE" "$GITHUB_ACTION_PATH/dist/cli/main.js" nightly "$@"
@@ -111,13 +119,22 @@ runs:
         NAME: ${{ steps.prepare.outputs.name }}
         SHARD: ${{ inputs.shard }}
         OUTCOME: ${{ steps.nightly.outcome }}
+        DOWNLOAD: ${{ steps.download.outcome }}
+        LEDGER_KEY: ${{ steps.ledger.outputs.cache-matched-key }}
         ACTION_TEMP: ${{ steps.prepare.outputs.temp }}
       run: bash "$GITHUB_ACTION_PATH/scripts/action/report.sh"
+
+    # This comes first, because a cancelled job has only minutes left, and the next steps can be slow.
+    - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+      if: ${{ always() && steps.report.outputs.folder && !inputs.shard }}
+      with:
+        path: nightly-runs/${{ steps.prepare.outputs.name }}/ledger.json
+        key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
 
     - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
       id: upload
       continue-on-error: true
-      if: ${{ always() && steps.report.outputs.folder }}
+      if: ${{ always() && steps.report.outputs.folder && steps.prepare.outputs.has-artifacts }}
       with:
         name: ${{ steps.prepare.outputs.artifact }}
         path: ${{ steps.report.outputs.folder }}
@@ -139,12 +156,12 @@ runs:
       run: |
         "$NODE" "$GITHUB_ACTION_PATH/dist/cli/main.js" --config none nightly issues "$FOLDER"
 
-    # This follows the issues, from which a lost ledger gets its open failures back.
+    # A lost ledger has now got its open failures back from the issues.
     - uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
-      if: ${{ always() && steps.report.outputs.folder && !inputs.shard }}
+      if: ${{ always() && steps.report.outputs.folder && !inputs.shard && inputs.issues == 'true' }}
       with:
         path: nightly-runs/${{ steps.prepare.outputs.name }}/ledger.json
-        key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}
+        key: raft-chaos/${{ steps.prepare.outputs.name }}/${{ github.run_id }}-${{ github.run_attempt }}-issues
 
     # The watchdogs, which otherwise do this, may have been killed too.
     - name: Remove leftover containers

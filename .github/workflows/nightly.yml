@@ -10,6 +10,8 @@ on:
         description: Another system, such as etcd, or the path of its module
 
 permissions: { contents: read, issues: write }
+# Two runs at once would overwrite each other's ledger.
+concurrency: nightly-${{ inputs.system }}
 
 jobs:
   nightly:

@@ -10,7 +10,7 @@ concurrency: release
 jobs:
   # Nothing is published until this job and the slow tests have passed.
   build:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 20
     permissions: { contents: read }
     steps:
@@ -47,7 +47,7 @@ jobs:
   # One job for each package, so that only those that failed are repeated.
   npm:
     needs: slow-tests
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 10
     permissions: { contents: read, id-token: write }
     # The owner can limit it to release tags, so that a changed copy of this workflow on a branch cannot publish.
@@ -71,7 +71,7 @@ jobs:
 
   image:
     needs: slow-tests
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 15
     permissions: { contents: read, packages: write }
     steps:
@@ -103,7 +103,7 @@ jobs:
   # Nothing waits for this job, because it fails until the owner has turned on Pages.
   site:
     needs: [npm, image]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 15
     permissions: { pages: write, id-token: write }
     environment: { name: github-pages, url: "${{ steps.deploy.outputs.page_url }}" }
@@ -113,7 +113,7 @@ jobs:
 
   github:
     needs: [npm, image]
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 5
     permissions: { contents: write }
     steps:

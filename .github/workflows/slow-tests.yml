@@ -9,7 +9,7 @@ permissions: { contents: read }
 
 jobs:
   tests:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 120
     strategy:
       fail-fast: false
@@ -19,6 +19,8 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 26, package-manager-cache: false }
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with: { go-version: "1.27", cache: false }
       # As root, because the setup installs packages and some tests mount file systems.
       - name: Run a shard of the slow tests
         env: { SCRIPT: "${{ matrix.script }}", SHARD: "${{ matrix.shard }}" }

@@ -13,7 +13,7 @@ permissions: { contents: read }
 
 jobs:
   suite:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-26.04
     timeout-minutes: 350
     strategy:
       fail-fast: false
@@ -24,14 +24,17 @@ jobs:
         with: { persist-credentials: false, fetch-depth: 0 } # the benchmarks build their baseline's commit
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with: { node-version: 26, package-manager-cache: false }
-      # The runner has Go, Rust and Chrome. micromamba installs Kubernetes and old versions of databases.
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
+        with: { go-version: "1.27", cache: false }
+      # micromamba installs Kubernetes and old versions of databases.
+      - uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
+        with: { init-shell: none, generate-run-shell: false }
+      # The runner has Rust and Chrome.
       - name: Install the tools of the suites
         run: |
           sudo apt-get update
           sudo apt-get install -y postgresql redis-server etcd-server clang lld wasi-libc libclang-rt-dev-wasm32
           sudo systemctl stop etcd redis-server
-          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
-          sudo ln -s "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin/
           npm ci && npm run redis
       - name: Run the suite
         env:

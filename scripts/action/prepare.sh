@@ -15,6 +15,20 @@ done
 [ -n "$node" ] || fail "raft-chaos needs Node.js 26 or newer. Add actions/setup-node before it."
 output node "$node"
 
+# A shard leaves its verdict to the merge, so a merge that is skipped or taken for a shard would hide failures.
+[[ $MERGE =~ ^(true|false)$ ]] || fail "The input merge must be true or false."
+[[ $ISSUES =~ ^(true|false)$ ]] || fail "The input issues must be true or false."
+[[ $MERGE = false || -z ${SHARD:-} ]] || fail "A job cannot have both shard and merge. Merge the shards in a job of its own."
+
+# GitHub's artifact actions refuse all other servers. Their version 3 does not, but github.com fails a job that mentions it.
+if [[ ${GITHUB_SERVER_URL:-https://github.com} =~ (//github\.com|\.ghe\.com)$ ]]; then
+  output has-artifacts true
+elif [[ $MERGE = true || -n ${SHARD:-} ]]; then
+  fail "Shards need artifacts, which this action cannot use on GitHub Enterprise Server. Remove shard and merge."
+else
+  echo "::notice::On GitHub Enterprise Server, upload nightly-runs with actions/upload-artifact@v3 to keep the report."
+fi
+
 # Each use in a job needs its own artifact and ledger. A name may include a system's path.
 NAME=${NAME//\//-}
 [[ $NAME =~ ^[[:alnum:]][[:alnum:]\ ._-]*$ ]] || fail "The name may only have letters, digits, spaces and ._-/, and must begin with a letter or digit."

@@ -12,9 +12,17 @@ for summary in "nightly-runs/$NAME"/*/summary.md; do
 done
 if [ -z "$folder" ]; then
   echo "## ⚠️ unknown: The nightly run ended before its first test. The job's log says why." >>"$GITHUB_STEP_SUMMARY"
+  if [ -n "$LEDGER_KEY" ]; then
+    echo "If it refuses the ledger, \`gh cache delete '$LEDGER_KEY'\` goes back to an earlier one." >>"$GITHUB_STEP_SUMMARY"
+  fi
   exit 1
 fi
 echo "folder=$folder" >>"$GITHUB_OUTPUT"
+
+if [ "$DOWNLOAD" = failure ]; then
+  echo "## ⚠️ The download of the shards failed, so these results may be incomplete. Run this job again." >>"$GITHUB_STEP_SUMMARY"
+  OUTCOME=failure
+fi
 
 if ! grep -q '^  "isFinished": true' "$folder/manifest.json"; then
   echo "cut-short=true" >>"$GITHUB_OUTPUT"

@@ -1,6 +1,6 @@
 // @module-tag slow
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { withGitHub } from '../runner/nightly/report/github-api.ts';
@@ -79,12 +79,41 @@ describe('the action', () => {
         expect(result, result.log).toMatchObject({ hasFailed: false, summary: '' });
       }
       expect(issues).toEqual([]);
+      const data = join(settings.storage.artifact('nightly-shard-1'), 'runs/test/time/nodes/n1/data');
+      mkdirSync(data, { recursive: true });
+      writeFileSync(join(data, 'manifest.json'), "a node's file");
 
       const { hasFailed, summary, log } = await new Job(settings).use({ merge: 'true' });
       expect(summary, log).toMatch(/^## ❌ INVALID/);
       expect(hasFailed).toBe(true);
       expect(issues).toMatchObject([{ title: expect.stringContaining('lost-ack') }]);
     }));
+
+  it.each([
+    ['failed', failing, false],
+    ['valid', passing, true],
+  ])('records a %s shard although its download reports an error, and fails', async (_, test, valid) => {
+    const storage = new Storage();
+    const shard = new Job({ storage });
+    configure(shard, { tests: [test] });
+    await shard.use({ shard: '1/1' });
+
+    storage.isDownloadFailing = true;
+    const merge = new Job({ storage });
+    const { hasFailed, summary, log } = await merge.use({ merge: 'true', issues: 'false' });
+    expect(summary, log).toMatch(/^## ⚠️ The download of the shards failed/);
+    expect([hasFailed, uploadedRecord(merge).valid, storage.caches.size]).toEqual([true, valid, 1]);
+  });
+
+  it.each([
+    ['https://github.example', []],
+    ['https://company.ghe.com', ['nightly']],
+  ])('on %s, keeps its ledger and uploads %j', async (server, artifacts) => {
+    const job = new Job({ environment: { GITHUB_SERVER_URL: server } });
+    configure(job, { tests: [passing] });
+    const { hasFailed, log } = await job.use({ issues: 'false' });
+    expect([hasFailed, [...job.storage.artifacts.keys()], job.storage.caches.size], log).toEqual([false, artifacts, 1]);
+  });
 
   it.each([
     [{ merge: 'true' }, 'is not a nightly run'],

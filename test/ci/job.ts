@@ -22,6 +22,8 @@ export function temporaryFolder(): string {
 export class Storage {
   readonly caches = new Map<string, string>();
   readonly artifacts = new Map<string, string>();
+  /** Whether a download fails after it has delivered its files. */
+  isDownloadFailing = false;
 
   /** Executes a step of one of GitHub's own actions, and returns its outputs. */
   execute(uses: string, inputs: Strings, workspace: string): Strings {
@@ -39,10 +41,7 @@ export class Storage {
         expect(readdirSync(paths[0]!, { recursive: true }).join('/')).not.toMatch(/[":<>|*?\r\n]/);
         return save(this.artifacts, name, paths);
       case 'actions/download-artifact':
-        for (const artifact of [...this.artifacts.keys()].filter((each) => each.startsWith(pattern.slice(0, -1)))) {
-          cpSync(this.artifact(artifact), join(paths[0]!, artifact), { recursive: true });
-        }
-        return {};
+        return this.#download(pattern, paths[0]!);
       default:
         throw new Error(`unknown action ${uses}`);
     }
@@ -52,6 +51,14 @@ export class Storage {
   artifact(name: string): string {
     expect([...this.artifacts.keys()]).toContain(name);
     return join(this.artifacts.get(name)!, '0');
+  }
+
+  #download(pattern: string, folder: string): Strings {
+    const names = [...this.artifacts.keys()].filter((each) => each.startsWith(pattern.slice(0, -1)));
+    for (const name of names) {
+      cpSync(this.artifact(name), names.length === 1 ? folder : join(folder, name), { recursive: true });
+    }
+    return {};
   }
 
   #restore(key: string, prefix: string, paths: readonly string[]): Strings {
@@ -142,7 +149,8 @@ export class Job {
       return { status: 1, output: 'the artifact exists\n', summary: '', outputs: {} };
     }
     if (uses !== undefined) {
-      return { status: 0, output: '', summary: '', outputs: this.storage.execute(uses, filled, this.workspace) };
+      const status = uses.includes('download-artifact') && this.storage.isDownloadFailing ? 1 : 0;
+      return { status, output: '', summary: '', outputs: this.storage.execute(uses, filled, this.workspace) };
     }
     const environment = { GITHUB_ACTION_PATH: root, RUNNER_TEMP: this.temp, ...this.#settings.environment, ...filled };
     this.#running = startScript(run, this.workspace, environment, this.#settings.user);

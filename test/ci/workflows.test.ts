@@ -53,7 +53,8 @@ const testedSteps = [
 describe('workflows', () => {
   it('pass actionlint, which rejects a typo', async () => {
     for (const file of workflows) {
-      expect(await runLint(readRepoFile(file), file)).toEqual([]);
+      // This actionlint is older than that runner.
+      expect(await runLint(readRepoFile(file).replaceAll('ubuntu-26.04', 'ubuntu-latest'), file)).toEqual([]);
     }
     expect(await runLint(gitHubRecipe, 'recipe.yml')).toEqual([]);
     expect(await runLint(gitHubRecipe.replace(/^jobs:.*/ms, shardedJobs), 'shards.yml')).toEqual([]);
@@ -89,6 +90,12 @@ describe('workflows', () => {
     }
   });
 
+  it('pin the runner of each job that installs packages on it', () => {
+    const jobs = workflows.flatMap((file) => Object.values((parse(readRepoFile(file)) as Workflow).jobs));
+    const installing = jobs.filter((job) => job.steps?.some(({ run }) => run?.includes('sudo ')));
+    expect(new Set(installing.map((job) => job['runs-on']))).toEqual(new Set(['ubuntu-26.04']));
+  });
+
   it('have only script steps that are tested here or explicitly skipped', () => {
     const scripts = steps.filter(({ run }) => run !== undefined).map(({ name }) => name);
     expect(scripts.toSorted()).toEqual([...testedSteps, ...Object.keys(skippedSteps)].toSorted());
@@ -120,6 +127,25 @@ it.each([
   expect(31 * minutesPerDay).toBeLessThanOrEqual(0.75 * freeMinutesPerMonth);
 });
 
+it('the GitLab recipe installs the engine and its command, which Debian 13 packages separately', () => {
+  const { image, before_script } = parse(gitLabRecipe).nightly as { image: string; before_script: readonly string[] };
+  expect(image).toMatch(/-trixie$/);
+  expect(before_script[0]?.split(' ')).toEqual(expect.arrayContaining(['docker.io', 'docker-cli']));
+});
+
+it.each([
+  [{ MERGE: 'true', SHARD: '1/2' }, 'both shard and merge'],
+  [{ MERGE: 'True' }, 'merge must be true or false'],
+  [{ ISSUES: 'yes' }, 'issues must be true or false'],
+  [{ SHARD: '1/2', GITHUB_SERVER_URL: 'https://github.example' }, 'Enterprise Server'],
+  [{ MERGE: 'true', GITHUB_SERVER_URL: 'https://github.example' }, 'Enterprise Server'],
+])('the action refuses %j', async (inputs, reason) => {
+  const folder = temporaryFolder();
+  const defaults = { NAME: 'nightly', MERGE: 'false', ISSUES: 'true', GITHUB_ACTION_PATH: root, RUNNER_TEMP: folder };
+  const { status, output } = await runStep('Prepare', folder, { ...defaults, ...inputs });
+  expect([status, output]).toEqual([1, expect.stringContaining(reason)]);
+});
+
 it('the release workflow runs the slow tests, and publishing waits for them', () => {
   expect(parse(readRepoFile('.github/workflows/release.yml')).jobs).toMatchObject({
     'slow-tests': { uses: './.github/workflows/slow-tests.yml' },
@@ -139,6 +165,8 @@ it.each([
     const folder = temporaryFolder();
     const { outputs, output } = await runStep('Prepare', folder, {
       NAME,
+      MERGE: 'false',
+      ISSUES: 'true',
       GITHUB_ACTION_PATH: root,
       RUNNER_TEMP: folder,
     });

@@ -1,6 +1,6 @@
 // @module-tag integration
 
-import { exec } from 'node:child_process';
+import { exec, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,7 +16,9 @@ import { needsDocker, needsProgram } from '../../../support/needs.ts';
 import { store, storeProgram, withPidFile } from '../faults/disk-store.ts';
 import { containerOf, leftovers, log, newRunId, until } from '../support.ts';
 
-const canRun = (await needsDocker()) && needsProgram('docker-compose', 'version');
+const hasPlugin = spawnSync('docker', ['compose', 'version']).status === 0;
+const compose = hasPlugin ? 'docker compose' : 'docker-compose';
+const canRun = (await needsDocker()) && (hasPlugin || needsProgram(compose, 'version'));
 
 describe.skipIf(!canRun)('disk faults in a compose project', () => {
   const project = newRunId();
@@ -43,10 +45,10 @@ describe.skipIf(!canRun)('disk faults in a compose project', () => {
     const wrapped = { ...db, entrypoint: ['sh', '-c', withPidFile.split('$').join('$$')] };
     const services = { db, wrapped, web: { ...db, scale: 2 } };
     writeFileSync(join(directory, 'docker-compose.yml'), JSON.stringify({ version: '2.4', services }));
-    await shell(`docker-compose -p ${project} up -d`);
+    await shell(`${compose} -p ${project} up -d`);
   });
   afterAll(async () => {
-    await shell(`docker-compose -p ${project} down --timeout 0 --remove-orphans`);
+    await shell(`${compose} -p ${project} down --timeout 0 --remove-orphans`);
     rmSync(directory, { recursive: true });
   });
 
