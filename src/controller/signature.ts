@@ -331,17 +331,21 @@ function unreported(lines: readonly Anomaly[], run: CheckedHistory): Anomaly[] {
   return lines.filter((line) => !isOfCrash(line) && !quoted.includes(line));
 }
 
+/** How the titles of crashes and of lines in a log begin. The message follows. */
+export const crashTitlePrefix = 'A node crashed: ';
+export const logTitlePrefix = 'A node logged: ';
+
 function logFailure(line: Anomaly): Failure {
   const text = lastOutputLine(detailOf(line, 'text') ?? '') ?? '';
   const symptom = `${familyOrKind(line)}: ${detailOf(line, 'stack') ?? mask(text)}`;
-  return toFailure(line, 'log', symptom, `A node logged: ${text}`);
+  return toFailure(line, 'log', symptom, logTitlePrefix + text);
 }
 
 function crashFailure(crash: Anomaly): Failure {
   const message = crashMessage(detailOf(crash, 'output') ?? '', detailOf(crash, 'killedBy') ?? undefined);
   const symptom = `crash: ${detailOf(crash, 'stack') ?? mask(message) + fileOf(crash)}`;
   // Different crashes on the JVM often have the same wrapper, and a title has no room for it.
-  return toFailure(crash, 'crash', symptom, `A node crashed: ${message.split('; Caused by: ').at(-1)}`);
+  return toFailure(crash, 'crash', symptom, crashTitlePrefix + message.split('; Caused by: ').at(-1));
 }
 
 /**
