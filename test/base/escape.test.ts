@@ -28,7 +28,7 @@ it.each(['--seed', 'partition:every=10,kill', '', 'two words', "it's", '$(id) `i
   },
 );
 
-it('escapes a path reversibly, into names that artifacts and file systems accept', () => {
+it('escapes a path reversibly, into names that artifacts and file systems accept', async () => {
   expect(escapePath('$G/größe 1/n1:80%3A')).toBe('$G/größe 1/n1%3A80%253A');
   const name = fc
     .string({ unit: fc.constantFrom(...'%":<>|*?\\\r\n.3Aa é😀'), minLength: 1, maxLength: 255, size: 'max' })
@@ -42,5 +42,5 @@ it('escapes a path reversibly, into names that artifacts and file systems accept
       expect(Buffer.byteLength(part)).toBeLessThanOrEqual(255);
     }
   };
-  void fc.assert(fc.property(path, isReversible), { examples: [[`${':'.repeat(120)}..`]] });
+  await fc.assert(fc.property(path, isReversible), { examples: [[`${':'.repeat(120)}..`]] });
 });
