@@ -7,7 +7,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Kubectl } from '#dist/cluster/kubernetes/kubectl.js';
-import { readNightly, timeUsedMs } from '#dist/runner/nightly/folder.js';
+import { BusyTime } from '#dist/runner/nightly/busy-time.js';
+import { readNightly } from '#dist/runner/nightly/folder.js';
 
 const [seeds = '800'] = process.argv.slice(2);
 const root = join(import.meta.dirname, '../..');
@@ -33,7 +34,11 @@ try {
   assert.equal(local.tests[0].counts.valid + local.tests[0].counts.inconclusive, Number(seeds));
   const { folder } = nightly('job', '--kubernetes', target, '--shards=2', '--runner-image', image);
   // This excludes the start of the pods, but not that of their processes.
-  const seconds = timeUsedMs(readNightly(folder).records) / 1000;
+  const busyTime = new BusyTime();
+  for (const record of readNightly(folder).records) {
+    busyTime.add(record);
+  }
+  const seconds = busyTime.totalMs() / 1000;
   const localSeconds = (Date.parse(local.endedAt) - Date.parse(local.startedAt)) / 1000;
   const ratio = localSeconds / seconds;
   process.stdout.write(`${seeds} runs: local ${localSeconds} s, two shards ${seconds} s, ratio ${ratio.toFixed(2)}\n`);

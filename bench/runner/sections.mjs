@@ -197,6 +197,19 @@ const transactions = {
   },
 };
 
+const millionRuns = {
+  title: 'A nightly run of a million runs',
+  script: 'nightly/million-runs.ts',
+  tools: {},
+  measure() {
+    const figures = Object.entries(resultOf(this.script, [])).flatMap(([name, { seconds, peakMb }]) => [
+      alone(`${name}: time`, 's', seconds),
+      alone(`${name}: peak memory`, 'MB', peakMb),
+    ]);
+    return { figures };
+  },
+};
+
 const totalOrder = {
   title: 'Total order checker',
   script: 'checker/total-order.mjs',
@@ -265,6 +278,7 @@ export const sections = [
   report,
   longRuns,
   eightHours,
+  millionRuns,
 ];
 
 function versionIn(file, pattern) {

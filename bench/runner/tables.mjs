@@ -12,6 +12,8 @@ const publishedRows = [
   ['Linearizability alone, 10,000 operations', 'Linearizability checker', '10,000 operations: cold'],
   ['Isolation, 100,000 transactions', 'Transaction checker', 'serializable: time'],
   ['Memory to check an eight-hour run', 'Checking eight hours', 'check: peak memory'],
+  ['Memory to merge a million runs', 'A nightly run of a million runs', 'merge: peak memory'],
+  ['Memory to resume a million runs', 'A nightly run of a million runs', 'resume: peak memory'],
   ['Simulator, five Raft nodes', 'Simulator', 'the next two runs'],
   ['Raft library, 1 client', 'Raft library beside hashicorp/raft', '1 client: throughput'],
   ['Raft library, 64 clients', 'Raft library beside hashicorp/raft', '64 clients: throughput'],

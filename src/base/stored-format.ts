@@ -4,7 +4,7 @@
 import { UsageError } from './errors.ts';
 import { type Fields, isRecord } from './value-checks.ts';
 
-/** The entries of the schema of `Stored`. They must cover all its fields, also the optional ones. */
+/** The entries of the schema of `Stored`. They must cover all its fields, optional or not. */
 export type EntriesOf<Stored> = Record<keyof Stored, unknown>;
 
 /**
@@ -15,7 +15,7 @@ export type Migration = (document: Fields) => Fields;
 
 /**
  * Returns `document` in the current version of its format, which is the number of `migrations`.
- * The first of them takes version 0, a document without the field `format`. `source` names the file.
+ * The first takes version 0, a document without the field `format`. `source` names the file.
  *
  * Throws a UsageError with the code `newer-format` if a later release wrote the document. Anything
  * else that is no document of this format is returned as it is, for the schema to refuse.

@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path';
 import type { ReplayResult } from '../api/replay.ts';
 import type { RunsResult } from '../api/run.ts';
 import type { HistoryShrinkResult } from '../api/shrink/history.ts';
-import { abbreviate, formatDuration, plural } from '../base/format.ts';
+import { abbreviate, formatDuration, formatList, plural } from '../base/format.ts';
 import { describeOutcomes, describeVerdicts } from '../checker/figures.ts';
 import { describeErrors, describeUnexplained } from '../checker/health/failed-requests.ts';
 import type { Validity } from '../checker/verdict.ts';
@@ -188,9 +188,13 @@ function otherFailures(notValid: readonly RunRecord[], worstSeed: number | null)
   const invalid = notValid.filter(({ valid }) => valid === false);
   const groups = invalid.some(({ seed }) => seed !== worstSeed) ? groupBySignature(invalid) : [];
   return [
-    ...groups.map(({ signature: { id }, runs }) => {
+    ...[...Map.groupBy(groups, ({ signature }) => signature.symptom)].map(([symptom, alike]) => {
+      const { id } = alike[0]!.signature;
+      const runs = alike.flatMap((group) => group.runs).sort((a, b) => a.index - b.index);
+      const workloads = alike.map(({ signature }) => signature.workload ?? '').sort();
+      const name = alike.length === 1 ? id : `${symptom} in ${formatList(workloads)}`;
       const companions = oftenOccursWith(id, invalid).map((other) => `; often occurs with ${other}`);
-      const text = `${id}, in ${plural(runs.length, 'run')} (${seedsOf(runs)})${companions.join('')}`;
+      const text = `${name}, in ${plural(runs.length, 'run')} (${seedsOf(runs)})${companions.join('')}`;
       return { label: rowLabel(false, `seed ${runs[0]!.seed}`), text };
     }),
     ...notValid

@@ -444,6 +444,12 @@ export function bySeverity(a: Pick<Signature, 'severity'>, b: Pick<Signature, 's
 
 interface SignedRun {
   readonly signatures: readonly Signature[];
+  /** The number of runs that this one stands for. The default is 1. */
+  readonly count?: number;
+}
+
+function countRuns(runs: readonly SignedRun[]): number {
+  return runs.reduce((sum, { count = 1 }) => sum + count, 0);
 }
 
 /**
@@ -456,13 +462,13 @@ export function groupBySignature<Run extends SignedRun>(
   const occurrences = runs.flatMap((run) => run.signatures.map((signature) => ({ signature, run })));
   return [...Map.groupBy(occurrences, ({ signature }) => signature.id).values()]
     .map((group) => ({ signature: group[0]!.signature, runs: group.map(({ run }) => run) }))
-    .sort((a, b) => bySeverity(a.signature, b.signature) || b.runs.length - a.runs.length);
+    .sort((a, b) => bySeverity(a.signature, b.signature) || countRuns(b.runs) - countRuns(a.runs));
 }
 
 /** Among the runs with the signature `id`, finds the other ids that occur in at least half. */
 export function oftenOccursWith(id: string, runs: readonly SignedRun[]): string[] {
   const own = runs.filter(({ signatures }) => signatures.some((each) => each.id === id));
   return groupBySignature(own)
-    .filter((group) => group.signature.id !== id && 2 * group.runs.length >= own.length)
+    .filter((group) => group.signature.id !== id && 2 * countRuns(group.runs) >= countRuns(own))
     .map(({ signature }) => signature.id);
 }

@@ -13,6 +13,11 @@ export function versions(): Readonly<Record<string, string>> {
   };
 }
 
+/** Names this release. Two builds with the same name draw the same run from a seed. */
+export function releaseName(): string {
+  return `raft-chaos ${packageVersion()} (build ${buildDigest()})`;
+}
+
 /**
  * Whether a run was produced by a different version of this program, in which case the same seed
  * may give a different run.

@@ -25,10 +25,10 @@ import { Interrupt } from '../../src/base/interrupt.ts';
 import { flagOf, parseOptions, withDefaults } from '../../src/base/options.ts';
 import { seededRandom } from '../../src/base/random.ts';
 import { embeddedRunTag, readEmbeddedRun } from '../../src/controller/store/report-data.ts';
-import { mergeShards } from '../../src/runner/nightly/finalize.ts';
-import { readNightly, type StoredNightly } from '../../src/runner/nightly/folder.ts';
-import { decodeShard } from '../../src/runner/nightly/kubernetes/shard-log.ts';
+import { readNightly } from '../../src/runner/nightly/folder.ts';
+import { decodeShard, type ShardResults } from '../../src/runner/nightly/kubernetes/shard-log.ts';
 import { createManifest } from '../../src/runner/nightly/manifest.ts';
+import { mergeShards } from '../../src/runner/nightly/merge.ts';
 import { nightlyOptions } from '../../src/runner/nightly/options.ts';
 import { runInProcess, writeFiles } from '../cli/command-line.ts';
 import { withGitHub } from '../runner/nightly/report/github-api.ts';
@@ -87,7 +87,7 @@ const nightly = {
 const flagsOf = (options: object) => Object.entries(options).flatMap(([name, value]) => [flagOf(name), String(value)]);
 const readJson = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'));
 
-let night: StoredNightly;
+let night: ShardResults;
 let original: string;
 let shrunk: string;
 
@@ -96,7 +96,8 @@ beforeAll(async () => {
   const nightlyDir = join(root, 'nights');
   const { status, stderr } = await runInProcess(['nightly', ...flagsOf({ ...nightly, nightlyDir })]);
   expect(status, stderr).toBe(1);
-  night = readNightly(join(nightlyDir, readdirSync(nightlyDir).sort()[0]!));
+  const stored = readNightly(join(nightlyDir, readdirSync(nightlyDir).sort()[0]!));
+  night = { ...stored, records: [...stored.records] };
   const run = night.records.find(({ shrunk }) => shrunk !== undefined)!;
   original = join(night.folder, run.folder!);
   shrunk = join(night.folder, Object.values(run.shrunk!)[0]!);

@@ -6,11 +6,14 @@ import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import type { RunRecord } from '../../src/runner/many/record.ts';
 import { describeStart } from '../../src/runner/many/summarize.ts';
-import { countRecords } from '../../src/runner/many/verdict.ts';
-import { mergeShards } from '../../src/runner/nightly/finalize.ts';
-import { mergeAttempts, type StoredNightly } from '../../src/runner/nightly/folder.ts';
 import type { ShardInput } from '../../src/runner/nightly/kubernetes/run-shard.ts';
-import { decodeShard, encodeShard } from '../../src/runner/nightly/kubernetes/shard-log.ts';
+import {
+  decodeShard,
+  encodeShard,
+  mergeAttempts,
+  type ShardResults,
+} from '../../src/runner/nightly/kubernetes/shard-log.ts';
+import { mergeShards } from '../../src/runner/nightly/merge.ts';
 import { Scheduler } from '../../src/runner/nightly/scheduler.ts';
 import { recordOf, recordsOf, undecided } from '../runner/many/records.ts';
 import { signatureOf } from '../runner/nightly/report/fixtures.ts';
@@ -72,9 +75,9 @@ describe("a shard's log", () => {
   const test = 'raft, simulated';
   const failure = recordOf(test, { valid: false, signatures: [signatureOf('loss')] });
   const passed = recordsOf(test, 200);
-  const logOf = (shard: StoredNightly) => ['progress', ...encodeShard(shard), ''].join('\n');
+  const logOf = (shard: ShardResults) => ['progress', ...encodeShard(shard), ''].join('\n');
 
-  async function shardOf(folder: string, number: number, runs: readonly RunRecord[] = passed): Promise<StoredNightly> {
+  async function shardOf(folder: string, number: number, runs: readonly RunRecord[] = passed): Promise<ShardResults> {
     const { input } = await dryRun('nightly --seeds 400');
     const manifest = { ...input, ...describeStart(), seed: 1, shard: { number, count: 2 }, isFinished: true as const };
     return { folder, manifest, records: runs.map((run, round) => ({ ...run, index: 2 * round + number - 1 })) };
@@ -94,7 +97,7 @@ describe("a shard's log", () => {
     ['a shard is missing, and the other found a bug', false, [[failure]]],
   ])('is merged: if %s, valid is %s', (_, valid, changes) =>
     withDirectory(async (nightlyDir) => {
-      const shards: StoredNightly[] = [];
+      const shards: ShardResults[] = [];
       for (const change of changes) {
         const shard = await shardOf(nightlyDir, shards.length + 1, change);
         shards.push(decodeShard(logOf(shard), shard.manifest.shard, nightlyDir));
@@ -108,10 +111,8 @@ describe("a shard's log", () => {
     const stopped = { ...failed, manifest: { ...failed.manifest, isFinished: false } };
     const retry = await shardOf('', 1, passed.slice(100));
     for (const merged of [mergeAttempts(stopped, retry), mergeAttempts(retry, stopped)]) {
-      expect([merged.manifest.isFinished, countRecords(merged.records)]).toMatchObject([
-        true,
-        { valid: 150, invalid: 1 },
-      ]);
+      const failed = merged.records.filter(({ valid }) => !valid);
+      expect([merged.manifest.isFinished, merged.records.length, failed.length]).toEqual([true, 151, 1]);
     }
   });
 

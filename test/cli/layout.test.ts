@@ -5,11 +5,10 @@ import { printRuns } from '../../src/cli/print-results.ts';
 import { Terminal } from '../../src/cli/terminal.ts';
 import { digestOf } from '../../src/report/digest.ts';
 import type { SeedsResult } from '../../src/runner/many/seeds.ts';
-import { summarize } from '../../src/runner/many/summarize.ts';
 import type { CheckedRun } from '../../src/runner/run-result.ts';
 import { exitStatusOf } from '../../src/runner/status.ts';
 import { lostRun } from '../report/fixture-run.ts';
-import { planOf, recordOf, testOf, undecided } from '../runner/many/records.ts';
+import { planOf, recordOf, summaryOf, testOf, undecided } from '../runner/many/records.ts';
 
 afterEach(() => {
   vi.restoreAllMocks();
@@ -97,7 +96,7 @@ it.each(limits)('fits a swarm whose verdict is %s into %i lines', (valid, maxLin
   const failed = (seed: number) =>
     valid === false && seed % 2 === 0 ? { valid, signatures: run.signatures } : undecided('too-slow');
   const notValid = many((seed) => recordOf('a', { seed, index: seed, summary: long, errors, ...failed(seed) }));
-  const summary = summarize(notValid, planOf([testOf('a', { backend: 'sim', servers: texts })]));
+  const summary = summaryOf(notValid, planOf([testOf('a', { backend: 'sim', servers: texts })]));
   const result = {
     ...{ kind: 'seeds', status: run.status, report: path, firstSeed: 0, requested: 9, wasInterrupted: false },
     summary: { ...summary, warnings: texts, notTested: texts },

@@ -8,8 +8,15 @@ import type { Results } from '../../src/checker/verdict.ts';
 import { describeSpeed } from '../../src/cli/print-results.ts';
 import type { TestRecord } from '../../src/controller/store/run-folder.ts';
 import { nodeNemesisKinds } from '../../src/nemesis/spec.ts';
-import { summarize } from '../../src/runner/many/summarize.ts';
-import { parseSummary, planOf, readRecords, recordOf, sizeOfStored, testOf } from '../runner/many/records.ts';
+import {
+  parseSummary,
+  planOf,
+  readRecords,
+  recordOf,
+  sizeOfStored,
+  summaryOf,
+  testOf,
+} from '../runner/many/records.ts';
 import { run, runInProcess, start, withDirectory } from './command-line.ts';
 
 const noEngine = { DOCKER_HOST: 'unix:///no/engine.sock' };
@@ -97,7 +104,7 @@ describe('raft-chaos run without an engine', () => {
 
 describe('raft-chaos run --backend sim --seeds', () => {
   it('takes its speed from the end of the last run, which excludes shrinking', () => {
-    const summary = summarize([recordOf('a', { seconds: 2 })], planOf([testOf('a', { backend: 'sim' })]));
+    const summary = summaryOf([recordOf('a', { seconds: 2 })], planOf([testOf('a', { backend: 'sim' })]));
     expect(describeSpeed(summary)).toBe('simulated in 2 s, at 30 runs a minute');
   });
 

@@ -104,7 +104,7 @@ it('four shards, of which one loses its pod halfway, find a bug once, and it rep
   const folder = join(project, 'nightly-runs', id);
   expect(readFileSync(join(folder, 'index.html'), 'utf8').match(/<td class="failure"/g)).toHaveLength(failures.length);
 
-  const { records } = readNightly(folder);
+  const records = [...readNightly(folder).records];
   expect(records).toHaveLength(8 * 25);
   const failed = records.filter(({ valid }) => valid === false);
   expect(new Set(failed.map(({ seed }) => seed)).size).toBe(failed.length);

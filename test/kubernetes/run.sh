@@ -10,7 +10,6 @@ eval "$(test/kubernetes/cluster.sh env)"
 status=0
 npm run test:kubernetes || status=1
 npm run verdicts -- accuracy --no-docker --kubernetes test/default raft || status=1
-node bench/kubernetes/merge.mjs || status=1
 # The local swarm gets as many cores as the two shards.
 taskset --cpu-list 0,1 node bench/kubernetes/throughput.mjs || status=1
 exit $status

@@ -14,13 +14,12 @@ import { loadSystem } from '../../src/controller/spec/user-module.ts';
 import type { RoleStep, StepWait } from '../../src/history/episode.ts';
 import { withStoredRun } from '../../src/runner/many/record.ts';
 import { renderMarkdown } from '../../src/runner/many/report/markdown.ts';
-import { summarize } from '../../src/runner/many/summarize.ts';
 import { runAndReport } from '../../src/runner/reported-run.ts';
 import type { CheckedRun } from '../../src/runner/run-result.ts';
 import { episodeAbout, plannedSpecOf } from '../nemesis/player/planned.ts';
 import { root } from '../support/pages.ts';
 import { specOf } from '../support/spec.ts';
-import { planOf, recordOf, testOf } from './many/records.ts';
+import { planOf, recordOf, summaryOf, testOf } from './many/records.ts';
 
 const mistakes = [
   {
@@ -79,7 +78,7 @@ function outputsOf(run: CheckedRun): [name: string, text: string][] {
   printRun(new Terminal(), run);
 
   const record = recordOf('a', { valid: run.valid, signatures: run.signatures });
-  const swarm = summarize([{ ...record, ...withStoredRun(record, run, folder) }], planOf([testOf('a')]));
+  const swarm = summaryOf([{ ...record, ...withStoredRun(record, run, folder) }], planOf([testOf('a')]));
   const outputs = {
     terminal: write.mock.calls.map(([text]) => text).join(''),
     summary: read(run, 'summary.md'),

@@ -75,11 +75,10 @@ export function runCommand({ command, packages, prepare }, seed, runsDir) {
   };
 }
 
-/** Returns the records of a swarm, by seed. A shrunk run has several lines. */
+/** Returns the records of a swarm, by seed. */
 function readRecords(folder) {
   const lines = readFileSync(join(folder, 'records.jsonl'), 'utf8').trim().split('\n');
-  const records = new Map(lines.map((line) => JSON.parse(line)).map((record) => [record.index, record]));
-  return [...records.values()].sort((a, b) => a.index - b.index);
+  return lines.map((line) => JSON.parse(line)).sort((a, b) => a.index - b.index);
 }
 
 /**

@@ -1,8 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { writeRecords } from '../../src/runner/nightly/folder.ts';
-import { recordOf } from '../runner/many/records.ts';
+import { recordOf, writeRecords } from '../runner/many/records.ts';
 import { storedManifest } from '../runner/nightly/report/fixtures.ts';
 import { writeSuite } from './fixtures.ts';
 

@@ -8,13 +8,13 @@ import { parseOptions, withDefaults } from '../../base/options.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { Kubectl } from '../../cluster/kubernetes/kubectl.ts';
 import { keyOf } from '../../runner/many/failures.ts';
-import { mergeShards } from '../../runner/nightly/finalize.ts';
-import { readNightly } from '../../runner/nightly/folder.ts';
-import { readSummary, reportFailures } from '../../runner/nightly/issues.ts';
+import { readSummary } from '../../runner/nightly/folder.ts';
+import { reportFailures } from '../../runner/nightly/issues.ts';
 import { prepareNightlyJob } from '../../runner/nightly/kubernetes/prepare-job.ts';
 import { collectJob } from '../../runner/nightly/kubernetes/run-job.ts';
 import { runShard } from '../../runner/nightly/kubernetes/run-shard.ts';
 import { restoreFailures } from '../../runner/nightly/ledger.ts';
+import { mergeFolders } from '../../runner/nightly/merge.ts';
 import {
   collectOptions,
   dryRunOption,
@@ -69,7 +69,7 @@ function addShardCommands(command: Command, exit: Exit): void {
     .argument('<folders...>', 'the shard folders')
     .action(async (folders: readonly string[], { json, ...options }: WithJsonFlag<NightlyOptions>) => {
       const output = withDefaults(nightlyOutputOptions, parseOptions(nightlyOutputOptions, options));
-      const merge = async () => mergeShards(folders.map(readNightly), output);
+      const merge = async () => mergeFolders(folders, output);
       exit(await callAndPrint(json, merge, printNightly, jsonOfMany));
     });
 

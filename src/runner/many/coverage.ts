@@ -23,15 +23,10 @@ export function summarizeCoverage(
   const entries = new Map<string, Situation & Record<TestCase['backend'], number>>();
   const entryOf = (key: string) => entries.getOrInsertComputed(key, () => ({ ...situationOf(key), docker: 0, sim: 0 }));
 
-  for (const { test, ended } of parts) {
-    const attempted = new Set<string>();
-    for (const { valid, reached, missed } of ended) {
-      for (const key of [...reached, ...missed]) {
-        attempted.add(key);
-      }
-      for (const key of valid === 'unknown' ? [] : reached) {
-        entryOf(key)[test.backend]++;
-      }
+  for (const { test, tally } of parts) {
+    const { attempted, reached } = tally;
+    for (const [key, runs] of reached) {
+      entryOf(key)[test.backend] += runs;
     }
     const expected = [...(test.planned ?? []), ...expectedHardCases([...attempted].map(situationOf))];
     for (const key of [...attempted, ...expected.map(situationKey)]) {

@@ -12,6 +12,9 @@ import { parse } from 'node:path';
 import { mask } from '../../checker/mask.ts';
 import { crashTitlePrefix, logTitlePrefix, type Signature } from '../../controller/signature.ts';
 
+/** The `release` of the entries of a ledger that has no version, and so does not name its build. */
+export const unnamedRelease = 'an earlier build of raft-chaos 0.1.0';
+
 /**
  * Whether bb935655 would have given `id` to the occurrence that `signature` describes, and its id
  * is another now. Occurrences with one stack may differ in their messages, and so in the result.

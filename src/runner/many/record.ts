@@ -1,5 +1,5 @@
-// The record of one of many runs, on either backend. It must stay small, because all records
-// are summarized at once, and those of a shard must fit into its pod's log.
+// The record of one of many runs, on either backend. It must stay small, because those of a
+// shard must fit into its pod's log.
 
 import { relative, sep } from 'node:path';
 import { asSentence } from '../../base/format.ts';
@@ -279,9 +279,4 @@ export function mapFolders(run: RunRecord, change: (path: string | null) => stri
 
 export function relativePath(summaryFolder: string, folder: string): string {
   return relative(summaryFolder, folder).replaceAll(sep, '/');
-}
-
-/** Keeps the latest record of each run. A run has several if it was repeated or shrunk. */
-export function latestRecords(records: readonly RunRecord[]): readonly RunRecord[] {
-  return [...new Map(records.map((record) => [`${record.index} ${record.test}`, record])).values()];
 }

@@ -22,6 +22,7 @@ import { containerRuns } from './container-runs.ts';
 import { currentCommit } from './git.ts';
 import type { RunRecord } from './record.ts';
 import { wasInterrupted } from './record.ts';
+import { RecordFile } from './record-file.ts';
 import { RecordLog } from './record-log.ts';
 import type { ManyResult } from './report/write-report.ts';
 import { writeSummary } from './report/write-report.ts';
@@ -29,6 +30,7 @@ import type { PlannedRun, Pool, PoolSettings } from './run-many.ts';
 import { runMany } from './run-many.ts';
 import { SimulatedRuns } from './simulated-runs.ts';
 import { describeStart, sumCounts, summarize } from './summarize.ts';
+import { Tally } from './tally.ts';
 import type { TestCase } from './test-case.ts';
 import { describeTest } from './test-case.ts';
 import { wasAborted } from './verdict.ts';
@@ -71,18 +73,17 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
   const metadata = { ...describeStart(), commit: currentCommit(), command, missingShards: [], tests: [test] };
   const folder = join(runsDirectory, 'seeds', metadata.id);
   makeDirectories(folder, '--runs-dir');
-  const log = new RecordLog({ folder, records: [], requested: count, flag: '--runs-dir' }, context, (records, ending) =>
-    writeSummary(folder, summarize(records, { ...metadata, ...ending })),
+  const stored = { tally: new Tally([test]), file: new RecordFile(folder, '--runs-dir'), requested: count };
+  const log = new RecordLog(stored, context, (ending) =>
+    writeSummary(folder, summarize(stored.tally, { ...metadata, ...ending })),
   );
 
   const settings = { ...seeds, folder, interrupt, isNightly: false };
   const simulations = new SimulatedRuns(settings);
   try {
     const pool = test.backend === 'sim' ? simulations : containerRuns(seeds.parallel, settings);
-    const runs = await executeSeeds(seeds, test, pool, log, context);
+    const { runs, notValid } = await executeSeeds(seeds, test, pool, log, context);
     const isStopped = interrupt.requested;
-    const records = log.records.toSorted((a, b) => a.index - b.index);
-    const notValid = records.filter(({ valid }) => valid !== true);
     const worst = worstOf(notValid);
 
     // Later runs have usually taken the link. If shrinking succeeds, it takes it too.
@@ -92,7 +93,7 @@ export async function runSeeds(seeds: SeedsRequest, context: Context): Promise<S
     let shrunk: RunShrinkResult | null = null;
     if (worst?.valid === false && worst.folder !== null && pool === simulations && shrinkMs > 0 && !isStopped) {
       const { record, result } = await simulations.shrink(test, worst, worst.signatures[0]!.id, shrinkMs, context);
-      log.update(record);
+      log.replace(worst, record);
       shrunk = result;
     }
 
@@ -121,7 +122,7 @@ export function describeSeeds({ summary, notValid, requested }: SeedsResult): st
   return `${formatCount(valid + invalid + ended.length)} of ${plural(requested, 'run')}${verdicts && `: ${verdicts}`}`;
 }
 
-/** Resolves to the runs that were stored. */
+/** Resolves to the runs that were stored, and to the records of those that are not valid. */
 async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log: RecordLog, context: Context) {
   const { request, options, firstSeed, count, configured } = seeds;
   const names = [...new Set(rotationOf(scenarioContext(request)))];
@@ -138,6 +139,7 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
   }
   const events = new EventQueue(context);
   const stored: RunResult[] = [];
+  const notValid: RunRecord[] = [];
   let startedCount = 0;
   let shouldStop = false;
 
@@ -161,6 +163,9 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
       clearInterval(startTimer);
       events.end(record.index);
       log.add(record);
+      if (record.valid !== true) {
+        notValid.push(record);
+      }
       shouldStop ||= request.keepGoing !== true && (record.valid === false || wasAborted(record));
     }
   } finally {
@@ -169,7 +174,7 @@ async function executeSeeds(seeds: SeedsRequest, test: TestCase, pool: Pool, log
   if (shouldStop && startedCount < count && request.keepGoing !== true) {
     loggerOf(context)('stopped after a failure; --keep-going runs all seeds');
   }
-  return stored.sort((a, b) => a.seed - b.seed);
+  return { runs: stored.sort((a, b) => a.seed - b.seed), notValid: notValid.sort((a, b) => a.index - b.index) };
 }
 
 /** Prefers the most severe failure, then an aborted run, and among equals a stored one. */

@@ -9,39 +9,47 @@ import { availableParallelism, totalmem } from 'node:os';
 import { formatCount, formatList, plural } from '../../base/format.ts';
 import { addToSet } from '../../base/multimap.ts';
 import { quantile } from '../../base/numbers.ts';
-import { mergeErrors } from '../../checker/health/failed-requests.ts';
 import { snapshotSubjects } from '../../checker/health/fault-coverage.ts';
-import type { OutcomeCounts } from '../../checker/verdict.ts';
 import { runFiles } from '../../controller/store/run-folder.ts';
-import { versions } from '../../controller/versions.ts';
+import { releaseName, versions } from '../../controller/versions.ts';
 import { describeUnlisted } from '../../report/digest.ts';
 import { describeUncovered, isReached, summarizeCoverage } from './coverage.ts';
 import { accepts, currentFailures, failsJob, formatStates, keyOf, nextFailures, refOf } from './failures.ts';
-import type { Milestone } from './milestones.ts';
 import { describeUnseen } from './milestones.ts';
 import { countRuns } from './recent-nightlies.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
-import { isDropped, noVerdictCodes, wasInterrupted } from './record.ts';
-import { faultsOf, situationKey } from './situations.ts';
+import { isDropped, noVerdictCodes } from './record.ts';
+import { situationKey } from './situations.ts';
 import type {
   Acceptance,
   Failure,
   InconclusiveReason,
   Ledger,
+  LedgerEntry,
   PastNightly,
   RunCounts,
+  Shard,
   Summary,
   TestResult,
 } from './summary.ts';
+import { summaryFormat } from './summary.ts';
+import { entriesOf, groupBySymptom } from './symptoms.ts';
+import { addSuccesses, groupOf, mapGroup, type RunGroup, type Tally, type TestTally } from './tally.ts';
 import type { TestCase } from './test-case.ts';
 import { systemOf } from './test-case.ts';
 import type { TestRuns } from './verdict.ts';
-import { countRecords, effectiveFaults, excusedRuns, isAbandoned, unknownReasonOf, wasAborted } from './verdict.ts';
+import { countVerdicts, isExcused, sizeOf, unknownReasonOf, wasAborted } from './verdict.ts';
 
 /** What is known before the first run. */
 export interface RunPlan
   extends Pick<Summary, 'id' | 'startedAt' | 'commit' | 'versions' | 'machines' | 'command' | 'missingShards'> {
+  /**
+   * The release of raft-chaos that executes the runs. Another one may draw other runs from a seed.
+   */
+  readonly release: string;
   readonly tests: readonly TestCase[];
+  /** The part of the runs that this machine executes. All of them if it is absent. */
+  readonly shard?: Shard | undefined;
   /** Why planned tests cannot run, such as a missing Docker engine, as sentences. */
   readonly obstacles?: readonly string[] | undefined;
   /** Caveats that no run has, such as a known failure that cannot be retested. */
@@ -58,45 +66,49 @@ export interface Ending {
   readonly mayBeRunning?: boolean;
 }
 
+/** The ledger before a nightly run, and the known failures that the user tolerates. */
+export interface KnownFailures extends Ledger {
+  readonly accept?: readonly Acceptance[] | undefined;
+  /**
+   * Set if this nightly run is recorded again, and `failures` still includes its earlier results.
+   */
+  readonly recorded?: PastNightly | undefined;
+  /**
+   * What an undone recording of this nightly run has seen. It stays even if those runs are gone.
+   */
+  readonly seenEarlier?: readonly LedgerEntry[];
+}
+
 /** When and where the runs start. */
-export function describeStart(): Pick<RunPlan, 'id' | 'startedAt' | 'versions' | 'machines'> {
+export function describeStart(): Pick<RunPlan, 'id' | 'startedAt' | 'release' | 'versions' | 'machines'> {
   const startedAt = new Date().toISOString();
   const machines = [`${availableParallelism()} cores, ${Math.round(totalmem() / 2 ** 30)} GB`];
-  return { id: startedAt.replaceAll(/[-:]/g, ''), startedAt, versions: versions(), machines };
+  return { id: startedAt.replaceAll(/[-:]/g, ''), startedAt, release: releaseName(), versions: versions(), machines };
 }
 
 /**
  * Summarizes runs and groups their failures. The result depends only on the arguments, so merging
- * the shards from several machines gives the same result as running on one. `ledger` has the
- * failures and statistics of earlier nights, and the known failures that the user tolerates.
+ * the shards from several machines gives the same result as running on one.
  */
-export function summarize(
-  allRecords: readonly RunRecord[],
-  plan: RunPlan & Ending,
-  ledger?: Ledger & { readonly accept?: readonly Acceptance[] | undefined },
-): Summary {
-  const { id, startedAt, commit, versions, machines, command, missingShards } = plan;
-  const { accept = [], ...before } = ledger ?? { nights: [], failures: [] };
+export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFailures): Summary {
+  const { id, startedAt, commit, release, versions, machines, command, missingShards } = plan;
+  const { accept = [], recorded, seenEarlier = [], ...before } = ledger ?? { nights: [], failures: [] };
   const hasLedger = ledger !== undefined;
+  const shard = shardOf(plan);
 
-  const byTest = Map.groupBy(allRecords, ({ test }) => test);
-  const parts = plan.tests.map((test) => runsOfTest(test, byTest.get(test.name) ?? [], before));
+  const parts = plan.tests.map(({ name }) => runsOfTest(runs.of(name), before));
   const executed = parts.filter(({ counted }) => counted.length > 0);
   const planned = parts.filter(({ test }) => test.failure === undefined);
+  const interrupted = parts.flatMap(({ tally }) => tally.interrupted);
   // An error that an interrupted run has logged is a failure all the same.
-  const records = [
-    ...parts.flatMap(({ ended }) => ended),
-    ...allRecords.filter((run) => wasInterrupted(run) && !isDropped(run)),
-  ];
+  const groups = [...parts.flatMap(({ ended }) => ended), ...interrupted.filter((run) => !isDropped(run)).map(groupOf)];
   const tests = executed.map(summarizeTest);
   const skippedTests = planned.filter((part) => !executed.includes(part)).map(({ test }) => test.name);
 
-  const isComplete = !plan.wasInterrupted && missingShards.length === 0;
-  const failures = nextFailures(
-    before,
-    { ref: refOf(plan), tests: plan.tests, records, hasLedger, isComplete },
-    accept,
-  );
+  const isComplete = !plan.wasInterrupted && missingShards.length === 0 && shard === null;
+  const night = { ref: refOf(plan), release, parts, groups, hasLedger, isComplete, recorded, seenEarlier };
+  const entries = nextFailures(before, night, accept);
+  const failures = groupBySymptom(entries, id);
   const isFailing = failures.some(failsJob);
   const { valid, summary } = verdictOfTests(tests, executed);
   const gaps = [...describeGaps(plan, hasLedger), ...new Set(planned.flatMap((part) => gapsOfTest(part, isFailing)))];
@@ -115,28 +127,27 @@ export function summarize(
     current.length === 0 ? [] : [`${hasLedger ? formatStates(current) : plural(current.length, 'failure')}.`];
   const details = isFailing ? gaps : [...gaps, summary];
   const sentences = isFailing || verdict === true ? [...headline, ...details] : [...details, ...headline];
+  if (shard !== null) {
+    sentences.push(`This is only shard ${shard}: \`nightly merge\` gives the verdict of the nightly run.`);
+  }
 
   const coverage = summarizeCoverage(parts, before.nights);
   const warnings = [
     ...(plan.warnings ?? []),
     ...accept
-      .filter((acceptance) => !failures.some((failure) => accepts(acceptance, failure)))
+      .filter((acceptance) => !entries.some((entry) => accepts(acceptance, entry)))
       .map(({ signature }) => `no open failure has the accepted signature "${signature}": correct or remove it`),
     ...(skippedTests.length > 0 ? [`${plural(skippedTests.length, 'test')} did not run`] : []),
-    ...(plan.wasInterrupted ? [] : allRecords.filter(wasInterrupted).map(describeLateRun)),
-    ...parts.flatMap((part) => warningsOfTest(part, parts.length > 1, failures)),
+    ...(plan.wasInterrupted ? [] : interrupted.map(describeLateRun)),
+    ...parts.flatMap((part) => warningsOfTest(part, parts.length > 1, entries)),
   ];
-  const endMs = allRecords.reduce(
-    (latestMs, run) => Math.max(latestMs, Date.parse(run.startedAt) + run.seconds * 1000),
-    Date.parse(startedAt),
-  );
 
   return {
-    format: 1,
+    format: summaryFormat,
     hasLedger,
     id,
     startedAt,
-    endedAt: new Date(endMs).toISOString(),
+    endedAt: new Date(Math.max(runs.endMs, Date.parse(startedAt))).toISOString(),
     commit,
     versions,
     machines,
@@ -148,6 +159,7 @@ export function summarize(
     notTested: [...new Set([...planned.flatMap(notTestedBy), ...describeUncovered(coverage)])],
     tests,
     skippedTests,
+    shard,
     missingShards,
     failures,
     accept,
@@ -158,21 +170,25 @@ export function summarize(
   };
 }
 
+function shardOf({ shard }: RunPlan): string | null {
+  return shard !== undefined && shard.count > 1 ? `${shard.number}/${shard.count}` : null;
+}
+
 /**
  * A failed start counts as an invalid run if the system has started on an earlier night. Otherwise
  * the run stays without a verdict, because the user's definition of the system may be wrong.
  */
-function runsOfTest(test: TestCase, records: readonly RunRecord[], { nights, failures }: Ledger): TestRuns {
+function runsOfTest(tally: TestTally, { nights, failures }: Ledger): TestRuns {
+  const { test } = tally;
   const system = systemOf(test);
   const hasStarted =
     nights.some(({ passedWorkloads }) => Object.hasOwn(passedWorkloads, system)) ||
     failures.some((failure) => failure.system === system);
   const blame = ({ noVerdict: _, ...run }: RunRecord): RunRecord => ({ ...run, valid: false });
-  const ended = records
-    .filter((run) => !wasInterrupted(run))
-    .map((run) => (hasStarted && run.noVerdict?.code === noVerdictCodes.failedStart ? blame(run) : run));
-  const excused = excusedRuns(test, ended);
-  return { test, ended, counted: ended.filter((run) => !excused.has(run)).sort((a, b) => a.index - b.index) };
+  const ended = tally
+    .groups()
+    .map((runs) => (hasStarted && runs.noVerdict?.code === noVerdictCodes.failedStart ? mapGroup(runs, blame) : runs));
+  return { test, tally, ended, counted: ended.filter((runs) => !isExcused(runs, tally)) };
 }
 
 /** Returns, for each system, the workloads that had a run with this verdict. */
@@ -186,20 +202,15 @@ function workloadsOf(parts: readonly TestRuns[], verdict: boolean) {
   return Object.fromEntries([...bySystem].map(([system, workloads]) => [system, [...workloads].sort()]));
 }
 
-/** Messages with random parts never repeat, so only the most frequent errors are kept. */
-const maxErrorGroups = 1000;
-
-function summarizeTest({ test, counted: runs }: TestRuns): TestResult {
+function summarizeTest({ test, tally, counted: runs }: TestRuns): TestResult {
   const { name, backend, system, workload, nemesis, nodes, bug, kind, servers } = test;
   const variantsOf = () =>
     [...Map.groupBy(runs, (run) => `${run.workload} ${run.scenario}`).values()].map((own) => {
-      return { workload: own[0]!.workload, scenario: own[0]!.scenario, counts: countRecords(own) };
+      return { workload: own[0]!.workload, scenario: own[0]!.scenario, counts: countVerdicts(own) };
     });
-  const total = (outcome: keyof OutcomeCounts): number => runs.reduce((sum, run) => sum + run.outcomes[outcome], 0);
-  const errors = runs.flatMap(({ errors, seed }) => errors.map((error) => ({ ...error, seed })));
-  const reports = runs.flatMap(({ seed, valid, folder }) =>
-    folder === null ? [] : [{ seed, valid, path: `${folder}/${runFiles.report}` }],
-  );
+  const reports = tally.reports
+    .toSorted((a, b) => Number(a.valid === true) - Number(b.valid === true) || a.index - b.index)
+    .map(({ seed, valid, folder }) => ({ seed, valid, path: `${folder}/${runFiles.report}` }));
   return {
     name,
     backend,
@@ -210,32 +221,25 @@ function summarizeTest({ test, counted: runs }: TestRuns): TestResult {
     bug,
     kind,
     servers,
-    counts: countRecords(runs),
+    counts: countVerdicts(runs),
     unknownReason: unknownReasonOf(test, runs),
-    milestones: Object.fromEntries(countMilestones(runs)),
-    outcomes: { ok: total('ok'), fail: total('fail'), info: total('info') },
-    errors: mergeErrors(errors).slice(0, maxErrorGroups),
+    milestones: Object.fromEntries(tally.milestones),
+    outcomes: { ...tally.outcomes },
+    errors: tally.errors(),
     ...(backend === 'docker' && { variants: variantsOf() }),
-    recoveryMs: runs.flatMap(({ valid, recoveryMs = [] }) => (valid === 'unknown' ? [] : recoveryMs)),
-    duringFaults: sumTallies(runs.filter(({ valid }) => valid !== 'unknown')),
-    reports: reports.sort((a, b) => Number(a.valid === true) - Number(b.valid === true)),
+    recoveryMs: [...tally.recoveryMs],
+    duringFaults: Object.fromEntries(tally.duringFaults),
+    reports,
   };
 }
 
-function countMilestones(runs: readonly RunRecord[]): ReadonlyMap<Milestone, number> {
-  const reached = runs.flatMap(({ valid, milestones }) => (valid === 'unknown' ? [] : [...new Set(milestones)]));
-  return new Map(
-    [...Map.groupBy(reached, (milestone) => milestone)].map(([milestone, all]) => [milestone, all.length]),
-  );
-}
-
 /** Groups runs by why they lack a verdict, the largest group first, in the words of its first. */
-function groupInconclusive(runs: readonly RunRecord[]): readonly InconclusiveReason[] {
-  const reasons = runs.flatMap(({ test, noVerdict }) => (noVerdict ? { ...noVerdict, test } : []));
+function groupInconclusive(runs: readonly RunGroup[]): readonly InconclusiveReason[] {
+  const reasons = runs.flatMap(({ test, count, noVerdict }) => (noVerdict ? { ...noVerdict, test, count } : []));
   return [...Map.groupBy(reasons, ({ code }) => code).values()]
     .map((group) => {
       const { code, sentence, remedy } = group[0]!;
-      return { code, sentence, remedy, runs: group.length, tests: [...new Set(group.map(({ test }) => test))] };
+      return { code, sentence, remedy, runs: sizeOf(group), tests: [...new Set(group.map(({ test }) => test))] };
     })
     .sort((a, b) => b.runs - a.runs);
 }
@@ -291,13 +295,14 @@ function describeGaps(plan: RunPlan & Ending, isNightly: boolean): readonly stri
 }
 
 /** Reports a test that stopped working, or that left out seeds although no run failed. */
-function gapsOfTest({ test, ended }: TestRuns, isFailing: boolean): readonly string[] {
-  if (isAbandoned(test, ended) && ended.some(({ valid }) => valid !== 'unknown')) {
-    return [`A test was abandoned: ${ended.at(-1)!.noVerdict?.sentence}`];
+function gapsOfTest({ test, tally, ended }: TestRuns, isFailing: boolean): readonly string[] {
+  const { reasonToAbandon } = tally.streak;
+  if (reasonToAbandon !== null && ended.some(({ valid }) => valid !== 'unknown')) {
+    return [`A test was abandoned: ${reasonToAbandon}`];
   }
   const { seedCount = 0 } = test;
-  const lacksSeeds = ended.length < seedCount && !isFailing;
-  return lacksSeeds ? [`Only ${formatCount(ended.length)} of ${plural(seedCount, 'seed')} have run.`] : [];
+  const lacksSeeds = sizeOf(ended) < seedCount && !isFailing;
+  return lacksSeeds ? [`Only ${formatCount(sizeOf(ended))} of ${plural(seedCount, 'seed')} have run.`] : [];
 }
 
 /** Runs are planned to end in time, so a late one may have been waiting for a stuck cluster. */
@@ -308,54 +313,39 @@ function describeLateRun({ folder, command }: RunRecord): string {
 
 /** Counts the warnings of a test's runs, and adds one for each fault that never took effect. */
 function warningsOfTest(
-  { test, ended, counted }: TestRuns,
+  { test, tally, ended, counted }: TestRuns,
   namesTest: boolean,
   failures: readonly Failure[],
 ): readonly string[] {
-  const effective = effectiveFaults(ended);
-  const all = ended.flatMap(({ seed, warnings, effects }) => {
-    const ineffective = Object.keys(effects).filter((fault) => !effective.has(fault));
-    const own: RunRecord['warnings'] = [
-      // A logged error is a warning of its run, but a failure of a nightly run.
-      ...warnings.filter(({ topic }) => !failures.some(({ signature }) => signature.id === topic)),
-      ...ineffective.map((fault) => ({ sentence: `no ${fault} fault took effect` })),
-    ];
-    return [...new Map(own.map(({ topic, sentence }) => [topic ?? sentence, sentence]))].map(([key, sentence]) => ({
-      key,
-      sentence,
-      seed,
-    }));
-  });
-
-  // The lowest seed is the example, so that it does not depend on the order in which runs end.
-  const groups = Map.groupBy(
-    all.sort((a, b) => a.seed - b.seed),
-    ({ key }) => key,
-  );
+  const warnings = [
+    // A logged error is a warning of its run, but a failure of a nightly run.
+    ...[...tally.warnings].filter(([topic]) => !failures.some(({ signature }) => signature.id === topic)),
+    ...[...tally.triedFaults].filter(([fault]) => !tally.effectiveFaults.has(fault)),
+  ].map(([, warning]) => warning);
   const suffix = namesTest ? `, in ${test.name}` : '';
-  const excused = ended.length - counted.length;
+  const excused = sizeOf(ended) - sizeOf(counted);
   return [
-    ...[...groups.values()].map((group) => {
-      const { sentence, seed } = group[0]!;
-      return `${sentence} (${plural(group.length, 'run')}, such as seed ${seed}${suffix})`;
-    }),
+    ...warnings
+      .sort((a, b) => a.seed - b.seed)
+      .map(({ sentence, runs, seed }) => `${sentence} (${plural(runs, 'run')}, such as seed ${seed}${suffix})`),
     ...(excused > 0 ? [`not counted: ${plural(excused, 'run')} whose faults had no effect${suffix}`] : []),
   ];
 }
 
-function notTestedBy({ test, ended, counted }: TestRuns): readonly string[] {
+function notTestedBy({ test, tally }: TestRuns): readonly string[] {
   const { backend, skippedScenarios, queue = [] } = test;
-  const checked = counted.filter(({ valid }) => valid !== 'unknown');
-  const seen = new Set(countMilestones(checked).keys());
-  const inNoReport = (gap: string): boolean => checked.every(({ notTested }) => notTested?.includes(gap));
-  const ofRuns = (checked[0]?.notTested ?? []).filter((gap) => !Object.values(snapshotSubjects).includes(gap));
+  if (tally.notTested === null) {
+    return [];
+  }
+  const seen = new Set(tally.milestones.keys());
   // A run omits the kinds that it could not have used, as `network` on one node.
-  const injected = new Set(checked.flatMap(faultsOf));
-  const unlisted = new Set(checked.flatMap(({ unlistedFaults = [] }) => unlistedFaults));
+  const unlisted = [...tally.unlistedFaults].filter(
+    (name) => !tally.reached.has(situationKey({ kind: 'fault', name })),
+  );
   const gaps = [
     ...describeUnseen(seen, test),
-    ...ofRuns.filter(inNoReport),
-    ...describeUnlisted([...unlisted].filter((kind) => !injected.has(kind))),
+    ...tally.notTested.filter((gap) => !Object.values(snapshotSubjects).includes(gap)),
+    ...describeUnlisted(unlisted),
   ];
   if (backend === 'sim' && !seen.has('availability')) {
     gaps.push('whether clients are served during a fault; none was long and mild enough');
@@ -363,13 +353,13 @@ function notTestedBy({ test, ended, counted }: TestRuns): readonly string[] {
   if (skippedScenarios.length > 0) {
     gaps.push(`${nameScenarios(skippedScenarios)}, because --rate or --time-limit is set`);
   }
-  // A scenario has had its turn even if the machine lacked its faults, so that another one ran.
-  const played = new Set(ended.flatMap(({ scenario, index }) => [scenario, queue[index % queue.length]?.scenario]));
-  const waiting = [...new Set(queue.map(({ scenario }) => scenario))].filter((name) => !played.has(name));
+  const waiting = [...new Set(queue.map(({ scenario }) => scenario))].filter(
+    (name) => !tally.playedScenarios.has(name),
+  );
   if (waiting.length > 0) {
     gaps.push(`${nameScenarios(waiting)}; raise the budget`);
   }
-  return checked.length === 0 ? [] : gaps;
+  return gaps;
 }
 
 function nameScenarios(names: readonly string[]): string {
@@ -383,35 +373,31 @@ export function toPastNightly(nightly: Summary): PastNightly {
   const median = quantile(recoveryMs, 0.5);
   const max = recoveryMs.at(-1);
   const counts = sumCounts(tests);
+  const duringFaults = new Map<string, SuccessTally>();
+  for (const test of tests) {
+    addSuccesses(duringFaults, test.duringFaults);
+  }
   return {
     ...refOf(nightly),
     valid,
     counts,
-    failures: currentFailures(nightly).map((each) => ({
-      key: keyOf(each),
-      state: each.state,
-      failedRuns: each.failedRuns,
-    })),
+    failures: currentFailures(nightly)
+      .flatMap(entriesOf)
+      .map((each) => ({
+        key: keyOf(each),
+        state: each.state,
+        failedRuns: each.failedRuns,
+      })),
     passedWorkloads,
     failedWorkloads,
     runs: countRuns(tests),
     reached: nightly.coverage.filter(isReached).map(situationKey),
     recoveryMs: median === null || max === undefined ? null : { median, max },
-    duringFaults: sumTallies(tests),
+    duringFaults: Object.fromEntries(duringFaults),
   };
 }
 
 export function sumCounts(tests: readonly Pick<TestResult, 'counts'>[]): RunCounts {
   const sum = (select: keyof RunCounts): number => tests.reduce((total, { counts }) => total + counts[select], 0);
   return { valid: sum('valid'), invalid: sum('invalid'), inconclusive: sum('inconclusive') };
-}
-
-/** Adds up, for each kind of fault, how many operations began during it and how many succeeded. */
-function sumTallies(parts: readonly Pick<RunRecord, 'duringFaults'>[]): Readonly<Record<string, SuccessTally>> {
-  const sum = new Map<string, SuccessTally>();
-  for (const [kind, { ok, all }] of parts.flatMap(({ duringFaults = {} }) => Object.entries(duringFaults))) {
-    const previous = sum.get(kind) ?? { ok: 0, all: 0 };
-    sum.set(kind, { ok: previous.ok + ok, all: previous.all + all });
-  }
-  return Object.fromEntries(sum);
 }

@@ -11,12 +11,14 @@ import type { SystemKind } from '../../system/kind.ts';
 import type { RunRecord, SuccessTally } from './record.ts';
 import type { Situation } from './situations.ts';
 
+export const summaryFormat = 2;
+
 /**
  * The results of `nightly` or of `run --seeds`, stored as `summary.json`. The page, `junit.xml` and
  * `summary.md` are generated from it, and from the results of earlier nightly runs.
  */
 export interface Summary {
-  readonly format: 1;
+  readonly format: typeof summaryFormat;
   /** Whether failures are tracked from night to night. If not, all have the state `new`. */
   readonly hasLedger: boolean;
   /** The name of the summary's folder, which is its start time, such as `20261218T230000Z`. */
@@ -48,9 +50,17 @@ export interface Summary {
    * shard.
    */
   readonly skippedTests: readonly string[];
+  /**
+   * Set if the results are those of one shard, such as `2/4`. Their verdict is then not that of the
+   * nightly run.
+   */
+  readonly shard: string | null;
   /** Shards that were missing when the nightly run was merged, such as `2/4`. */
   readonly missingShards: readonly string[];
-  /** All known failures: new and regressed ones first, and last those that did not occur. */
+  /**
+   * All known failures: new and regressed ones first, and last those that did not occur. A symptom
+   * of several workloads is one failure.
+   */
   readonly failures: readonly Failure[];
   readonly accept: readonly Acceptance[];
   /** For each system, the workloads that had a valid run. */
@@ -61,6 +71,13 @@ export interface Summary {
   readonly inconclusive: readonly InconclusiveReason[];
   /** The situations that were planned or reached. */
   readonly coverage: readonly CoverageEntry[];
+}
+
+/** The part of a nightly run that one machine executes. The shards are merged afterwards. */
+export interface Shard {
+  /** This shard's number, from 1 to `count`. */
+  readonly number: number;
+  readonly count: number;
 }
 
 /** How many runs with a verdict reached a situation. A fault counts only if it took effect. */
@@ -153,7 +170,7 @@ export type FailureState = (typeof failureStates)[number];
 
 /** An accepted failure is listed, but does not fail the job. */
 export interface Acceptance {
-  /** The id of the failure's signature, as reports print it. */
+  /** The signature's id, as reports print it, or its symptom, which covers all workloads. */
   readonly signature: string;
   readonly reason: string;
   /** Limits the acceptance to one of several systems. */
@@ -181,6 +198,11 @@ export interface LedgerEntry {
   readonly commits: readonly string[];
   /** Runs that failed. Later nightly runs repeat them. Empty without a ledger. */
   readonly retests: readonly StoredOptions[];
+  /**
+   * The release of raft-chaos in which the retests failed. In another one, their seeds may give
+   * other runs.
+   */
+  readonly release: string;
   /** The names of the system options that the user had set. Retests use their current values. */
   readonly configured: readonly string[];
   readonly proof: Proof;
@@ -194,6 +216,8 @@ export interface Proof {
   readonly faults: readonly string[];
   readonly passed: number;
   readonly needed: number;
+  /** Set once another release has repeated the retests, so that their passing proves nothing. */
+  readonly hasStaleSeeds?: true;
 }
 
 /** An entry of the ledger, with the results of one nightly run. */
@@ -209,6 +233,11 @@ export interface Failure extends LedgerEntry {
   /** The ids of the other signatures that at least half of its runs have. */
   readonly oftenOccursWith: readonly string[];
   readonly example: RunRecord | null;
+  /**
+   * Set if several workloads have the symptom, with an entry for each. The signature's id is then
+   * the symptom, the runs and tests are those of all entries, and the rest is that of the first.
+   */
+  readonly entries?: readonly Failure[];
 }
 
 export interface NightlyRef {
@@ -241,6 +270,12 @@ export interface PastNightly extends NightlyRef {
   readonly failures: readonly { readonly key: string; readonly state: FailureState; readonly failedRuns: number }[];
   readonly passedWorkloads: Summary['passedWorkloads'];
   readonly failedWorkloads: Summary['failedWorkloads'];
+  /** Set once all its runs have reported, and have counted towards fixes. */
+  readonly isComplete?: boolean;
+  /** The size of its file of records. If the file is larger, the ledger lacks some of its runs. */
+  readonly recordBytes?: number;
+  /** Set if it was merged from shards. */
+  readonly merged?: MergedShards;
   /** The number of runs of each test, and of each of its variants. */
   readonly runs?: Readonly<Record<string, number>>;
   /** The situations that were reached, such as `fault: kill`. */
@@ -248,4 +283,11 @@ export interface PastNightly extends NightlyRef {
   /** Recovery times in milliseconds. Null if no run measured them. */
   readonly recoveryMs: { readonly median: number; readonly max: number } | null;
   readonly duringFaults: Readonly<Record<string, SuccessTally>>;
+}
+
+/** Identifies the shards of a nightly run, so that merging them again does not add another. */
+export interface MergedShards {
+  /** What all its shards have in common, such as the seed. */
+  readonly plan: string;
+  readonly shards: readonly { readonly number: number; readonly id: string }[];
 }

@@ -3,16 +3,17 @@
 import { exitStatus } from '../status.ts';
 import type { RunOutcome, RunRecord } from './record.ts';
 import { noVerdictCodes, wasInterrupted } from './record.ts';
-import { faultsOf } from './situations.ts';
 import type { RunCounts } from './summary.ts';
+import type { RunGroup, TestTally } from './tally.ts';
 import type { TestCase } from './test-case.ts';
 
 export interface TestRuns {
   readonly test: TestCase;
-  /** The runs that were not interrupted, in the order in which they ended. */
-  readonly ended: readonly RunRecord[];
-  /** Those of them that are not excused, by their position in the test. */
-  readonly counted: readonly RunRecord[];
+  readonly tally: TestTally;
+  /** The runs that were not interrupted. */
+  readonly ended: readonly RunGroup[];
+  /** Those of them that are not excused. */
+  readonly counted: readonly RunGroup[];
 }
 
 /**
@@ -46,14 +47,14 @@ function isBadLuck({ noVerdict }: RunOutcome): boolean {
 }
 
 /** Explains why a test has no verdict, or returns null. `runs` must leave out the excused ones. */
-export function unknownReasonOf(test: TestCase, runs: readonly RunRecord[]): string | null {
+export function unknownReasonOf(test: TestCase, runs: readonly RunGroup[]): string | null {
   const aborted = runs.find((run) => wasAborted(run, test));
   if (aborted !== undefined) {
     return aborted.noVerdict!.sentence;
   }
   const example = runs.find(({ valid }) => valid === 'unknown')?.noVerdict?.sentence;
   const maxRatio = maxUnknownRatio[test.seedCount === undefined ? 'nightly' : test.backend];
-  if (countRecords(runs).inconclusive > maxRatio * runs.length) {
+  if (countVerdicts(runs).inconclusive > maxRatio * sizeOf(runs)) {
     const share = maxRatio === 0 ? 'Some' : `More than ${100 * maxRatio} %`;
     return `${share} of the runs could not be checked. ${example}`;
   }
@@ -62,8 +63,10 @@ export function unknownReasonOf(test: TestCase, runs: readonly RunRecord[]): str
   for (const part of test.backend === 'docker' ? (['workload', 'scenario'] as const) : (['workload'] as const)) {
     for (const [name, own] of Map.groupBy(runs, (run) => run[part])) {
       const unknown = own.filter(({ valid }) => valid === 'unknown');
-      const isTolerated = unknown.length === 1 && unknown.every(isBadLuck);
-      if (2 * unknown.length > own.length && !isTolerated) {
+      const isTolerated = sizeOf(unknown) === 1 && unknown.every(isBadLuck);
+      // The batches of bb935655 did not say which workload a simulation without a verdict had.
+      const isKnown = name !== '' || test.backend === 'docker';
+      if (2 * sizeOf(unknown) > sizeOf(own) && !isTolerated && isKnown) {
         return `Most runs of the ${part} ${name} could not be checked. ${unknown[0]!.noVerdict?.sentence}`;
       }
     }
@@ -72,48 +75,18 @@ export function unknownReasonOf(test: TestCase, runs: readonly RunRecord[]): str
 }
 
 /**
- * Returns the runs of a test that lack a verdict only because their faults cannot affect this
- * system. For example, nodes that do not talk to each other notice no partition. This is assumed if
- * those faults took effect in no run, while others did, unless the user chose the faults. Such runs
- * are not counted, and cause a warning.
+ * Whether a run lacks a verdict only because its faults cannot affect this system. For example,
+ * nodes that do not talk to each other notice no partition. This is assumed if those faults took
+ * effect in no run, while others did, unless the user chose the faults. Such runs are not counted,
+ * and cause a warning.
  */
-export function excusedRuns(test: TestCase, runs: readonly RunRecord[]): ReadonlySet<RunRecord> {
-  const effective = effectiveFaults(runs);
-  const isExcused = ({ noVerdict, effects }: RunRecord): boolean =>
-    noVerdict?.code === noVerdictCodes.noEffect && Object.keys(effects).every((fault) => !effective.has(fault));
-  return new Set(test.options.nemesis === undefined && effective.size > 0 ? runs.filter(isExcused) : []);
-}
-
-/** The faults that took effect in any run. `network (cache)` also counts as `network`. */
-export function effectiveFaults(runs: readonly RunRecord[]): ReadonlySet<string> {
-  const effective = new Set<string>();
-  for (const run of runs) {
-    for (const fault of [...faultsOf(run), ...Object.keys(run.effects).filter((name) => run.effects[name])]) {
-      effective.add(fault);
-    }
-  }
-  return effective;
-}
-
-/** After this many consecutive runs without a verdict, a nightly run gives up on their test. */
-const maxUnknownStreak = { docker: 3, sim: 100 };
-
-/**
- * Whether to give up on a test, as when Docker has stopped. `runs` are in the order in which they
- * ended. Runs that overlap count once, because one stall hits them all. A run whose faults had no
- * effect has worked, because the next scenario has other faults.
- */
-export function isAbandoned(test: TestCase, runs: readonly RunRecord[]): boolean {
-  const lastWorking = runs.findLastIndex(({ noVerdict }) => !noVerdict || noVerdict.code === noVerdictCodes.noEffect);
-  let streak = 0;
-  let endMs = 0;
-  for (const { startedAt, seconds } of runs.slice(lastWorking + 1)) {
-    if (Date.parse(startedAt) >= endMs) {
-      streak++;
-      endMs = Date.parse(startedAt) + Math.round(seconds * 1000);
-    }
-  }
-  return test.seedCount === undefined && streak >= maxUnknownStreak[test.backend];
+export function isExcused({ noVerdict, effects }: RunRecord, { test, effectiveFaults }: TestTally): boolean {
+  return (
+    test.options.nemesis === undefined &&
+    effectiveFaults.size > 0 &&
+    noVerdict?.code === noVerdictCodes.noEffect &&
+    Object.keys(effects).every((fault) => !effectiveFaults.has(fault))
+  );
 }
 
 export function countedAs({ valid }: RunRecord): keyof RunCounts {
@@ -123,10 +96,15 @@ export function countedAs({ valid }: RunRecord): keyof RunCounts {
   return valid ? 'valid' : 'invalid';
 }
 
-export function countRecords(runs: readonly RunRecord[]): RunCounts {
+export function countVerdicts(groups: readonly RunGroup[]): RunCounts {
   const counts = { valid: 0, invalid: 0, inconclusive: 0 };
-  for (const run of runs) {
-    counts[countedAs(run)]++;
+  for (const group of groups) {
+    counts[countedAs(group)] += group.count;
   }
   return counts;
+}
+
+/** The number of runs in some groups. */
+export function sizeOf(groups: readonly Pick<RunGroup, 'count'>[]): number {
+  return groups.reduce((sum, { count }) => sum + count, 0);
 }

@@ -5,7 +5,7 @@ import * as v from 'valibot';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
 import { formatDuration, truncateText } from '../../base/format.ts';
 import { type Clock, nowMs, sleep } from '../../base/ports/clock.ts';
-import { parseUntrustedJson } from './folder.ts';
+import { tryParseJson } from '../../base/value-checks.ts';
 
 export interface Repository {
   /** The base URL of the REST API, such as `https://api.github.com`. */
@@ -200,7 +200,7 @@ async function send(repository: Repository, method: string, path: string, body?:
 
 /** GitHub's own words for an error. Null if the response is not from its API, but from a proxy. */
 function reasonIn(text: string): string | null {
-  const { success, output } = v.safeParse(errorSchema, parseUntrustedJson(text));
+  const { success, output } = v.safeParse(errorSchema, tryParseJson(text));
   if (!success) {
     return null;
   }

@@ -7,17 +7,17 @@
 // configuration.
 
 import * as v from 'valibot';
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError, errorCode } from '../../base/errors.ts';
 import { plural, truncateText } from '../../base/format.ts';
-import { accepts, failsJob, keyOf, stateWhenSeen } from '../many/failures.ts';
+import { tryParseJson } from '../../base/value-checks.ts';
+import { accepts, failsJob, isSameFailure, keyOf, stateWhenSeen } from '../many/failures.ts';
 import { formatNightlyRun, titleOf } from '../many/report/format.ts';
 import { renderFailure } from '../many/report/markdown.ts';
-import { resultFiles } from '../many/report/write-report.ts';
 import type { Acceptance, LedgerEntry, NightlyRef } from '../many/summary.ts';
-import { parseStored, parseUntrustedJson, readJsonFile } from './folder.ts';
+import { entriesOf, groupBySymptom } from '../many/symptoms.ts';
 import { GitHubIssues, type Issue, maxBodyChars, type Repository } from './github.ts';
-import { entrySchema } from './ledger.ts';
-import { ref, runReferences, signatureSchema } from './stored-schema.ts';
+import { parseStored, withVersion } from './stored-file.ts';
+import { markerFormat } from './stored-schema.ts';
 
 interface Origin {
   /** The name of the ledger's folder. Each ledger of a repository has its own issues. */
@@ -38,41 +38,9 @@ const maxNewMarkerChars = 20_000;
 /** The rest of an issue is reserved for its last lines. */
 const maxMarkerChars = maxBodyChars - 2000;
 
-/** The content of the HTML comment with which an issue begins. */
-const markerSchema = v.object({ ledger: v.string(), entries: v.array(entrySchema) });
-
 interface ReportedNight extends NightlyRef {
   readonly failures: readonly LedgerEntry[];
   readonly accept: readonly Acceptance[];
-}
-
-/** The fields of `summary.json` that issues are made from. Parsing drops the others. */
-const recordSchema = v.object({
-  ...ref.entries,
-  accept: v.array(v.object({ signature: v.string(), reason: v.string(), system: v.exactOptional(v.string()) })),
-  failures: v.array(
-    v.object({
-      ...entrySchema.entries,
-      signature: signatureSchema,
-      status: v.string(),
-      reason: v.nullable(v.string()),
-      oftenOccursWith: v.array(v.string()),
-      example: v.nullable(
-        v.object({
-          ...runReferences,
-          signatures: v.array(signatureSchema),
-          cause: v.exactOptional(v.string()),
-          leadUp: v.exactOptional(v.array(v.tuple([v.string(), v.string()]))),
-        }),
-      ),
-    }),
-  ),
-});
-
-/** Reads a nightly run's results. Throws a UsageError if they are missing or invalid. */
-export function readSummary(folder: string): ReportedNight {
-  const name = resultFiles.summary;
-  return parseStored(folder, v.object({ [name]: recordSchema }), { [name]: readJsonFile(folder, name) })[name];
 }
 
 /**
@@ -80,24 +48,31 @@ export function readSummary(folder: string): ReportedNight {
  * records, but that are missing or outdated in the ledger. `hasUnaccepted` says whether any of
  * those has not been accepted.
  */
-export async function reportFailures(nightly: ReportedNight, repository: Repository, origin: Origin) {
+export async function reportFailures(summary: ReportedNight, repository: Repository, origin: Origin) {
+  const nightly = { ...summary, failures: summary.failures.flatMap(entriesOf) };
   const github = new GitHubIssues(repository, label);
-  const existing = (await github.list()).map((issue) => ({ issue, stored: entriesOf(issue, origin) }));
-  const filed = new Set(existing.flatMap(({ stored }) => stored.map(keyOf)));
-
-  // A failure is never added to an existing issue.
-  const unfiled = nightly.failures.filter((each) => failsJob(each) && !filed.has(keyOf(each)));
+  const existing = (await github.list()).map((issue) => ({ issue, stored: readMarker(issue, origin) }));
+  const filed = existing.flatMap(({ stored }) => stored);
+  const unfiled = nightly.failures.filter((each) => failsJob(each) && !filed.some((old) => isSameFailure(old, each)));
+  // Only a further workload with the symptom of an open issue is added to it.
+  const byIssue = Map.groupBy(unfiled, (failure) =>
+    existing.find(({ issue, stored }) => issue.state === 'open' && stored.some((old) => hasSymptomOf(old, failure))),
+  );
 
   const issues: ReportedIssue[] = [];
-  for (const entries of groupIntoIssues(unfiled).flatMap((group) => splitToFit(group, origin))) {
-    const { html_url } = await github.open(titleOf(entries[0]!), issueBody(entries, nightly, origin));
+  for (const entries of groupIntoIssues(byIssue.get(undefined) ?? []).flatMap((group) => splitToFit(group, origin))) {
+    const { html_url } = await github.open(
+      titleOf(groupBySymptom(entries, nightly.id)[0]!),
+      issueBody(entries, nightly, origin),
+    );
     issues.push({ done: 'opened', issue: html_url, signatures: entries.map(keyOf) });
   }
 
   const lost: LedgerEntry[] = [];
-  for (const { issue, stored } of existing) {
-    const entries = stored.map((entry) => reconcile(entry, nightly));
-    const changed = entries.filter(({ state }, index) => state !== stored[index]!.state);
+  for (const known of existing) {
+    const { issue, stored } = known;
+    const entries = [...stored.map((entry) => reconcile(entry, nightly)), ...(byIssue.get(known) ?? [])];
+    const changed = entries.filter(({ state }, index) => state !== stored[index]?.state);
     lost.push(...entries.filter((entry, index) => entry === stored[index] && entry.state !== 'fixed'));
     if (changed.length > 0) {
       await github.comment(issue, describe(changed, nightly, origin, maxBodyChars));
@@ -111,16 +86,20 @@ export async function reportFailures(nightly: ReportedNight, repository: Reposit
   return { issues, lost, hasUnaccepted: lost.some((entry) => !nightly.accept.some((each) => accepts(each, entry))) };
 }
 
+function hasSymptomOf(a: LedgerEntry, b: LedgerEntry): boolean {
+  return a.system === b.system && a.signature.symptom === b.signature.symptom;
+}
+
 /**
- * Failures that first appeared on the same night share an issue if they have the same symptom or
- * crash location, because one bug may fail several workloads, or crash with several messages. So do
- * a failure and one that it has subsumed in some run, because other runs may show only the latter.
+ * Failures share an issue if they have the same symptom, or are crashes at one line that began on
+ * one night, because one bug may fail several workloads, or crash with several messages. So do a
+ * failure and one that it has subsumed in some run, because other runs may show only the latter.
  */
 function groupIntoIssues(failures: readonly LedgerEntry[]): LedgerEntry[][] {
   const topicOf = (
     { system, firstSeen }: LedgerEntry,
     { severity, source, symptom }: LedgerEntry['signature'],
-  ): string => JSON.stringify([system, (severity === 'crash' && source) || symptom, firstSeen.id]);
+  ): string => JSON.stringify(severity === 'crash' ? [system, source || symptom, firstSeen.id] : [system, symptom]);
   const groups = Map.groupBy(failures, (failure) => topicOf(failure, failure.signature));
 
   for (const [topic, group] of groups) {
@@ -150,7 +129,7 @@ function splitToFit(group: LedgerEntry[], origin: Origin): LedgerEntry[][] {
  * nothing newer about the failure.
  */
 function reconcile(stored: LedgerEntry, { failures }: ReportedNight): LedgerEntry {
-  const inLedger = failures.find((failure) => keyOf(failure) === keyOf(stored));
+  const inLedger = failures.find((failure) => isSameFailure(stored, failure));
   if (inLedger === undefined || inLedger.lastSeen.startedAt < stored.lastSeen.startedAt) {
     return stored;
   }
@@ -184,22 +163,25 @@ function transition(issue: Issue, entries: LedgerEntry[], changed: LedgerEntry[]
 }
 
 /** Reads the ledger entries in an issue. Throws a ChaosError if they are corrupt and it is open. */
-function entriesOf({ body, state, html_url, pull_request }: Issue, { ledger }: Origin): readonly LedgerEntry[] {
+function readMarker({ body, state, html_url, pull_request }: Issue, { ledger }: Origin): readonly LedgerEntry[] {
   const [, data] = /^<!-- raft-chaos: (.*) -->/m.exec(body ?? '') ?? [];
   if (data === undefined || pull_request) {
     return [];
   }
-  const marker = v.safeParse(markerSchema, parseUntrustedJson(Buffer.from(data, 'base64').toString()));
-  if (!marker.success && state === 'open') {
-    throw new ChaosError('bad-issue', `the hidden comment in ${html_url} is corrupt`, {
-      remedy: 'Undo the last edit of the issue, or close it.',
-    });
+  try {
+    const document = tryParseJson(Buffer.from(data, 'base64').toString());
+    const marker = parseStored(document, markerFormat, `the hidden comment in ${html_url}`);
+    return marker.ledger === ledger ? marker.entries : [];
+  } catch (error) {
+    if (state === 'open' || errorCode(error) !== markerFormat.code) {
+      throw error;
+    }
+    return [];
   }
-  return marker.success && marker.output.ledger === ledger ? marker.output.entries : [];
 }
 
 function encodeMarker(entries: readonly LedgerEntry[], origin: Origin): string {
-  const data = JSON.stringify(v.parse(markerSchema, { ...origin, entries }));
+  const data = JSON.stringify(withVersion(v.parse(markerFormat.schema, { ...origin, entries }), markerFormat));
   return `<!-- raft-chaos: ${Buffer.from(data).toString('base64')} -->`;
 }
 
@@ -247,7 +229,7 @@ function describe(entries: readonly LedgerEntry[], nightly: ReportedNight, { run
     }
   }
 
-  const sections = entries.map(renderFailure);
+  const sections = groupBySymptom(entries, nightly.id).map(renderFailure);
   for (let omitted = 0; ; omitted++) {
     const note = omitted === 0 ? [] : [`The report has ${plural(omitted, 'more failure')}, which did not fit here.`];
     const text = [...sections, ...note, footer.join(' ')].join('\n\n');

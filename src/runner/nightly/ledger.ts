@@ -1,116 +1,109 @@
 // Reads and writes `ledger.json`, which tracks failures and statistics from one nightly run to the
 // next. The file may come from a CI cache or a download, so it is untrusted. It is validated, and
-// stores failed runs as options, never as shell commands.
+// stores failed runs as options, never as shell commands. A *night* is one nightly run.
 //
-// A *night* is one nightly run. The schemas below mirror `LedgerEntry` and `PastNightly` in
-// many/summary.ts.
+// A night is recorded many times: as its runs end, when it is resumed, and when its shards are
+// merged again. Other nights may be recorded in between. Its runs count once all the same, and no
+// recording drops a failure that an earlier one has added.
 
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { optionNames } from '../../base/options.ts';
-import { checkOutput, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
-import { runOptions } from '../../controller/spec/run-options.ts';
+import { checkOutput, resolveFile } from '../../base/real/folder-files.ts';
 import { makeDirectories } from '../../controller/store/run-folder.ts';
-import { keyOf } from '../many/failures.ts';
-import type { Ledger } from '../many/summary.ts';
-import { failureStates, type LedgerEntry, type PastNightly } from '../many/summary.ts';
-import { parseUntrustedJson, wrapWriteErrors } from './folder.ts';
-import { count, plainSignature, ref } from './stored-schema.ts';
+import { isSameFailure, keyOf } from '../many/failures.ts';
+import type { KnownFailures } from '../many/summarize.ts';
+import type { Failure, Ledger, LedgerEntry, PastNightly } from '../many/summary.ts';
+import { entriesOf } from '../many/symptoms.ts';
+import { parseStored, readJson, wrapWriteErrors, writeStored } from './stored-file.ts';
+import { ledgerFormat, type StoredLedger } from './stored-schema.ts';
 
-interface StoredLedger extends Ledger {
-  /** The failures as they were before the last nightly run. See `ledgerBefore`. */
-  readonly previousFailures: readonly LedgerEntry[];
-}
-
-const emptyLedger: StoredLedger = { nights: [], failures: [], previousFailures: [] };
+const emptyLedger: StoredLedger = { nights: [], failures: [], latest: null, previousFailures: [], unfixedCount: 0 };
 
 const ledgerFile = 'ledger.json';
 const maxNights = 100;
 
-const string = v.string();
-const strings = v.array(string);
-const optionName = v.pipe(string, v.values(optionNames(runOptions)));
-
-export const entrySchema = v.object({
-  system: string,
-  signature: plainSignature,
-  state: v.picklist(failureStates),
-  // The night on which the failure got its current state.
-  since: ref,
-  firstSeen: ref,
-  lastSeen: ref,
-  lastGood: v.nullable(ref),
-  commits: strings,
-  // The options of the failed runs, which later nights repeat.
-  retests: v.pipe(v.array(v.record(optionName, v.union([string, strings, v.literal(true)]))), v.minLength(1)),
-  // The names of the system options that the user had set.
-  configured: strings,
-  // The failure counts as fixed once `needed` such runs have passed.
-  proof: v.object({ test: string, workload: string, faults: strings, passed: count, needed: count }),
-});
-
-const nightSchema = v.object({
-  ...ref.entries,
-  valid: v.union([v.boolean(), v.literal('unknown')]),
-  counts: v.object({ valid: count, invalid: count, inconclusive: count }),
-  failures: v.array(v.object({ key: string, state: v.picklist(failureStates), failedRuns: count })),
-  passedWorkloads: v.record(string, strings),
-  failedWorkloads: v.optional(v.record(string, strings), {}),
-  runs: v.record(string, count),
-  // What the runs have tested, such as `fault: kill`.
-  reached: strings,
-  duringFaults: v.record(string, v.object({ ok: count, all: count })),
-  recoveryMs: v.nullable(v.object({ median: v.number(), max: v.number() })),
-});
-
-const entries = v.array(entrySchema);
-const ledgerSchema = v.object({ nights: v.array(nightSchema), failures: entries, previousFailures: entries });
-
 /**
- * Reads the ledger. Returns an empty one if the file is missing or corrupt, and calls `onCorrupt`
- * in the second case.
+ * Returns an empty ledger if there is no file. Throws a UsageError if the file is not understood.
  */
-export function readLedger(nightlyDir: string, onCorrupt?: (sentence: string) => void): StoredLedger {
+export function readLedger(nightlyDir: string): StoredLedger {
   const path = resolveFile(nightlyDir, ledgerFile);
-  const result = v.safeParse(ledgerSchema, path ? parseUntrustedJson(readFileSync(path, 'utf8')) : emptyLedger);
-  if (!result.success) {
-    onCorrupt?.(`${join(nightlyDir, ledgerFile)} is corrupt, so its failures were not retested. It starts over.`);
+  return path === null ? emptyLedger : parseStored(readJson(path, ledgerFormat), ledgerFormat, path);
+}
+
+/** Whether the night `id` is older than those that the ledger keeps. Ids are start times. */
+export function hasExpired({ nights }: Ledger, id: string): boolean {
+  return nights.length >= maxNights && id < nights[0]!.id;
+}
+
+/** Returns the ledger to which the results of the night `id` are added. */
+export function ledgerBefore(ledger: StoredLedger, id: string): KnownFailures {
+  const { failures, latest, previousFailures } = ledger;
+  const nights = ledger.nights.filter((night) => night.id !== id);
+  if (latest?.id !== id) {
+    return { nights, failures, recorded: ledger.nights.find((night) => night.id === id) };
   }
-  return result.success ? result.output : emptyLedger;
+
+  const seenEarlier = failures.filter(
+    (entry) =>
+      entry.lastSeen.id === id ||
+      (entry.state === 'regressed' && entry.since.id === id) ||
+      !previousFailures.some((previous) => isSameFailure(previous, entry)),
+  );
+  return { nights, failures: previousFailures, seenEarlier, recorded: latest.recorded ?? undefined };
 }
 
-/**
- * Returns the ledger as it was before the nightly run `id`, if that is the latest. A nightly run
- * is saved repeatedly, and may be resumed, or have its shards merged again, but its results must
- * count only once.
- */
-export function ledgerBefore({ nights, failures, previousFailures }: StoredLedger, id: string): Ledger {
-  return nights.at(-1)?.id === id ? { nights: nights.slice(0, -1), failures: previousFailures } : { nights, failures };
-}
-
-export function saveNight(nightlyDir: string, before: Ledger, night: PastNightly, failures: Ledger['failures']): void {
-  const nights = [...before.nights, night].slice(-maxNights);
-  writeLedger(nightlyDir, { nights, failures, previousFailures: before.failures });
+/** `before` must come from `ledgerBefore`, and `failures` from the night's summary. */
+export function saveNight(
+  nightlyDir: string,
+  before: KnownFailures,
+  night: PastNightly,
+  failures: readonly Failure[],
+): void {
+  // An old night that is merged again must not undo what later ones have found, such as a fix.
+  const isOldNews = (failure: Failure): boolean =>
+    failure.failedRuns > 0 &&
+    (before.recorded?.failures ?? []).some(
+      (each) => each.key === keyOf(failure) && each.failedRuns >= failure.failedRuns,
+    );
+  const entries = failures
+    .flatMap(entriesOf)
+    .map(
+      (failure) => (isOldNews(failure) && before.failures.find((each) => keyOf(each) === keyOf(failure))) || failure,
+    );
+  writeLedger(nightlyDir, {
+    nights: [...before.nights, night]
+      .sort((a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt))
+      .slice(-maxNights),
+    failures: entries,
+    latest: { id: night.id, recorded: before.recorded ?? null },
+    previousFailures: before.failures,
+  });
 }
 
 /** Adds failures that were recovered from GitHub issues after the ledger had lost them. */
 export function restoreFailures(nightlyDir: string, restored: readonly LedgerEntry[]): void {
-  const { nights, failures, previousFailures } = readLedger(nightlyDir);
+  const ledger = readLedger(nightlyDir);
   const addTo = (list: readonly LedgerEntry[]) => [
     ...new Map([...list, ...restored].map((entry) => [keyOf(entry), entry])).values(),
   ];
-  writeLedger(nightlyDir, { nights, failures: addTo(failures), previousFailures: addTo(previousFailures) });
+  writeLedger(nightlyDir, {
+    ...ledger,
+    failures: addTo(ledger.failures),
+    previousFailures: addTo(ledger.previousFailures),
+  });
 }
 
-function writeLedger(nightlyDir: string, ledger: StoredLedger): void {
+function writeLedger(nightlyDir: string, ledger: Omit<StoredLedger, 'unfixedCount'>): void {
+  const unfixedCount = ledger.failures.filter(({ state }) => state !== 'fixed').length;
   // Parsing drops the fields that only a report needs.
-  const text = `${JSON.stringify(v.parse(ledgerSchema, ledger), null, 2)}\n`;
-  wrapWriteErrors(join(nightlyDir, ledgerFile), (path) => replaceFile(path, [text]));
+  writeStored(join(nightlyDir, ledgerFile), v.parse(ledgerFormat.schema, { ...ledger, unfixedCount }), ledgerFormat);
 }
 
-/** Checks that the ledger is writable, so that a problem does not surface after hours of runs. */
-export function checkWritable(nightlyDir: string): void {
+/**
+ * Checks that the ledger can be read and written, so that a problem does not surface after hours.
+ */
+export function checkLedger(nightlyDir: string): void {
   makeDirectories(nightlyDir, '--nightly-dir');
   wrapWriteErrors(join(nightlyDir, ledgerFile), checkOutput);
+  readLedger(nightlyDir);
 }

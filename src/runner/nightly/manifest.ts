@@ -18,12 +18,12 @@ import { describeStart } from '../many/summarize.ts';
 import type { TestCase } from '../many/test-case.ts';
 import { type Context, loggerOf } from '../progress.ts';
 import { usableMs } from './execute.ts';
-import type { NightlyManifest } from './folder.ts';
 import { readLedger } from './ledger.ts';
 import { type NightlyOptions, type NightlyValues, nightlyOptions } from './options.ts';
 import { expandTests, type PlanContext } from './plan.ts';
 import { planRetests } from './retests.ts';
 import { estimateDurationMs } from './scheduler.ts';
+import type { NightlyManifest } from './stored-schema.ts';
 
 interface ManifestRequest {
   /** The options that the user gave. They override those of the tests. */
@@ -75,7 +75,7 @@ export async function createManifest(request: ManifestRequest, context: Context)
 async function planTests(request: ManifestRequest, seed: number) {
   const { options, defaults, values } = request;
   const obstacles = new Set<string>();
-  const ledger = readLedger(values.nightlyDir, (sentence) => obstacles.add(sentence));
+  const ledger = readLedger(values.nightlyDir);
   const plan: PlanContext = {
     defaults: pickRunOptions(defaults, values),
     overrides: pickRunOptions(options, values),

@@ -15,9 +15,8 @@ import {
 } from '../../base/options.ts';
 import { type Fields, isRecord, tryParseJson } from '../../base/value-checks.ts';
 import { type RunOptions, runOptions } from '../../controller/spec/run-options.ts';
-import type { Acceptance } from '../many/summary.ts';
+import type { Acceptance, Shard } from '../many/summary.ts';
 import { parallelOption } from '../options.ts';
-import type { Shard } from './scheduler.ts';
 
 /**
  * The options of a nightly run's tests. An array holds alternatives, and each combination of them

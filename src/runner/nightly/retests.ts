@@ -3,7 +3,8 @@
 
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import type { RunOptions } from '../../controller/spec/run-options.ts';
-import { failsJob, furtherSeedsName, keyOf, retestName } from '../many/failures.ts';
+import { releaseName } from '../../controller/versions.ts';
+import { failsJob, furtherSeedsName, keyOf, proofIn, retestName } from '../many/failures.ts';
 import { countRecentRuns } from '../many/recent-nightlies.ts';
 import type { LedgerEntry } from '../many/summary.ts';
 import type { TestCase } from '../many/test-case.ts';
@@ -75,7 +76,7 @@ async function testsOfFailure(entry: LedgerEntry, plan: RetestContext): Promise<
     tests.push({ ...(await create(retestName(entry, stored), stored)), isRegressionTest });
   }
   // `proof` counts the runs that have passed, and those needed to consider the failure fixed.
-  const { workload, needed, passed } = entry.proof;
+  const { workload, needed, passed } = proofIn(releaseName(), entry);
   if (!isRegressionTest && passed < needed) {
     const { seed: _, ...stored } = entry.retests[0]!;
     // Plan twice as many runs as are still needed, because a run does not count if one of the

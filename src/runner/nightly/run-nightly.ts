@@ -8,7 +8,7 @@
 // A nightly run's whole state is stored: the records and the manifest. So it can be resumed
 // after a crash, or be split into shards that run on several machines and are merged.
 
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { UsageError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
@@ -17,34 +17,35 @@ import { argsOf, parseOptions, withDefaults } from '../../base/options.ts';
 import { realClock } from '../../base/real/clock.ts';
 import { refuseOnWindows } from '../../base/real/platform.ts';
 import { revealOptions } from '../../controller/spec/secret-options.ts';
+import { releaseName } from '../../controller/versions.ts';
 import { poolSizeOf } from '../many/cluster-pool.ts';
 import { containerRuns } from '../many/container-runs.ts';
 import type { RunRecord } from '../many/record.ts';
 import { isDropped } from '../many/record.ts';
-import type { Report } from '../many/record-log.ts';
+import { RecordFile } from '../many/record-file.ts';
 import { RecordLog } from '../many/record-log.ts';
 import type { ManyResult } from '../many/report/write-report.ts';
 import { resultFiles } from '../many/report/write-report.ts';
 import { SimulatedRuns } from '../many/simulated-runs.ts';
+import { Tally } from '../many/tally.ts';
 import type { TestCase } from '../many/test-case.ts';
 import { systemOf } from '../many/test-case.ts';
 import type { Context } from '../progress.ts';
 import { loggerOf } from '../progress.ts';
 import { requireNamedCode } from '../stored-code.ts';
 import { requireConfirmedValues } from '../stored-values.ts';
+import { BusyTime } from './busy-time.ts';
 import { executeSchedule, usableMs } from './execute.ts';
-import { finalizeNightly } from './finalize.ts';
+import { catchUp, finalizeNightly } from './finalize.ts';
 import {
   createNightly,
   findUnfinished,
   lockNightly,
-  markFinished,
   readNightly,
   type StoredNightly,
-  timeUsedMs,
-  writeRecords,
+  writeManifest,
 } from './folder.ts';
-import { checkWritable } from './ledger.ts';
+import { checkLedger } from './ledger.ts';
 import { createManifest } from './manifest.ts';
 import { type Matrix, type NightlyOptions, nightlyOptions } from './options.ts';
 import { Scheduler } from './scheduler.ts';
@@ -59,6 +60,7 @@ export async function runNightly(
   overrides: NightlyOptions,
   context: Context,
   configured: NightlyOptions = {},
+  execute = executeNightly,
 ): Promise<ManyResult> {
   // A nightly run locks its folder with a Unix socket, so it cannot work on Windows.
   refuseOnWindows('a nightly run');
@@ -75,31 +77,38 @@ export async function runNightly(
     // is missing, because otherwise every run would fail.
     revealOptions(withheldOptionsOf(unfinished.manifest.tests));
   }
-  const manifest = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
-  const poolSize = poolSizeFor(manifest.tests, values.parallel);
-  checkWritable(nightlyDir);
-  const { folder } = unfinished ?? createNightly(nightlyDir, manifest);
+  // A shard leaves the ledger as it is, because all shards need the same one.
+  const isShard = (unfinished?.manifest ?? values).shard.count > 1;
+  if (!isShard) {
+    catchUp(values, unfinished && basename(unfinished.folder));
+  }
+  const planned = unfinished?.manifest ?? (await createManifest({ options, defaults, values }, context));
+  const poolSize = poolSizeFor(planned.tests, values.parallel);
+  checkLedger(nightlyDir);
+  const { folder } = unfinished ?? createNightly(nightlyDir, planned);
 
-  const unlock = await lockNightly({ folder, manifest });
+  const unlock = await lockNightly({ folder, manifest: planned });
   try {
     // Another process may have added results before this one got the lock.
-    const nightly = readNightly(folder);
-    // Rewrite the records, to remove an incomplete last line that a crash may have left.
-    writeRecords(nightly);
+    const nightly = openNightly(readNightly(folder));
+    const { manifest, tally, file } = nightly;
     if (unfinished !== null) {
-      loggerOf(context)(`resuming a nightly run after ${plural(nightly.records.length, 'run')}`);
+      loggerOf(context)(`resuming a nightly run after ${plural(file.digest.count, 'run')}`);
     } else if (resume) {
       loggerOf(context)('no nightly run to resume, starting a new one');
     }
 
-    const log = openLog(nightly, context, (records, ending) =>
-      finalizeNightly({ ...nightly, records }, ending, values),
+    const log = new RecordLog({ tally, file, requested: null }, context, (ending) =>
+      finalizeNightly({ folder, manifest, tally, recordBytes: file.bytes }, ending, values),
     );
-    await executeNightly(nightly, { parallel: poolSize }, log, context);
+    await execute(nightly, { parallel: poolSize }, log, context);
     const wasInterrupted = context.interrupt.requested;
     const result = log.report({ wasInterrupted });
     if (!wasInterrupted) {
-      markFinished(nightly);
+      writeManifest(folder, { ...manifest, isFinished: true, digest: file.digest });
+    }
+    if (!isShard) {
+      catchUp(values, basename(folder));
     }
     return result;
   } finally {
@@ -151,8 +160,43 @@ function requireSameOptions({ folder, manifest }: StoredNightly, options: Nightl
   }
 }
 
-export function openLog(nightly: StoredNightly, context: Context, report: Report): RecordLog {
-  return new RecordLog({ ...nightly, requested: null, flag: '--nightly-dir' }, context, report);
+/** A nightly run that this process executes, with what its earlier runs have left. */
+interface OpenNightly extends Pick<StoredNightly, 'folder' | 'manifest'> {
+  readonly file: RecordFile;
+  readonly tally: Tally;
+  readonly scheduler: Scheduler;
+  readonly usedMs: number;
+}
+
+/**
+ * Reads the runs so far, and writes the folder again in the current versions. That removes a last
+ * line that a crash has cut, and the dropped runs, which are repeated. Throws a UsageError if the
+ * records are damaged, and then changes nothing.
+ */
+export function openNightly({ folder, manifest: stored, records }: StoredNightly): OpenNightly {
+  const { isFinished: _finished, digest: _digest, ...plan } = stored;
+  const { tests, seed, runsPerTest, shard, budgetMs } = plan;
+  const scheduler = new Scheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard, budgetMs);
+  const tally = new Tally(tests);
+  const busyTime = new BusyTime();
+  function* kept(): Generator<RunRecord> {
+    for (const record of records) {
+      busyTime.add(record);
+      if (!isDropped(record)) {
+        scheduler.recordResult(record);
+        tally.add(record);
+        yield record;
+      }
+    }
+  }
+  const file = new RecordFile(folder, '--nightly-dir');
+  file.rewrite(kept());
+
+  // The seeds of a night that two releases have executed belong to neither.
+  const release = [...new Set([...plan.release.split(' and '), releaseName()])].join(' and ');
+  const manifest = { ...plan, release };
+  writeManifest(folder, manifest);
+  return { folder, manifest, file, tally, scheduler, usedMs: busyTime.totalMs() };
 }
 
 /** Shrinking one failure takes a quarter of the remaining time, within these limits. */
@@ -163,19 +207,13 @@ const shrinkBudgetMs = { min: 2000, max: 30_000 };
  * `maxRuns`. If a record cannot be stored, waits for the runs in progress and rejects.
  */
 export async function executeNightly(
-  { folder, manifest, records }: StoredNightly,
+  { folder, manifest, file, tally, scheduler, usedMs }: OpenNightly,
   { parallel, maxRuns = Number.POSITIVE_INFINITY }: { readonly parallel: number | null; readonly maxRuns?: number },
   log: RecordLog,
   context: Context,
 ): Promise<void> {
-  const { tests, seed, runsPerTest, shard, budgetMs } = manifest;
-  const scheduler = new Scheduler(tests, seed, runsPerTest ?? Number.POSITIVE_INFINITY, shard, budgetMs);
-  // A resumed nightly run skips its finished runs, and repeats the dropped ones.
-  for (const record of records.filter((each) => !isDropped(each))) {
-    scheduler.recordResult(record);
-  }
-
-  const deadlineMs = Date.now() + usableMs(budgetMs) - timeUsedMs(records);
+  const { tests, budgetMs } = manifest;
+  const deadlineMs = Date.now() + usableMs(budgetMs) - usedMs;
   const until = new Date(deadlineMs).toLocaleTimeString();
   loggerOf(context)(`running ${plural(tests.length, 'test')} with many seeds until ${until}; results go to ${folder}`);
 
@@ -191,27 +229,30 @@ export async function executeNightly(
 
   // Each signature of each system is shrunk once.
   const shrink = async (test: TestCase, original: RunRecord): Promise<void> => {
-    const sameSystem = tests.filter((other) => systemOf(other) === systemOf(test)).map(({ name }) => name);
-    const tried = log.records.flatMap((run) => (sameSystem.includes(run.test) ? Object.keys(run.shrunk ?? {}) : []));
+    const tried = tests
+      .filter((other) => systemOf(other) === systemOf(test))
+      .flatMap(({ name }) => tally.of(name).groups())
+      .flatMap(({ examples }) => examples.flatMap(({ shrunk = {} }) => Object.keys(shrunk)));
     const quiet = { interrupt, emit: () => undefined };
     let record = original;
     for (const { id } of original.signatures.filter((signature) => !tried.includes(signature.id))) {
       const budgetMs = Math.min(shrinkBudgetMs.max, (deadlineMs - Date.now()) / 4);
       if (budgetMs >= shrinkBudgetMs.min && !interrupt.requested) {
-        ({ record } = await simulations.shrink(test, record, id, budgetMs, quiet));
+        const result = await simulations.shrink(test, record, id, budgetMs, quiet);
         // The stored duration includes shrinking, which uses up the budget too.
-        log.update({ ...record, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 });
+        const shrunk = { ...result.record, seconds: (Date.now() - Date.parse(record.startedAt)) / 1000 };
+        log.replace(record, shrunk);
+        record = shrunk;
       }
     }
   };
 
   const schedule = { scheduler, deadlineMs, hasSimulations, interrupt, containers, simulations };
-  let runCount = records.length;
   try {
     for await (const record of executeSchedule(schedule)) {
       log.add(record);
       scheduler.recordResult(record);
-      if (++runCount > maxRuns) {
+      if (file.digest.count > maxRuns) {
         interrupt.request();
       }
       const test = tests.find(({ name }) => name === record.test);

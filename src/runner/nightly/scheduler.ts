@@ -15,22 +15,16 @@ import { present } from '../../base/assert.ts';
 import { seededRandom } from '../../base/random.ts';
 import type { RunRecord } from '../many/record.ts';
 import type { PlannedRun } from '../many/run-many.ts';
+import type { Shard } from '../many/summary.ts';
 import type { TestCase, Variant } from '../many/test-case.ts';
 import { systemOf } from '../many/test-case.ts';
-import { isAbandoned } from '../many/verdict.ts';
+import { UnknownStreak } from '../many/unknown-streak.ts';
 import { type Detour, detourOf } from './detour.ts';
 
 export interface ScheduledRun extends Pick<PlannedRun, 'test' | 'index' | 'seed'> {
   readonly variant?: Variant;
   /** The kinds of faults to inject, if the run leaves some out to avoid a known failure. */
   readonly faults?: readonly string[];
-}
-
-/** The part of a nightly run that one machine executes. The shards are merged afterwards. */
-export interface Shard {
-  /** This shard's number, from 1 to `count`. */
-  readonly number: number;
-  readonly count: number;
 }
 
 /** The time in which the simulator can start its processes and finish some runs. */
@@ -54,8 +48,12 @@ interface TestProgress {
   readonly test: TestCase;
   /** This shard's first run that has not started. With `n` shards, it executes every `n`th. */
   nextIndex: number;
-  /** The duration of each started run, by index. It is an estimate until the run ends. */
-  readonly durationsMs: Map<number, number>;
+  /** The runs after `nextIndex` that have started. */
+  readonly started: Set<number>;
+  /** The duration of the first run, once it has started. It is an estimate until the run ends. */
+  firstDurationMs: number | null;
+  readonly streak: UnknownStreak;
+  /** Only a test with a queue keeps its records, to find detours. */
   readonly records: RunRecord[];
 }
 
@@ -85,7 +83,8 @@ export class Scheduler {
       // Assign each test's first run to the shards in turn. Otherwise shard 1 would get all tests
       // that have only one run.
       const nextIndex = (shard.number - 1 - (position % shard.count) + shard.count) % shard.count;
-      return { test, nextIndex, durationsMs: new Map(), records: [] };
+      const streak = new UnknownStreak(test);
+      return { test, nextIndex, started: new Set<number>(), firstDurationMs: null, streak, records: [] };
     });
     const shuffled = seededRandom(seed).fork('order of tests').shuffle(progress);
     this.#tests = shuffled.toSorted(
@@ -103,15 +102,15 @@ export class Scheduler {
    */
   next(backend: TestCase['backend'], fits: (run: ScheduledRun) => boolean): ScheduledRun | null {
     const regressionMsLeft = this.#tests.reduce(
-      (leftMs, { test, durationsMs }) => leftMs - (test.isRegressionTest ? (durationsMs.get(0) ?? 0) : 0),
+      (leftMs, { test, firstDurationMs }) => leftMs - (test.isRegressionTest ? (firstDurationMs ?? 0) : 0),
       regressionShare * this.#budgetMs,
     );
     const isFirstRegressionTest = !this.#tests.some(
-      ({ test, durationsMs }) => test.isRegressionTest && test.backend === backend && durationsMs.size > 0,
+      ({ test, firstDurationMs }) => test.isRegressionTest && test.backend === backend && firstDurationMs !== null,
     );
     const allowedMs = isFirstRegressionTest ? firstRegressionShare * this.#budgetMs : regressionMsLeft;
     const [run] = this.#tests
-      .filter(({ test, records }) => test.backend === backend && !isAbandoned(test, records))
+      .filter(({ test, streak }) => test.backend === backend && streak.reasonToAbandon === null)
       .filter(({ test }) => !test.isRegressionTest || estimateDurationMs({ test }) <= allowedMs)
       .filter(({ test }) => test.furtherSeeds === undefined || !this.#unfixed.has(test.failure))
       .flatMap((progress) => this.#waitingRuns(progress).find(fits) ?? [])
@@ -144,12 +143,20 @@ export class Scheduler {
     for (const { id } of [...signatures, ...(record.loggedErrors ?? [])]) {
       this.#unfixed.add(`${systemOf(progress.test)}: ${id}`);
     }
-    progress.records.push(record);
+    progress.streak.add(record);
+    if (progress.test.queue !== undefined) {
+      progress.records.push(record);
+    }
   }
 
   #markStarted(progress: TestProgress, index: number, durationMs: number): void {
-    progress.durationsMs.set(index, durationMs);
-    while (progress.durationsMs.has(progress.nextIndex)) {
+    if (index === 0) {
+      progress.firstDurationMs = durationMs;
+    }
+    if (index >= progress.nextIndex) {
+      progress.started.add(index);
+    }
+    while (progress.started.delete(progress.nextIndex)) {
       progress.nextIndex += this.#shardCount;
     }
   }
@@ -163,10 +170,10 @@ export class Scheduler {
    * Returns a test's next unstarted runs, as many as it has variants. If the first is too long
    * for the remaining time, a later one may still fit.
    */
-  #waitingRuns({ test, nextIndex, durationsMs }: TestProgress): readonly ScheduledRun[] {
+  #waitingRuns({ test, nextIndex, started }: TestProgress): readonly ScheduledRun[] {
     const runs: ScheduledRun[] = [];
     for (let index = nextIndex; runs.length < (test.queue?.length ?? 1); index += this.#shardCount) {
-      if (!durationsMs.has(index)) {
+      if (!started.has(index)) {
         runs.push(this.#runAt(test, index));
       }
     }

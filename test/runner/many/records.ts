@@ -4,9 +4,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readRunHistory, readTestRecord } from '../../../src/controller/store/run-folder.ts';
 import type { RunSize } from '../../../src/controller/store/shrink-record.ts';
-import { latestRecords, type RunRecord } from '../../../src/runner/many/record.ts';
-import type { Ending, RunPlan } from '../../../src/runner/many/summarize.ts';
+import type { RunRecord } from '../../../src/runner/many/record.ts';
+import { RecordFile } from '../../../src/runner/many/record-file.ts';
+import { type Ending, type KnownFailures, type RunPlan, summarize } from '../../../src/runner/many/summarize.ts';
 import type { Summary } from '../../../src/runner/many/summary.ts';
+import { Tally } from '../../../src/runner/many/tally.ts';
 import type { TestCase } from '../../../src/runner/many/test-case.ts';
 import { sizeOf } from '../../../src/runner/shrink/trial.ts';
 
@@ -20,7 +22,15 @@ export function testOf(name: string, change: Partial<TestCase> = {}): TestCase {
 
 export function planOf(tests: readonly TestCase[], change: Partial<RunPlan & Ending> = {}): RunPlan & Ending {
   const origin = { id: '3', startedAt, commit: 'c3', versions: {}, machines: [], command: 'raft-chaos nightly' };
-  return { ...origin, tests, missingShards: [], wasInterrupted: false, ...change };
+  return { ...origin, release: 'this release', tests, missingShards: [], wasInterrupted: false, ...change };
+}
+
+export function summaryOf(records: readonly RunRecord[], plan: RunPlan & Ending, ledger?: KnownFailures): Summary {
+  return summarize(new Tally(plan.tests, records), plan, ledger);
+}
+
+export function writeRecords({ folder, records }: { folder: string; records: readonly RunRecord[] }): void {
+  new RecordFile(folder, '--nightly-dir').rewrite(records);
 }
 
 /** A valid run, unless `change` says otherwise. */
@@ -53,7 +63,7 @@ export async function collect(records: AsyncIterable<RunRecord>): Promise<RunRec
 /** The records in the folder of many runs, in the order in which the runs ended. */
 export function readRecords(folder: string): readonly RunRecord[] {
   const lines = readFileSync(join(folder, 'records.jsonl'), 'utf8').split('\n').slice(0, -1);
-  return latestRecords(lines.map((line) => JSON.parse(line)));
+  return lines.map((line) => JSON.parse(line));
 }
 
 /** Parses the output of `--json`. `stored` and `shrunk` are the folders of the first failure. */

@@ -7,21 +7,21 @@ import type { RunRecord } from '../../../src/runner/many/record.ts';
 import { outcomeOf, outcomeOfFailure, withStoredRun } from '../../../src/runner/many/record.ts';
 import { reproduceCommand } from '../../../src/runner/many/report/format.ts';
 import type { Ending, RunPlan } from '../../../src/runner/many/summarize.ts';
-import { summarize, toPastNightly } from '../../../src/runner/many/summarize.ts';
+import { toPastNightly } from '../../../src/runner/many/summarize.ts';
 import type { PastNightly } from '../../../src/runner/many/summary.ts';
 import type { TestCase } from '../../../src/runner/many/test-case.ts';
 import { failedResult } from '../../../src/runner/reported-run.ts';
 import type { CheckedRun } from '../../../src/runner/run-result.ts';
 import { lostRun } from '../../report/fixture-run.ts';
 import { signatureOf } from '../nightly/report/fixtures.ts';
-import { planOf, recordOf, recordsOf, testOf, undecided } from './records.ts';
+import { planOf, recordOf, recordsOf, summaryOf, testOf, undecided } from './records.ts';
 
 const seedsOf = (records: readonly RunRecord[], change: Partial<TestCase> = {}) =>
-  summarize(records, planOf([testOf('a', { backend: 'sim', seedCount: records.length, ...change })]));
+  summaryOf(records, planOf([testOf('a', { backend: 'sim', seedCount: records.length, ...change })]));
 
 const threeTests = [testOf('a'), testOf('b'), testOf('planted', { bug: 'lost-ack' })];
 const nightOf = (records: readonly RunRecord[], plan: Partial<RunPlan & Ending> = {}, nights: PastNightly[] = []) =>
-  summarize(records, planOf(threeTests, plan), { nights, failures: [] });
+  summaryOf(records, planOf(threeTests, plan), { nights, failures: [] });
 
 describe('the outcome of a run', () => {
   const { results, test } = lostRun();
@@ -195,7 +195,7 @@ describe('a nightly run', () => {
     const times = { timeLimitMs: 1, durationMs: 1, maxExtensionMs: 0, seeds: { first: 1, step: 1 } };
     const queue = ['standard', 'crash-points', 'pauses'].map((scenario) => ({ workload: 'set', scenario, ...times }));
     // The second run fell back on the standard scenario.
-    const { notTested } = summarize(recordsOf('a', 2), planOf([testOf('a', { queue })]));
+    const { notTested } = summaryOf(recordsOf('a', 2), planOf([testOf('a', { queue })]));
     expect(notTested).toContain('the scenario pauses; raise the budget');
   });
 
@@ -204,7 +204,7 @@ describe('a nightly run', () => {
       recordOf('a', { index: 0, unlistedFaults: ['clock', 'restart'] }),
       recordOf('a', { index: 1, unlistedFaults: ['network', 'restart'], reached: ['fault: clock'] }),
     ];
-    const { notTested } = summarize(records, planOf([testOf('a')]));
+    const { notTested } = summaryOf(records, planOf([testOf('a')]));
     expect(notTested).toEqual(['faults that the system does not list in "survives" (restart, network)']);
   });
 

@@ -1,12 +1,14 @@
-import { writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Interrupt } from '../../../src/base/interrupt.ts';
 import { parseOptions, withDefaults } from '../../../src/base/options.ts';
 import type { Signature } from '../../../src/controller/signature.ts';
 import { keyOf, retestName } from '../../../src/runner/many/failures.ts';
+import { unnamedRelease } from '../../../src/runner/many/former-signatures.ts';
 import type { RunRecord } from '../../../src/runner/many/record.ts';
 import type { Acceptance, Summary } from '../../../src/runner/many/summary.ts';
+import { Tally } from '../../../src/runner/many/tally.ts';
 import { finalizeNightly } from '../../../src/runner/nightly/finalize.ts';
 import { reportFailures } from '../../../src/runner/nightly/issues.ts';
 import { readLedger, restoreFailures } from '../../../src/runner/nightly/ledger.ts';
@@ -38,11 +40,12 @@ interface Settings {
   readonly retest?: Outcome | null;
   readonly accept?: readonly Acceptance[];
   readonly wasInterrupted?: boolean;
+  readonly release?: string;
 }
 
 /** Records a night with made-up results. */
 function record(nightlyDir: string, day: number, outcomes: Outcome[], settings: Settings = {}): Summary {
-  const { retest = passes(1), accept = [], wasInterrupted = false } = settings;
+  const { retest = passes(1), accept = [], wasInterrupted = false, release = 'release 1' } = settings;
   const startedAt = `2026-12-0${day}T23:00:00.000Z`;
   const inTest = (test: string, outcome: Outcome) => outcome.map((run) => ({ ...run, test, startedAt, seconds: 1 }));
   const retests = readLedger(nightlyDir).failures.map((entry) => {
@@ -55,9 +58,18 @@ function record(nightlyDir: string, day: number, outcomes: Outcome[], settings: 
   const manifest = {
     ...{ id: `${day}`, startedAt, commit: `c${day}`, versions: {}, machines: [], command: '', missingShards: [] },
     ...{ seed: day, runsPerTest: null, shard: { number: 1, count: 1 }, budgetMs: 1, options: {} },
-    tests: [swarm, ...retests],
+    release,
+    tests: [swarm, ...new Map(retests.map((test) => [test.name, test])).values()],
   };
-  return finalizeNightly({ folder: nightlyDir, manifest, records }, { wasInterrupted }, { nightlyDir, accept }).summary;
+  const tally = new Tally(
+    manifest.tests,
+    records.map((run, index) => ({ ...run, index })),
+  );
+  return finalizeNightly(
+    { folder: nightlyDir, manifest, tally, recordBytes: 0 },
+    { wasInterrupted },
+    { nightlyDir, accept },
+  ).summary;
 }
 
 describe('a logged error', () => {
@@ -271,10 +283,144 @@ describe('a failure', () => {
     }));
 });
 
+describe('a failure of an earlier release', () => {
+  const release = 'release 2';
+
+  it('is not fixed because its seed passes, but by twice as many runs of this release', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, [fails(loss)]);
+      expect(record(folder, 2, [passes(99)], { retest: null }).failures).toMatchObject([{ proof: { passed: 99 } }]);
+      const caveat = 'its seeds come from release 1, and cannot be replayed exactly';
+      expect(record(folder, 3, [passes(19)], { release }).failures).toMatchObject([
+        {
+          state: 'ongoing',
+          status: `not seen this time; 19 of 20 runs needed to call it fixed have passed; ${caveat}`,
+        },
+      ]);
+      expect(record(folder, 4, [passes(1)], { release: 'release 3' }).failures).toMatchObject([
+        { state: 'fixed', status: `20 similar runs have passed; ${caveat}` },
+      ]);
+    }));
+
+  it.each([
+    ['ongoing', []],
+    ['accepted', [{ signature: 'crash: Error: no row # at server.place', reason: 'It is known.' }]],
+  ])('stays %s under the new form of its signature', (state, accept) =>
+    withDirectory((folder) =>
+      withGitHub(async (repository, issues) => {
+        const facts = { severity: 'crash', title: 'A node crashed: Error: no row 12', source: 'server.mjs:7' } as const;
+        const [former, current] = ['Error: no row #', 'Error'].map((text) =>
+          signatureOf(`crash: ${text} at server.place`, facts),
+        );
+        const report = (night: Summary) => reportFailures(night, repository, { ledger: 'nightly', runUrl: null });
+        await report(record(folder, 1, [fails(former!)], { release: unnamedRelease }));
+        const night = record(folder, 2, [fails(current!)], { accept, retest: null });
+        expect(night.failures).toMatchObject([{ state, signature: current, firstSeen: { id: '1' } }]);
+        expect([(await report(night)).lost, issues.length]).toEqual([[], 1]);
+      }),
+    ),
+  );
+
+  it('has exact seeds again once it recurs', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, [fails(loss)]);
+      record(folder, 2, [passes(1)], { release });
+      record(folder, 3, [fails(loss)], { release });
+      expect(record(folder, 4, [passes(10)], { release }).failures).toMatchObject([{ state: 'fixed', release }]);
+    }));
+});
+
+describe('nights that overlap', () => {
+  const running = { wasInterrupted: true };
+  const statesOf = (folder: string) =>
+    readLedger(folder).failures.map(({ state, proof }) => `${state} ${proof.passed}`);
+
+  it('keep the failures of both, as new ones', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, [], running);
+      record(folder, 2, [fails(crash)], running);
+      record(folder, 1, [fails(loss)], { ...running, retest: null });
+      expect(record(folder, 2, [fails(crash)], { retest: null }).summary).toBe('1 new failure, 1 ongoing failure.');
+      expect(record(folder, 1, [fails(loss)], { retest: null }).failures[0]).toMatchObject({
+        signature: loss,
+        state: 'new',
+      });
+    }));
+
+  it('count their passes once, however often they are recorded', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, [fails(loss)]);
+      for (const day of [2, 3, 2, 2, 3, 3, 2]) {
+        record(folder, day, [passes(4)]);
+      }
+      expect(statesOf(folder)).toEqual(['ongoing 8']);
+    }));
+
+  it('do not fix a failure by runs that are older than its last occurrence', () =>
+    withDirectory(async (folder) => {
+      record(folder, 2, [fails(loss)]);
+      expect(record(folder, 1, [passes(99)]).valid).toBe(false);
+    }));
+
+  it('do not reopen a fixed failure when its night is recorded again', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, [fails(loss)]);
+      record(folder, 2, [passes(10)]);
+      expect(record(folder, 1, [fails(loss)], { retest: null }).valid).toBe(false);
+      expect(statesOf(folder)).toEqual(['fixed 10']);
+    }));
+});
+
+describe('a symptom of several workloads', () => {
+  const workloads = ['append', 'bank', 'register', 'set'];
+  const staleIn = (workload: string): Outcome =>
+    fails(signatureOf(`staleness in ${workload}`, { symptom: 'staleness', workload })).map((run) => ({
+      ...run,
+      workload,
+    }));
+  const accepting = (signature: string) => ({ accept: [{ signature, reason: 'Followers serve reads.' }] });
+
+  it('is one failure with one issue, also when a later night adds a workload', () =>
+    withDirectory((folder) =>
+      withGitHub(async (repository, issues) => {
+        const first = record(folder, 1, workloads.slice(1).map(staleIn));
+        expect(first).toMatchObject({
+          summary: '1 new failure.',
+          failures: [{ failedRuns: 3, signature: { id: 'staleness' } }],
+        });
+        await reportFailures(first, repository, { ledger: 'nightly', runUrl: null });
+        const second = record(folder, 2, workloads.map(staleIn));
+        expect(second.summary).toBe('1 ongoing failure.');
+        await reportFailures(second, repository, { ledger: 'nightly', runUrl: null });
+        expect(issues.map(({ body }) => body.match(/^###|^.*workloads:.*/gm))).toEqual([
+          ['###', '- **workloads:** append, bank, register, set'],
+        ]);
+      }),
+    ));
+
+  it.each([
+    ['staleness in register', false, '1 new failure, 1 accepted failure.'],
+    ['staleness', true, '1 accepted failure.'],
+  ])('is accepted by "%s" only where that says', (signature, valid, headline) =>
+    withDirectory(async (folder) => {
+      const night = record(folder, 1, [...workloads.map(staleIn), passes(1)], accepting(signature));
+      expect(night).toMatchObject({ valid, summary: expect.stringContaining(headline), warnings: [] });
+    }),
+  );
+
+  it('stays open until it is fixed in every workload', () =>
+    withDirectory(async (folder) => {
+      record(folder, 1, workloads.map(staleIn));
+      const passing = (names: string[]) => names.map((workload) => passes(10, workload));
+      expect(record(folder, 2, passing(workloads.slice(1))).summary).toBe('1 ongoing failure, 1 fixed failure.');
+      expect(record(folder, 3, passing(workloads)).valid).toBe(true);
+    }));
+});
+
 describe('an issue', () => {
   const origin = { ledger: 'nightly', runUrl: null };
 
-  it('is shared only by the workloads that fail alike in one night, and follows their states', () =>
+  it('is shared by the workloads that fail alike, and follows their states', () =>
     withDirectory((folder) =>
       withGitHub(async (repository, issues) => {
         const statesAfter = async (day: number, ...outcomes: Outcome[]) => {
@@ -288,7 +434,7 @@ describe('an issue', () => {
         expect(await statesAfter(2, passes(10), fails(loss))).toEqual(['open, 1 comments']);
         expect(await statesAfter(3, passes(99))).toEqual(['closed, 2 comments']);
         expect(await statesAfter(4, fails(loss))).toEqual(['open, 3 comments']);
-        expect(await statesAfter(5, fails({ ...loss, id: 'loss in queue' }))).toHaveLength(2);
+        expect(await statesAfter(5, fails({ ...loss, id: 'loss in queue' }))).toEqual(['open, 4 comments']);
       }),
     ));
 
@@ -310,10 +456,9 @@ describe('an issue', () => {
         const report = (nightly: Summary) => reportFailures(nightly, repository, origin);
         await report(record(folder, 1, [fails(loss), fails(crash)]));
         await report(record(folder, 2, [fails(loss), fails(crash)]));
-        writeFileSync(join(folder, 'ledger.json'), '<<<<<<< HEAD');
+        rmSync(join(folder, 'ledger.json'));
 
         const nightly = record(folder, 3, [fails(crash)]);
-        expect(nightly.summary).toContain('is corrupt');
         const { lost, hasUnaccepted } = await report(nightly);
         expect(hasUnaccepted).toBe(true);
         expect(issues.map(({ comments }) => comments?.length)).toEqual([1, 1]);

@@ -3,8 +3,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../../src/runner/many/record.ts';
-import { createNightly, lockNightly, readNightly, writeRecords } from '../../../src/runner/nightly/folder.ts';
-import { type ScheduledRun, Scheduler, type Shard } from '../../../src/runner/nightly/scheduler.ts';
+import type { Shard } from '../../../src/runner/many/summary.ts';
+import { createNightly, lockNightly, readNightly } from '../../../src/runner/nightly/folder.ts';
+import { openNightly } from '../../../src/runner/nightly/run-nightly.ts';
+import { type ScheduledRun, Scheduler } from '../../../src/runner/nightly/scheduler.ts';
 import { planOf, recordOf, testOf, undecided } from '../many/records.ts';
 
 const singleShard: Shard = { number: 1, count: 1 };
@@ -107,9 +109,9 @@ describe('the folder of a nightly run', () => {
   it('accepts more runs after a crash left an incomplete line', () => {
     append(folder, recordOf('a'));
     appendFileSync(join(folder, 'records.jsonl'), '{"test":"a","pla');
-    writeRecords(readNightly(folder));
+    openNightly(readNightly(folder));
     append(folder, recordOf('a', { index: 1 }));
-    expect(readNightly(folder).records.map(({ index }) => index)).toEqual([0, 1]);
+    expect([...readNightly(folder).records].map(({ index }) => index)).toEqual([0, 1]);
   });
 
   it.each([
@@ -119,7 +121,8 @@ describe('the folder of a nightly run', () => {
   ])('reads %s commands safely', (id, command, ofManifest, ofRun) => {
     const sent = createNightly(directory, { ...manifest, id, command }).folder;
     append(sent, recordOf('a', { command }));
-    expect(readNightly(sent)).toMatchObject({
+    const { manifest: read, records } = readNightly(sent);
+    expect({ manifest: read, records: [...records] }).toMatchObject({
       manifest: { command: ofManifest },
       records: [{ command: ofRun }],
     });
@@ -130,11 +133,10 @@ describe('the folder of a nightly run', () => {
     ['startedAt', '2026-12-18T23:00:00+01'],
     ['shard', { number: 0, count: 0 }],
     ['shard', { number: 1, count: 2 ** 31 }],
-    ['tests', []],
+    ['tests', null],
   ])('refuses the %s %j', (field, value) => {
-    const sent = createNightly(directory, { ...manifest, id: 'sent', [field]: value }).folder;
-    append(sent, recordOf('a'));
-    expect(() => readNightly(sent)).toThrow(`manifest.${field}`);
+    const sent = createNightly(mkdtempSync(join(directory, 'sent-')), { ...manifest, [field]: value }).folder;
+    expect(() => readNightly(sent)).toThrow(`manifest.json has a missing or invalid ${field}`);
   });
 
   it('can only be used by one process at a time', async () => {

@@ -2,11 +2,12 @@ import { cpSync, readFileSync, renameSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { listFilesRecursive } from '../../../src/base/real/folder-files.ts';
-import { finalizeNightly, mergeShards } from '../../../src/runner/nightly/finalize.ts';
-import { createNightly, readNightly, writeRecords } from '../../../src/runner/nightly/folder.ts';
+import { finalizeNightly, tallyNightly } from '../../../src/runner/nightly/finalize.ts';
+import { createNightly, readNightly } from '../../../src/runner/nightly/folder.ts';
+import { mergeShards } from '../../../src/runner/nightly/merge.ts';
 import { runInProcess, withDirectory, writeFiles } from '../../cli/command-line.ts';
-import { recordOf } from '../many/records.ts';
-import { storedManifest } from './report/fixtures.ts';
+import { recordOf, undecided, writeRecords } from '../many/records.ts';
+import { signatureOf, storedManifest } from './report/fixtures.ts';
 
 it('drops the bulk of old valid runs, and nothing else', { tags: 'integration' }, () =>
   withDirectory(async (nightlyDir) => {
@@ -14,14 +15,21 @@ it('drops the bulk of old valid runs, and nothing else', { tags: 'integration' }
     const result = JSON.parse((await runInProcess([...args, '--runs-dir', join(nightlyDir, 'mine')])).stdout);
     const output = { nightlyDir, accept: [] };
     const begin = (night: number) => createNightly(nightlyDir, { ...storedManifest, id: `${night}` }).folder;
-    const end = (folder: string) => finalizeNightly(readNightly(folder), { wasInterrupted: false }, output);
+    const end = (folder: string) =>
+      finalizeNightly(tallyNightly(readNightly(folder)), { wasInterrupted: false }, output);
 
     const old = begin(1);
-    const verdicts = { valid: true, invalid: false, unknown: 'unknown', mislabelled: true, linked: true } as const;
-    const records = Object.entries(verdicts).map(([name, valid], index) => {
+    const verdicts = {
+      valid: {},
+      invalid: { valid: false, signatures: [signatureOf('loss')] },
+      unknown: undecided(),
+      mislabelled: {},
+      linked: {},
+    };
+    const records = Object.entries(verdicts).map(([name, verdict], index) => {
       const folder = join(old, 'runs', name);
       cpSync(result.folder, folder, { recursive: true });
-      return recordOf('a', { index, valid, folder: `runs/${name}` });
+      return recordOf('a', { ...verdict, index, folder: `runs/${name}` });
     });
     writeRecords({ folder: old, records });
     cpSync(result.folder, join(old, 'runs/unlisted'), { recursive: true });

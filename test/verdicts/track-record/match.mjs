@@ -19,7 +19,7 @@ export function matchNightly(nightlyDir, { version, rows }) {
   } = JSON.parse(readFileSync(join(folder, 'summary.json'), 'utf8'));
   const minutesUntil = (time) => (Date.parse(time) - Date.parse(startedAt)) / 60_000;
   // Every invalid run in Docker has a folder. A swarm stores only a few runs of each signature.
-  const failedRuns = records
+  const failedRuns = [...records]
     .filter((run) => (run.valid === false || run.loggedErrors !== undefined) && run.folder !== null)
     .map((run) => ({ ...run, minute: Math.ceil(minutesUntil(run.startedAt) + run.seconds / 60) }));
 

@@ -3,6 +3,7 @@ import { copyableCommand } from '../../../report/command.ts';
 import { type Content, type Html, html, linkTo } from '../../../report/html.ts';
 import { currentFailures, keyOf } from '../failures.ts';
 import type { Failure, PastNightly, Summary } from '../summary.ts';
+import { entriesOf, stateOfAll } from '../symptoms.ts';
 import { dateOf, failureFacts, reportOf, reproduceCommand, titleOf } from './format.ts';
 
 /**
@@ -14,7 +15,9 @@ export function failuresSection(nightly: Summary, nights: readonly PastNightly[]
   // follow, as long as they appear in one of the displayed nights.
   const current = currentFailures(nightly);
   const recent = new Set(nights.flatMap(({ failures }) => failures.map(({ key }) => key)));
-  const earlier = nightly.failures.filter((failure) => !current.includes(failure) && recent.has(keyOf(failure)));
+  const earlier = nightly.failures.filter(
+    (failure) => !current.includes(failure) && entriesOf(failure).some((entry) => recent.has(keyOf(entry))),
+  );
   const rows = [...current, ...earlier].map((failure, index) => {
     const [style, state] = current.includes(failure) ? [failure.state, failure.state] : ['earlier', 'fixed earlier'];
     const badge = nightly.hasLedger && html`<span class="state ${style}">${state}</span> `;
@@ -52,9 +55,12 @@ ${copyableCommand(`${id}-command`, id, reproduceCommand(failure))}</details>`;
 }
 
 function cell(failure: Failure, { failures }: PastNightly): Html {
-  const { state, failedRuns = 0 } = failures.find(({ key }) => key === keyOf(failure)) ?? {};
-  if (state === undefined) {
+  const keys = entriesOf(failure).map(keyOf);
+  const own = failures.filter(({ key }) => keys.includes(key));
+  if (own.length === 0) {
     return html`<td class="earlier">–</td>`;
   }
+  const state = stateOfAll(own);
+  const failedRuns = own.reduce((sum, each) => sum + each.failedRuns, 0);
   return html`<td class="${state}" title="${state}">${state === 'fixed' ? '✓' : formatCount(failedRuns)}</td>`;
 }

@@ -8,7 +8,7 @@ import type { Validity } from '../../../checker/verdict.ts';
 import { runFiles } from '../../../controller/store/run-folder.ts';
 import { describeSignature } from '../../../report/format.ts';
 import { hasLogged } from '../record.ts';
-import type { Failure, LedgerEntry, NightlyRef, RunCounts } from '../summary.ts';
+import type { Failure, LedgerEntry, NightlyRef, RunCounts, Summary } from '../summary.ts';
 
 export function titleOf({ system, signature: { workload, title } }: LedgerEntry): string {
   return shortenError(`${system}${workload === null ? '' : `, ${workload}`}: ${title}`, 200);
@@ -19,10 +19,11 @@ export function titleOf({ system, signature: { workload, title } }: LedgerEntry)
  * Markdown summary and the GitHub issue.
  */
 export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: string, text: string][] {
-  const { signature, state, example, firstSeen, lastGood, commits } = failure;
+  const { signature, state, example, firstSeen, lastGood, commits, entries } = failure;
   // `example` is one run that had this failure. It may have had other failures too, and its `cause`
   // and `leadUp` explain only the first in its list.
-  const { cause, leadUp = [] } = example?.valid === false && example.signatures[0]?.id === signature.id ? example : {};
+  const isFirst = example?.valid === false && example.signatures[0]?.id === exampleIdOf(failure);
+  const { cause, leadUp = [] } = isFirst ? example : {};
   const isOpen = state !== 'fixed';
   // The details of a crash are the node's output, whose error the title already quotes. So show
   // them only if the example run has no stored report in which to look them up.
@@ -35,6 +36,10 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     [cause ? 'cause' : 'example']: hasDetails && shortenError(cause || signature.sentence, 1000),
     source: signature.source,
     signature: describeSignature(signature.id),
+    workloads: entries
+      ?.map((entry) => entry.signature.workload)
+      .sort()
+      .join(', '),
     note: failure.oftenOccursWith?.length && `often occurs with ${failure.oftenOccursWith.join('; ')}`,
     'to accept': state === 'new' && example && hasLogged(example, signature) && describeAcceptance(signature.id),
     'first seen': state !== 'new' && formatNightlyRun(firstSeen),
@@ -46,6 +51,11 @@ export function failureFacts(failure: LedgerEntry & Partial<Failure>): [label: s
     ...Object.entries(facts).filter((fact): fact is [string, string] => Boolean(fact[1])),
     ...leadUp.map(([label, text]): [string, string] => [label, truncateText(text, 1000)]),
   ];
+}
+
+/** The id under which `example` lists a failure. */
+function exampleIdOf({ signature, entries }: LedgerEntry & Partial<Failure>): string {
+  return (entries?.[0]?.signature ?? signature).id;
 }
 
 function describeAcceptance(id: string): string {
@@ -67,9 +77,14 @@ export function reproduceCommand({ retests: [options], example }: LedgerEntry & 
  * Returns the path of a failure's report, preferably that of the shrunk (minimized) run. Null if
  * none is stored.
  */
-export function reportOf({ example, signature }: LedgerEntry & Partial<Failure>): string | null {
-  const folder = example?.shrunk?.[signature.id] ?? example?.folder;
+export function reportOf(failure: LedgerEntry & Partial<Failure>): string | null {
+  const folder = failure.example?.shrunk?.[exampleIdOf(failure)] ?? failure.example?.folder;
   return folder ? `${folder}/${runFiles.report}` : null;
+}
+
+/** A shard can show that a nightly run is invalid, but not that it is valid. */
+export function isPassedShard({ valid, shard }: Summary): boolean {
+  return valid === true && shard !== null;
 }
 
 export function dateOf({ startedAt }: NightlyRef): string {

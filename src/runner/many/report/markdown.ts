@@ -6,7 +6,15 @@ import { currentFailures } from '../failures.ts';
 import { sumCounts } from '../summarize.ts';
 import type { InconclusiveReason, LedgerEntry, Summary } from '../summary.ts';
 import { formatCoverage } from './coverage-section.ts';
-import { commitSuffix, failureFacts, formatRunCounts, reportOf, reproduceCommand, titleOf } from './format.ts';
+import {
+  commitSuffix,
+  failureFacts,
+  formatRunCounts,
+  isPassedShard,
+  reportOf,
+  reproduceCommand,
+  titleOf,
+} from './format.ts';
 
 const maxInconclusiveReasons = 10;
 const maxWarnings = 10;
@@ -19,7 +27,9 @@ export function renderMarkdown(nightly: Summary): string {
     plural(tests.length, 'test'),
     `runs: ${formatRunCounts(sumCounts(tests), valid)}`,
   ];
-  const parts = [verdictHeading(valid, shortenError(summary, 600)), escapeMarkdown(facts.join(' · '))];
+  const subject = shortenError(summary, 600);
+  const heading = isPassedShard(nightly) ? `## partial: ${escapeMarkdown(subject)}` : verdictHeading(valid, subject);
+  const parts = [heading, escapeMarkdown(facts.join(' · '))];
 
   parts.push(...currentFailures(nightly).map(renderFailure));
   if (inconclusive.length > 0) {

@@ -13,7 +13,7 @@ import { sumCounts, toPastNightly } from '../summarize.ts';
 import type { InconclusiveReason, PastNightly, Summary } from '../summary.ts';
 import { coverageSection } from './coverage-section.ts';
 import { failuresSection } from './failures-section.ts';
-import { commitSuffix, dateOf, formatRunCounts } from './format.ts';
+import { commitSuffix, dateOf, formatRunCounts, isPassedShard } from './format.ts';
 import { trendsData, trendsSection } from './trends-section.ts';
 
 /**
@@ -29,9 +29,9 @@ const maxReportLinks = 10;
 export function renderSummaryPage(nightly: Summary, pastRuns: readonly PastNightly[]): string {
   const nightlyRuns = [...pastRuns, toPastNightly(nightly)];
   const recentRuns = nightlyRuns.slice(-maxTrendRuns);
-  const hasTrends = recentRuns.length > 1;
+  const hasTrends = recentRuns.length > 1 && nightly.shard === null;
   return renderDocument({
-    title: `${verdictLabel(nightly.valid)} · ${nightly.hasLedger ? 'nightly run' : 'runs'} of ${dateOf(nightly)}`,
+    title: `${isPassedShard(nightly) ? 'partial' : verdictLabel(nightly.valid)} · ${subjectOf(nightly).toLowerCase()} of ${dateOf(nightly)}`,
     style: readBrowserAsset('nightly.css'),
     body: html`${header(nightly)}
 ${failuresSection(nightly, nightlyRuns.slice(-maxTableNights))}
@@ -47,13 +47,22 @@ ${hasTrends && dataElement(trendsData(recentRuns))}`,
   });
 }
 
+function subjectOf({ hasLedger, shard }: Summary): string {
+  if (shard !== null) {
+    return `Shard ${shard} of the nightly run`;
+  }
+  return hasLedger ? 'Nightly run' : 'Runs';
+}
+
 function header(nightly: Summary): Html {
   const { valid, summary, startedAt, endedAt, tests } = nightly;
   const durationMs = Date.parse(endedAt) - Date.parse(startedAt);
   const duration = Number.isFinite(durationMs) ? `; took ${formatDuration(durationMs * 1e6)}` : null;
-  return html`<header class="top ${verdictClass(valid)}">
-<p class="brand">${nightly.hasLedger ? 'Nightly run' : 'Runs'} of ${formatTimestamp(startedAt)}</p>
-<h1>${verdictBadge(valid)} <span>${summary}</span></h1>
+  const isPartial = isPassedShard(nightly);
+  const badge = isPartial ? html`<span class="badge unchecked">partial</span>` : verdictBadge(valid);
+  return html`<header class="top ${verdictClass(isPartial ? 'unknown' : valid)}">
+<p class="brand">${subjectOf(nightly)} of ${formatTimestamp(startedAt)}</p>
+<h1>${badge} <span>${summary}</span></h1>
 <p class="note">Runs: ${formatRunCounts(sumCounts(tests), valid)}${duration}${commitSuffix(nightly)}</p>
 </header>`;
 }

@@ -53,7 +53,15 @@ export async function prepareNightlyJob(
     loggerOf(context, 'warning')(`the pods need the key ${key} in the Secret ${secretName}`);
   }
 
-  const { id: _id, startedAt: _start, versions: _versions, machines: _machines, shard: _shard, ...shared } = manifest;
+  const {
+    id: _id,
+    startedAt: _start,
+    release: _release,
+    versions: _versions,
+    machines: _machines,
+    shard: _shard,
+    ...shared
+  } = manifest;
   const input = { ...shared, options: given, shards };
   return { kubectl, image, values, input };
 }

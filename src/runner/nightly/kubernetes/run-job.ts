@@ -11,13 +11,12 @@ import type { Kubectl } from '../../../cluster/kubernetes/kubectl.ts';
 import { isDifferentBuild } from '../../../controller/versions.ts';
 import type { ManyResult } from '../../many/report/write-report.ts';
 import { type Context, loggerOf } from '../../progress.ts';
-import { mergeShards } from '../finalize.ts';
-import { mergeAttempts, type StoredNightly } from '../folder.ts';
-import { checkWritable } from '../ledger.ts';
+import { checkLedger } from '../ledger.ts';
+import { mergeShards } from '../merge.ts';
 import type { collectOptions } from '../options.ts';
 import { type EndedPod, followJob } from './follow-job.ts';
 import { manifestOf, type PreparedJob } from './prepare-job.ts';
-import { decodeShard } from './shard-log.ts';
+import { decodeShard, mergeAttempts, type ShardResults } from './shard-log.ts';
 
 /**
  * Creates a Job, merges the results of its shards, and deletes the Job, even after an interrupt. If
@@ -26,7 +25,7 @@ import { decodeShard } from './shard-log.ts';
 export async function runJob(job: PreparedJob, context: Context): Promise<ManyResult> {
   const { kubectl, values, input } = job;
   const name = `raft-chaos-${randomBytes(4).toString('hex')}`;
-  checkWritable(values.nightlyDir);
+  checkLedger(values.nightlyDir);
 
   let hasUnreadResults = false;
   try {
@@ -59,11 +58,11 @@ export async function collectJob(
 ): Promise<ManyResult> {
   const { nightlyDir, pendingTimeoutMs } = values;
   const warn = loggerOf(context, 'warning');
-  checkWritable(nightlyDir);
+  checkLedger(nightlyDir);
 
   // Kubernetes replaces a lost pod, so a shard may report more than once.
   const downloads = mkdtempSync(join(nightlyDir, '.shards-'));
-  const shards = new Map<number, StoredNightly>();
+  const shards = new Map<number, ShardResults>();
   const onPod = ({ shard, log, isRetry, description }: EndedPod): void => {
     const label = `shard ${shard.number}/${shard.count}`;
     try {
@@ -102,7 +101,7 @@ export async function collectJob(
   }
 }
 
-function withWarning(shard: StoredNightly, warning: string): StoredNightly {
+function withWarning(shard: ShardResults, warning: string): ShardResults {
   const { manifest } = shard;
   return { ...shard, manifest: { ...manifest, warnings: [...(manifest.warnings ?? []), warning] } };
 }

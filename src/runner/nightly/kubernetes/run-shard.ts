@@ -6,13 +6,15 @@
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ChaosError, UsageError } from '../../../base/errors.ts';
+import { RecordLog } from '../../many/record-log.ts';
 import { writeSummary } from '../../many/report/write-report.ts';
 import { describeStart, summarize } from '../../many/summarize.ts';
 import type { Context } from '../../progress.ts';
 import { exitStatus } from '../../status.ts';
-import { createNightly, type NightlyManifest } from '../folder.ts';
+import { createNightly, readNightly } from '../folder.ts';
 import { createTestCase } from '../plan.ts';
-import { executeNightly, openLog } from '../run-nightly.ts';
+import { executeNightly, openNightly } from '../run-nightly.ts';
+import type { NightlyManifest } from '../stored-schema.ts';
 import { shardVariables } from './job-manifest.ts';
 import { encodeShard, maxShardRuns } from './shard-log.ts';
 
@@ -43,12 +45,12 @@ export async function runShard(context: Context, maxRuns = maxShardRuns) {
     await createTestCase(options, { hasDocker: false });
   }
 
-  const nightly = createNightly(tmpdir(), manifest);
-  const log = openLog(nightly, context, (all, ending) =>
-    writeSummary(nightly.folder, summarize(all, { ...manifest, ...ending })),
+  const nightly = openNightly(createNightly(tmpdir(), manifest));
+  const log = new RecordLog({ ...nightly, requested: null }, context, (ending) =>
+    writeSummary(nightly.folder, summarize(nightly.tally, { ...manifest, ...ending })),
   );
   await executeNightly(nightly, { parallel: null, maxRuns }, log, context);
-  const { records } = log;
+  const records = [...readNightly(nightly.folder).records];
   const fullLogWarning = `a shard ended early, because its pod's log holds only ${maxRuns} runs: use more --shards`;
   const warnings = [...(manifest.warnings ?? []), ...(records.length > maxRuns ? [fullLogWarning] : [])];
   const encode = ({ isFinished }: { readonly isFinished: boolean }) =>

@@ -16,9 +16,18 @@ import { listFilesRecursive } from '../../../base/real/folder-files.ts';
 import { sightingsOf } from '../../many/failures.ts';
 import type { RunRecord } from '../../many/record.ts';
 import { mapFolders } from '../../many/record.ts';
-import { type StoredNightly, wrapWriteErrors } from '../folder.ts';
-import type { Shard } from '../scheduler.ts';
-import { nightlySchema, runFilesSchema } from '../stored-schema.ts';
+import { withFormat } from '../../many/record-file.ts';
+import type { Shard } from '../../many/summary.ts';
+import { groupOf } from '../../many/tally.ts';
+import type { StoredNightly } from '../folder.ts';
+import { parseStored, withVersion, wrapWriteErrors } from '../stored-file.ts';
+import { bestRecords } from '../stored-records.ts';
+import { manifestFormat, recordsFormat, runFilesSchema } from '../stored-schema.ts';
+
+/** A pod's log holds so few records that they are kept in memory. */
+export interface ShardResults extends StoredNightly {
+  readonly records: readonly RunRecord[];
+}
 
 const prefixes = { run: 'raft-chaos-run ', shard: 'raft-chaos-shard ' } as const;
 /** The kubelet rotates a log at 10 MiB by default, and serves only the newest file. */
@@ -34,9 +43,12 @@ const maxExamplesPerFailure = 3;
  * Encodes a shard's results as log lines. Adds the folders of a few example runs for each failure,
  * as far as they fit into the log.
  */
-export function encodeShard(shard: StoredNightly): readonly string[] {
+export function encodeShard(shard: ShardResults): readonly string[] {
   const { folder, manifest, records } = shard;
-  const lastLine = encodeLine(prefixes.shard, { manifest, records });
+  const lastLine = encodeLine(prefixes.shard, {
+    manifest: withVersion(manifest, manifestFormat),
+    records: records.map(withFormat),
+  });
   const lines = [lastLine];
   let totalChars = lastLine.length;
   for (const path of exampleFolders(shard).slice(0, maxFolders)) {
@@ -53,15 +65,17 @@ export function encodeShard(shard: StoredNightly): readonly string[] {
  * Lists the folders of the best example of each failure, then of the second best, and so on. The
  * best examples are runs that have been shrunk, or whose cause is known.
  */
-function exampleFolders({ manifest, records: runs }: StoredNightly): readonly string[] {
+function exampleFolders({ manifest, records: runs }: ShardResults): readonly string[] {
   // A *sighting* groups the runs that failed in the same way, with the best example first.
   const failed = sightingsOf(
-    runs.map((run) => ({
-      ...run,
-      signatures: [...(run.valid === false ? run.signatures : []), ...(run.loggedErrors ?? [])],
-    })),
+    runs.map((run) =>
+      groupOf({
+        ...run,
+        signatures: [...(run.valid === false ? run.signatures : []), ...(run.loggedErrors ?? [])],
+      }),
+    ),
     manifest.tests,
-  ).map((sighting) => sighting.runs);
+  ).map((sighting) => sighting.examples);
   const groups = [...failed, runs.filter(({ valid }) => valid === 'unknown')];
 
   const examples: RunRecord[] = [];
@@ -88,20 +102,20 @@ function encodeRunFolder(nightlyFolder: string, path: string): string | null {
  * Decodes an untrusted log, and writes its runs to `folder`. Throws a ChaosError with the code
  * `bad-shard-log` unless it has the results of `shard`.
  */
-export function decodeShard(log: string, shard: Shard, folder: string): StoredNightly {
+export function decodeShard(log: string, shard: Shard, folder: string): ShardResults {
   const lines = log.trimEnd().split('\n');
   const last = lines.findLast((line) => line.startsWith(prefixes.shard));
   if (last === undefined) {
     throw badLogError(`it ends with: ${shortenError(lines.slice(-3).join(' '))}`);
   }
-  const { manifest, records } = decodeLine(last, nightlySchema);
+  const { manifest, records } = decodeLine(last, parseResults);
   if (manifest.shard.number !== shard.number || manifest.shard.count !== shard.count) {
     throw badLogError(`it is that of shard ${manifest.shard.number}/${manifest.shard.count}`);
   }
 
   const stored = new Set<unknown>();
   for (const line of lines.filter((line) => line.startsWith(prefixes.run)).slice(-maxFolders)) {
-    const { path, files } = decodeLine(line, runFilesSchema);
+    const { path, files } = decodeLine(line, (document) => v.parse(runFilesSchema, document));
     for (const [name, content] of files) {
       wrapWriteErrors(join(folder, path, name), (file) => {
         mkdirSync(dirname(file), { recursive: true });
@@ -116,16 +130,37 @@ export function decodeShard(log: string, shard: Shard, folder: string): StoredNi
   return { folder, manifest, records: records.map((record) => mapFolders(record, ifStored)) };
 }
 
+function parseResults(document: unknown): Omit<ShardResults, 'folder'> {
+  const stored = v.parse(v.object({ manifest: v.unknown(), records: v.array(v.unknown()) }), document);
+  const manifest = parseStored(stored.manifest, manifestFormat, 'its manifest');
+  const records = stored.records.map((record) => parseStored(record, recordsFormat, 'a record'));
+  if (!records.every(({ test }) => manifest.tests.some(({ name }) => name === test))) {
+    throw new ChaosError('bad-shard-log', 'a record belongs to an unknown test');
+  }
+  return { manifest, records };
+}
+
+/**
+ * Combines two attempts at one shard, as when Kubernetes has replaced a pod. If both executed the
+ * same run, an invalid record is kept, or else one with a verdict. In a tie, the finished attempt
+ * wins.
+ */
+export function mergeAttempts(a: ShardResults, b: ShardResults): ShardResults {
+  const [other, preferred] = b.manifest.isFinished ? [a, b] : [b, a];
+  const records = [...bestRecords(() => [...other.records, ...preferred.records])];
+  return { ...preferred, records: records.sort((x, y) => x.index - y.index) };
+}
+
 function encodeLine(prefix: string, document: object): string {
   const params = { [constants.BROTLI_PARAM_QUALITY]: 5 };
   return prefix + brotliCompressSync(JSON.stringify(document), { params }).toString('base64');
 }
 
-function decodeLine<Document>(line: string, schema: v.GenericSchema<unknown, Document>): Document {
+function decodeLine<Document>(line: string, parse: (document: unknown) => Document): Document {
   try {
     const compressed = Buffer.from(line.slice(line.indexOf(' ') + 1), 'base64');
     const json = brotliDecompressSync(compressed, { maxOutputLength: maxLineBytes }).toString();
-    return v.parse(schema, JSON.parse(json), { abortEarly: true });
+    return parse(JSON.parse(json));
   } catch (thrown) {
     throw badLogError(shortenError(asChaosError(thrown, 'it is corrupt').message));
   }

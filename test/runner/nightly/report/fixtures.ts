@@ -3,7 +3,7 @@ import type { Signature } from '../../../../src/controller/signature.ts';
 import type { SuccessTally } from '../../../../src/runner/many/record.ts';
 import { toPastNightly } from '../../../../src/runner/many/summarize.ts';
 import type { Failure, NightlyRef, PastNightly, Summary, TestResult } from '../../../../src/runner/many/summary.ts';
-import type { NightlyManifest } from '../../../../src/runner/nightly/folder.ts';
+import type { NightlyManifest } from '../../../../src/runner/nightly/stored-schema.ts';
 import { recordOf, testOf as testCaseOf } from '../../many/records.ts';
 
 const nemeses = ['partition', 'kill', 'pause', 'partition,kill'];
@@ -23,7 +23,8 @@ export function passingNightly(): Summary {
   );
   const simulated = testOf({ backend: 'sim', workload: null, nemesis: null, nodes: null }, 1450);
   return {
-    format: 1,
+    format: 2,
+    shard: null,
     hasLedger: true,
     notTested: [],
     ...latestRun,
@@ -257,6 +258,7 @@ function failureOf(
     lastGood: { id: '20261217T230000.000Z', startedAt: '2026-12-17T23:00:00.000Z', commit: commits[0] },
     commits: ['3f2a9c0 Answer sooner'],
     retests: [{ system, seed: '1000' }],
+    release: 'this release',
     configured: [],
     proof: { ...facts, passed: 0, needed: 12 },
     tests: tests.map(({ name }) => name),
@@ -297,6 +299,7 @@ export const storedManifest: NightlyManifest = {
   id: 'a',
   startedAt: '2027-01-01T00:00:00Z',
   commit: null,
+  release: 'this release',
   versions: {},
   machines: [],
   command: '',
