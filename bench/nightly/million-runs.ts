@@ -77,6 +77,7 @@ function nightly(...args: readonly string[]) {
   const { status, stdout, stderr } = spawnSync(process.execPath, command, settings);
   assert.equal(status, 1, stderr);
   const summary = JSON.parse(stdout) as Summary & { readonly folder: string };
-  const peakKib = Math.max(...stderr.matchAll(/^rss (\d+)$/gm).map(([, kib]) => Number(kib)));
+  // The command and its subprocess both count.
+  const peakKib = stderr.matchAll(/^rss (\d+)$/gm).reduce((sum, [, kib]) => sum + Number(kib), 0);
   return { summary, seconds: (performance.now() - startMs) / 1000, peakMb: (1024 * peakKib) / 1e6 };
 }
