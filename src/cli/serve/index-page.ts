@@ -82,10 +82,11 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
 
 function nightlySection(directory: string): Content {
   try {
-    const nightlyRuns = readLedger(directory).nights.toReversed();
+    const { nights, failures } = readLedger(directory);
+    const nightlyRuns = nights.toReversed();
     // The ledger, the file that records past nightly runs, also has those whose folder has been
     // deleted. They are listed without a link.
-    const table = nightlyRunsTable(nightlyRuns, ({ id }) => {
+    const table = nightlyRunsTable(nightlyRuns, failures, ({ id }) => {
       const path = `${id}/${resultFiles.page}`;
       return resolveFile(directory, path) === null ? null : linkTo(`nightly/${path}`);
     });

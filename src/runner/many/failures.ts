@@ -377,9 +377,9 @@ export function currentFailures({ id, failures }: Pick<Summary, 'id' | 'failures
 }
 
 /** Counts failures by state, as in `1 new failure, 2 ongoing failures`. */
-export function formatStates(failures: readonly Pick<LedgerEntry, 'state'>[]): string {
+export function formatStates(states: readonly FailureState[]): string {
   const counts = failureStates.flatMap((state) => {
-    const count = failures.filter((failure) => failure.state === state).length;
+    const count = states.filter((each) => each === state).length;
     return count === 0 ? [] : plural(count, `${state} failure`);
   });
   return counts.join(', ');

@@ -124,7 +124,9 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
   // failures by state, such as new or fixed.
   const current = currentFailures({ id, failures });
   const headline =
-    current.length === 0 ? [] : [`${hasLedger ? formatStates(current) : plural(current.length, 'failure')}.`];
+    current.length === 0
+      ? []
+      : [`${hasLedger ? formatStates(current.map(({ state }) => state)) : plural(current.length, 'failure')}.`];
   const details = isFailing ? gaps : [...gaps, summary];
   const sentences = isFailing || verdict === true ? [...headline, ...details] : [...details, ...headline];
   if (shard !== null) {

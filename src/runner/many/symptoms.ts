@@ -3,7 +3,8 @@
 // see one failure for each symptom.
 
 import { plural } from '../../base/format.ts';
-import type { Failure, FailureState, LedgerEntry } from './summary.ts';
+import { keyOf } from './failures.ts';
+import type { Failure, FailureState, LedgerEntry, PastNightly } from './summary.ts';
 
 /** An entry of the ledger, with tonight's results if they are known. */
 type Entry = LedgerEntry & Partial<Failure>;
@@ -33,6 +34,15 @@ function combine<Each extends Entry>(entries: readonly Each[]): Each {
     status: failedRuns > 0 ? `${plural(failedRuns, 'run')} failed in this way` : first.status,
     tests: [...new Set(entries.flatMap(({ tests = [] }) => tests))],
   };
+}
+
+/** Returns the states of a past night's failures, one for each symptom that `entries` know. */
+export function statesOfNight({ failures }: PastNightly, entries: readonly LedgerEntry[]): readonly FailureState[] {
+  const symptoms = new Map(entries.map((entry) => [keyOf(entry), `${entry.system}: ${entry.signature.symptom}`]));
+  const groups = Map.groupBy(failures, ({ key, state }) =>
+    [symptoms.get(key) ?? key, state === 'fixed', state === 'accepted'].join(),
+  );
+  return [...groups.values()].map(stateOfAll);
 }
 
 /** A known symptom that shows in another workload is no new failure. */

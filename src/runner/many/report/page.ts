@@ -11,6 +11,7 @@ import { dataElement } from '../../../report/page-data.ts';
 import { verdictBadge, verdictClass, verdictSymbol } from '../../../report/sections/header-section.ts';
 import { sumCounts, toPastNightly } from '../summarize.ts';
 import type { InconclusiveReason, PastNightly, Summary } from '../summary.ts';
+import { entriesOf } from '../symptoms.ts';
 import { coverageSection } from './coverage-section.ts';
 import { failuresSection } from './failures-section.ts';
 import { commitSuffix, dateOf, formatRunCounts, isPassedShard } from './format.ts';
@@ -39,7 +40,7 @@ ${inconclusiveSection(nightly)}
 ${warningsSection(nightly)}
 ${coverageSection(nightly, pastRuns)}
 ${testsSection(nightly)}
-${hasTrends && trendsSection(recentRuns)}
+${hasTrends && trendsSection(recentRuns, nightly.failures.flatMap(entriesOf))}
 ${aboutSection(nightly)}
 ${hasTrends && dataElement(trendsData(recentRuns))}`,
     footer: 'Written by raft-chaos. Times are in UTC.',

@@ -6,14 +6,15 @@ import type { TrendsData } from '../../../report/page-data.ts';
 import { verdictClass, verdictSymbol } from '../../../report/sections/header-section.ts';
 import { formatStates } from '../failures.ts';
 import type { SuccessTally } from '../record.ts';
-import type { PastNightly } from '../summary.ts';
+import type { LedgerEntry, PastNightly } from '../summary.ts';
+import { statesOfNight } from '../symptoms.ts';
 import { dateOf, formatRunCounts, shortCommit } from './format.ts';
 
 /**
  * Charts recent nightly runs, oldest first: recovery times and the operation success rate
  * during each kind of fault.
  */
-export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
+export function trendsSection(nightlyRuns: readonly PastNightly[], entries: readonly LedgerEntry[]): Html {
   const hasRecovery = nightlyRuns.some(({ recoveryMs }) => recoveryMs !== null);
   const kinds = faultKinds(nightlyRuns);
 
@@ -24,7 +25,7 @@ export function trendsSection(nightlyRuns: readonly PastNightly[]): Html {
 ${hasRecovery ? recoveryChart : null}
 ${successRates}
 <details class="others nightlies"><summary>Show as a table</summary>
-${nightlyRunsTable(nightlyRuns.toReversed())}</details>
+${nightlyRunsTable(nightlyRuns.toReversed(), entries)}</details>
 </section>`;
 }
 
@@ -58,15 +59,16 @@ function successRateCharts(kinds: readonly string[], nightlyRuns: readonly PastN
  */
 export function nightlyRunsTable(
   nightlyRuns: readonly PastNightly[],
+  entries: readonly LedgerEntry[],
   reportUrlOf: (nightly: PastNightly) => string | null = () => null,
 ): Html {
-  const rows = nightlyRuns.map((nightly) => tableRow(nightly, reportUrlOf(nightly)));
+  const rows = nightlyRuns.map((nightly) => tableRow(nightly, entries, reportUrlOf(nightly)));
   return html`<table class="stack"><thead><tr><th>date</th><th>verdict</th><th>commit</th><th>runs</th><th class="num">median recovery</th><th>failures</th></tr></thead>
 <tbody>${rows}</tbody></table>`;
 }
 
-function tableRow(nightly: PastNightly, page: string | null): Html {
-  const { valid, counts, failures, recoveryMs } = nightly;
+function tableRow(nightly: PastNightly, entries: readonly LedgerEntry[], page: string | null): Html {
+  const { valid, counts, recoveryMs } = nightly;
   const recovery = recoveryMs === null ? '–' : formatDuration(recoveryMs.median * 1e6);
   const date = page === null ? dateOf(nightly) : html`<a href="${page}">${dateOf(nightly)}</a>`;
   const commit = nightly.commit !== null ? shortCommit(nightly.commit) : null;
@@ -74,7 +76,7 @@ function tableRow(nightly: PastNightly, page: string | null): Html {
   const recoveryCell = html`<td class="num" data-label="median recovery">${recovery}</td>`;
   return html`<tr><td class="nowrap">${date}</td>${verdictCell}
 <td class="code">${commit}</td><td>${formatRunCounts(counts, valid)}</td>${recoveryCell}
-<td class="wide">${formatStates(failures)}</td></tr>
+<td class="wide">${formatStates(statesOfNight(nightly, entries))}</td></tr>
 `;
 }
 
