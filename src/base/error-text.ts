@@ -1,7 +1,7 @@
 // The one rule for shortening the text of an error. Its explanation is at the start, as in
 // `invalid input: <data>`, or at the end, as in `<query> - duplicate key`, so the middle goes.
 
-import { redact } from './secrets/secrets.ts';
+import { redact, redactData } from './secrets/secrets.ts';
 
 const maxErrorLength = 240;
 
@@ -21,4 +21,14 @@ export function shortenError(unredacted: string, maxLength = maxErrorLength): st
   const start = text.slice(0, half + 1).replace(/\s+\S{0,20}$|.$/, '');
   const end = text.slice(-half - 1).replace(/^\S{0,20}\s+|^./, '');
   return start + ellipsis + end;
+}
+
+/** The most characters of one text that a run stores, apart from clients' keys and values. */
+const maxStoredTextLength = 10_000;
+
+/** Shortens every text in JSON-like data that is too long to store. Other parts are shared. */
+export function limitTexts<Data>(data: Data): Data {
+  return redactData(data, (text) =>
+    text.length > maxStoredTextLength ? shortenError(text, maxStoredTextLength) : text,
+  );
 }

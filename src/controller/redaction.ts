@@ -1,6 +1,7 @@
 // Keeps secrets out of a run's history and results. The checkers get the history as it happened, so
 // redaction cannot change a verdict.
 
+import { limitTexts } from '../base/error-text.ts';
 import { redactData, redactField, withSecrets } from '../base/secrets/secrets.ts';
 import type { Results } from '../checker/verdict.ts';
 import type { Operation } from '../history/operation.ts';
@@ -60,6 +61,7 @@ export function operationRedactor(spec: RunSpec): ((operation: Operation) => Ope
   };
 }
 
+/** Returns the results as they may be stored: without secrets, and without overlong texts. */
 export function redactResults(spec: RunSpec, results: Results): Results {
-  return mayHaveSecrets(spec) ? redactData(results) : results;
+  return limitTexts(mayHaveSecrets(spec) ? redactData(results) : results);
 }

@@ -1,4 +1,6 @@
+import { limitTexts } from '../base/error-text.ts';
 import type { Clock } from '../base/ports/clock.ts';
+import { isRecord, recordOf } from '../base/value-checks.ts';
 import { formatJson } from './formats/json.ts';
 import type { NewOperation, Operation } from './operation.ts';
 
@@ -49,7 +51,7 @@ export class HistoryWriter {
   append(operation: NewOperation): Operation {
     // Recorded times never decrease, even if the clock goes backwards.
     this.#time = Math.max(this.#time, this.#clock.nowNs() - this.#startNs);
-    const recorded: Operation = { index: this.#operations.length, time: this.#time, ...operation };
+    const recorded: Operation = { index: this.#operations.length, time: this.#time, ...withLimitedTexts(operation) };
     this.#operations.push(recorded);
     const written = this.#redact(recorded);
     this.#written.push(written);
@@ -60,6 +62,22 @@ export class HistoryWriter {
   close(): void {
     this.#sink.close();
   }
+}
+
+/**
+ * The checkers get the shortened texts too, so that a stored run is checked alike. Clients' keys
+ * and values stay whole, because verdicts depend on them, and so does a fault's target, for
+ * replays.
+ */
+function withLimitedTexts(operation: NewOperation): NewOperation {
+  const { process, value, error } = operation;
+  if (process !== 'nemesis') {
+    return error === undefined ? operation : { ...operation, error: limitTexts(error) };
+  }
+  const limited = limitTexts(operation);
+  return limited !== operation && isRecord(value) && 'target' in value
+    ? { ...limited, value: { ...recordOf(limited.value), target: value['target'] } }
+    : limited;
 }
 
 /** Formats an operation as a line of `history.jsonl`, including the line break. */

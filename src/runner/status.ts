@@ -1,3 +1,4 @@
+import { limitTexts } from '../base/error-text.ts';
 import { AbortedError, type ChaosError, UsageError } from '../base/errors.ts';
 import { redactData } from '../base/secrets/secrets.ts';
 import type { Validity } from '../checker/verdict.ts';
@@ -37,7 +38,7 @@ export function mergeStatuses(statuses: readonly number[]): number {
 }
 
 export function errorToJson({ code, message, remedy }: ChaosError): ErrorJson {
-  return redactData(remedy === undefined ? { code, message } : { code, message, remedy });
+  return limitTexts(redactData(remedy === undefined ? { code, message } : { code, message, remedy }));
 }
 
 /** A ChaosError as plain data, for results and progress events. */

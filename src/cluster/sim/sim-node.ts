@@ -9,6 +9,7 @@
 // A *cron job* is a program with `intervalMs`, which runs to completion again and again.
 
 import { present } from '../../base/assert.ts';
+import { limitTexts } from '../../base/error-text.ts';
 import { AbortedError, errorCode, UsageError } from '../../base/errors.ts';
 import { isHarnessFile } from '../../base/harness-files.ts';
 import { type Clock, sleep } from '../../base/ports/clock.ts';
@@ -455,7 +456,7 @@ export class SimNode {
 
   /** The program's 5xx responses, with times that count from `originNs`. */
   serverErrors(originNs: number): ServerError[] {
-    return this.#serverErrors.map((error) => ({ ...error, time: error.time - originNs }));
+    return this.#serverErrors.map((error) => limitTexts({ ...error, time: error.time - originNs }));
   }
 
   /** Powers the machine off until the next start. Does nothing if it is already off. */
