@@ -45,7 +45,8 @@ export function attemptOf(
 }
 
 interface Search {
-  readonly replayed: Candidate;
+  /** The run whose neighboring seeds are tried. */
+  readonly nearby: Candidate;
   readonly beforeShrinking: Candidate | undefined;
   readonly request: Omit<ReportedRunRequest, 'options'>;
 }
@@ -61,7 +62,7 @@ export interface SearchResult {
  */
 export async function searchNearby(
   first: ReplayAttempt,
-  { replayed, beforeShrinking, request }: Search,
+  { nearby, beforeShrinking, request }: Search,
   context: Context,
 ): Promise<SearchResult> {
   const attempts = [first];
@@ -75,14 +76,13 @@ export async function searchNearby(
   }
 
   const { simulateRun } = await import('../controller/simulation.ts');
-  const base = beforeShrinking ?? replayed;
   // If the failure is a crash, ignore when it happened, because that depends on the seed.
-  const failure = { ...base.failure, crashedAt: null };
+  const failure = { ...nearby.failure, crashedAt: null };
   for (let offset = 1; offset <= nearbySeedCount && !isOver(); offset++) {
     if (offset === 1) {
       context.emit({ type: 'log', message: `the history differs, so up to ${nearbySeedCount} nearby seeds are tried` });
     }
-    const options = { ...base.options, seed: (base.options.seed + offset) % 2 ** 32 };
+    const options = { ...nearby.options, seed: (nearby.options.seed + offset) % 2 ** 32 };
     const { system, workload, userNemeses } = request;
     const run = await simulateRun(options, { system, workload, userNemeses }).catch((error: unknown) => {
       if (!(error instanceof ChaosError)) {

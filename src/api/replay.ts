@@ -5,6 +5,9 @@
 // Changed code may shift a simulation's timing, so that a bug is missed by chance. If the replay of
 // a failed simulation has a different history, `searchNearby` therefore also looks for the failure
 // with neighboring seeds and, for a shrunk (minimized) run, in the run from before shrinking.
+//
+// Another release of raft-chaos may shift the timing as well. If its run has a different history
+// now, a pass says nothing about the tested code, so the outcome is unknown.
 
 import * as v from 'valibot';
 import { ChaosError, UsageError } from '../base/errors.ts';
@@ -23,7 +26,7 @@ import {
 } from '../controller/store/replay.ts';
 import { replayCommandOf, specToRepeat, type TestRecord } from '../controller/store/run-folder.ts';
 import type { StoredRun } from '../controller/store/stored-run.ts';
-import { isDifferentBuild, versions } from '../controller/versions.ts';
+import { describeRelease, isDifferentBuild, versions } from '../controller/versions.ts';
 import type { Context } from '../runner/progress.ts';
 import { type ReportedRun, type ReportedRunRequest, runAndReport } from '../runner/reported-run.ts';
 import type { RunResult } from '../runner/run-result.ts';
@@ -120,7 +123,8 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
   const replayed = { options: spec, failure };
   const first = attemptOf('replay', replayed, replays[0]!.run);
   let search: SearchResult = { attempts: [first], stored: [] };
-  if (divergedRun(original, replays) !== undefined) {
+  const hasDiverged = divergedRun(original, replays) !== undefined;
+  if (hasDiverged) {
     // Do not warn of missing secrets twice.
     const quiet = { ...context, emit: () => {} };
     const beforeShrinking = shrunkFrom && {
@@ -128,11 +132,17 @@ export async function replayRun(path: string, options: ReplayOptions, context: C
       failure: shrunkFrom.failure,
     };
     const request = { isReplay: true, runsDirectory, ...definitions };
-    search = await searchNearby(first, { replayed, beforeShrinking, request }, context);
+    // `spec` may have the faults of the history, which would miss their targets under other seeds.
+    const nearby = beforeShrinking ?? {
+      options: restoreSpec(withNamedModules(recorded, code, source).options, repetition, quiet),
+      failure,
+    };
+    search = await searchNearby(first, { nearby, beforeShrinking, request }, context);
   }
 
   const { attempts, stored } = search;
-  const outcome = outcomeOf(attempts, context);
+  const found = outcomeOf(attempts, context);
+  const outcome = found === 'not-recurred' && hasDiverged && isDifferentBuild(test.versions) ? 'unknown' : found;
   const comparison = method.summarize(replays, describeAttempts(outcome, attempts));
   return { ...mergeRuns([...replays, ...stored], outcome), original: source, ...comparison, outcome, attempts };
 }
@@ -165,11 +175,8 @@ function withKubernetes(test: TestRecord, kubernetes: string | undefined): TestR
 
 /** Returns the reasons why a replay may behave differently from the original run. */
 function caveatsOf(test: TestRecord): readonly string[] {
-  const now = versions();
-  const changed = ['raft-chaos', 'program'].filter((part) => test.versions[part] !== now[part]);
-  const caveats = changed.map(
-    (part) => `the run was recorded by ${part} ${test.versions[part] ?? 'unknown'}, this is ${now[part]}`,
-  );
+  const [recorded, now] = [describeRelease(test.versions), describeRelease(versions())];
+  const caveats = recorded === now ? [] : [`the run was recorded by ${recorded}, and this is ${now}`];
   if (test.ending === undefined) {
     caveats.push('raft-chaos crashed or was killed before the run ended');
   } else if (test.ending.interrupted) {
@@ -300,7 +307,10 @@ function summarizeExactReplays(
     const [dump] = changedDumps(test, diverged.test);
     const data = dump === undefined ? '' : ` (or the initial data of ${dump.name})`;
     const verdicts = results.valid === diverged.results.valid ? 'the verdict is the same' : 'the verdict differs';
-    return { summary: `the code${data} has changed since the original run: ${conclusion ?? verdicts}`, ...counts };
+    const cause = isDifferentBuild(test.versions)
+      ? `the run of ${describeRelease(test.versions)} could not be replayed exactly, and was repeated as nearly as possible`
+      : `the code${data} has changed since the original run`;
+    return { summary: `${cause}: ${conclusion ?? verdicts}`, ...counts };
   }
   if (historySha256 === null) {
     return { summary: 'replayed: the original has no history to compare with', ...counts };

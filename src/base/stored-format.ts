@@ -28,11 +28,16 @@ export function migrate(document: unknown, migrations: readonly Migration[], sou
   if (typeof format !== 'number' || !Number.isInteger(format) || format < 0) {
     return document;
   }
-  if (format > migrations.length) {
-    const versions = `has format ${format}, but this release of raft-chaos reads only formats up to ${migrations.length}`;
+  requireKnownFormat(format, migrations.length, source);
+  return { ...migrations.slice(format).reduce((older, next) => next(older), document), format: migrations.length };
+}
+
+/** Throws a UsageError with the code `newer-format` if `format` is a version after `current`. */
+export function requireKnownFormat(format: unknown, current: number, source: string): void {
+  if (typeof format === 'number' && format > current) {
+    const versions = `has format ${format}, but this release of raft-chaos reads only formats up to ${current}`;
     throw new UsageError('newer-format', `${source} ${versions}`, {
       remedy: 'Upgrade raft-chaos. The file was left as it is.',
     });
   }
-  return { ...migrations.slice(format).reduce((older, next) => next(older), document), format: migrations.length };
 }

@@ -35,11 +35,11 @@ export interface Anomaly {
    * The line numbers of `operations` in the history file. Absent if the history was not read from a
    * file.
    */
-  readonly lines?: readonly number[];
+  readonly lines?: readonly number[] | undefined;
   /** The nodes that exhibit the anomaly, if it is specific to certain nodes. */
   readonly nodes?: readonly string[] | undefined;
   /** Additional machine-readable details, such as the message and its positions. */
-  readonly details?: Readonly<Record<string, unknown>>;
+  readonly details?: Readonly<Record<string, unknown>> | undefined;
   /**
    * What the proof assumes about operations that it does not cite, as JSON without history indices.
    * For example, a counter is too high only because no more than 7 had been added. `shrink` makes
@@ -48,7 +48,7 @@ export interface Anomaly {
    */
   readonly premises?: Readonly<Record<string, unknown>> | undefined;
   /** Set if the anomaly appeared only after this event at the end of the run. */
-  readonly after?: 'final-restart' | 'final-power-cut';
+  readonly after?: 'final-restart' | 'final-power-cut' | undefined;
 }
 
 export interface CheckerResult {
@@ -65,7 +65,7 @@ export interface CheckerResult {
    */
   readonly untested?: boolean | undefined;
   /** Set if the reason qualifies a valid verdict, so that summaries must show it. */
-  readonly hasCaveat?: true | undefined;
+  readonly hasCaveat?: boolean | undefined;
   /** The number of additional anomalies omitted from the list, by kind. */
   readonly unlisted?: Readonly<Record<string, number>> | undefined;
   /** The number of acknowledged writes, elements or messages, out of which some may be `lost`. */
@@ -86,7 +86,7 @@ export interface CheckerResult {
     readonly kinds: readonly string[];
   })[];
   /** Counts and other facts for the report. */
-  readonly stats?: Readonly<Record<string, unknown>>;
+  readonly stats?: Readonly<Record<string, unknown>> | undefined;
 }
 
 export type CheckOutcome = Validity | 'untested';
@@ -364,7 +364,7 @@ export function warningsOf({ warnings = [] }: Results, ...kinds: readonly Warnin
   return warnings.filter(({ kind }) => kinds.includes(kind)).map(({ sentence }) => sentence);
 }
 
-/** The contents of `results.json`. */
+/** The contents of `results.json`, apart from its version in the field `format`. */
 export interface Results {
   readonly valid: Validity;
   /** A summary of the verdict, at most a few sentences long. */

@@ -51,7 +51,10 @@ export function recurrenceIn({ options, results, operations }: AnalyzedRun, targ
     return results.valid === true ? 'not-recurred' : 'unknown';
   }
   const ids = signaturesOf(options, results, operations).map(({ id }) => id);
-  if (ids.includes(target.signature)) {
+  // A crash that was recorded without its stack is identified by its message.
+  const anomalies = results.anomalies.map((each) => ({ ...each, details: { ...each.details, stack: undefined } }));
+  const idsByMessage = signaturesOf(options, { ...results, anomalies }, operations).map(({ id }) => id);
+  if ([...ids, ...idsByMessage].includes(target.signature)) {
     return 'recurred';
   }
   if (ids.map(withoutFrames).includes(withoutFrames(target.signature))) {

@@ -26,6 +26,13 @@ export function isDifferentBuild({ program }: Readonly<Record<string, string>>):
   return program !== buildDigest();
 }
 
+/**
+ * Names the program that has these `versions`, as in `raft-chaos 1.2.3 (build 560753b030eb4279)`.
+ */
+export function describeRelease(recorded: Readonly<Record<string, string>>): string {
+  return `raft-chaos ${recorded['raft-chaos'] ?? 'unknown'} (build ${recorded['program'] ?? 'unknown'})`;
+}
+
 let digest: string | null = null;
 
 /** A hash of the program's own files, computed once. */

@@ -18,7 +18,7 @@ import { convergenceOutcome, settlement } from './settlement.ts';
 const noValue = v.optional(v.null());
 
 /** Every event's name and the schema of its value, roughly in the order of a run. */
-const eventSchemas = {
+export const eventSchemas = {
   /** Says which of the workload's operations only read, may block, and so on. It comes first. */
   'operation-traits': v.array(values.operationTraits),
   /** Spans the end of startup, until every node has served a client. */

@@ -14,7 +14,7 @@ import type { NewOperation } from './operation.ts';
 const nodes = v.array(v.string());
 const onNodes = <const Kind extends string>(kind: Kind) => v.object({ kind: v.literal(kind), nodes });
 
-const faultEffect = v.variant('kind', [
+export const faultEffect = v.variant('kind', [
   /** The links drop all packets. `shape` is that of a partition, such as `bridge`. */
   v.object({
     kind: v.literal('cut'),
@@ -65,7 +65,7 @@ const flag = lenient(v.boolean());
 const effects = lenient(v.array(faultEffect));
 
 /** The value of the invocation of `start-X`. `FaultRecord` documents the fields. */
-const faultDeclaration = v.object({
+export const faultDeclaration = v.object({
   fault: text,
   description: text,
   title: text,
@@ -85,7 +85,7 @@ const faultDeclaration = v.object({
 export type FaultDeclaration = Partial<ValueOf<typeof faultDeclaration>>;
 
 /** The value of either completion. `Evidence` in nemesis/nemesis.ts documents the fields. */
-const faultEvidence = v.object({
+export const faultEvidence = v.object({
   evidence: texts,
   effective: flag,
   effects,

@@ -2,7 +2,7 @@
 // and the link from a *shrunk* run, the minimized version of a failing run, to its original.
 
 import { storedFailureOf, testToReplay } from '../controller/store/replay.ts';
-import { type EmbeddedRun, embeddedRunTag } from '../controller/store/report-data.ts';
+import { type EmbeddedRun, embeddedRunTag, withFormats } from '../controller/store/report-data.ts';
 import { describeSize } from '../controller/store/shrink-record.ts';
 import { bigintReplacer } from '../history/formats/json.ts';
 import { type Content, type Html, html, linkTo, rawHtml, scriptJson } from './html.ts';
@@ -23,7 +23,7 @@ export function embeddedRun(input: ReportInput): Content {
     failure: storedFailureOf(input),
     cause: explanations[0]?.cause?.text ?? null,
   };
-  return html`${rawHtml(embeddedRunTag)}${scriptJson(run, bigintReplacer)}</script>`;
+  return html`${rawHtml(embeddedRunTag)}${scriptJson(withFormats(run), bigintReplacer)}</script>`;
 }
 
 export function shrunkRunNotice({ test: { shrunkFrom } }: RunData): Content {

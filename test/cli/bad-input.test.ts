@@ -191,6 +191,7 @@ it('lists the built-in names, as text and as JSON', async () => {
 
 /** The `test.json` that a run on one node would have left. */
 const record: TestRecord = {
+  historyFormat: 1,
   name: 'raft-broadcast',
   runId: 'test',
   startedAt: '2026-01-01T00:00:00.000Z',

@@ -284,7 +284,7 @@ describe('raft-chaos replay', () => {
         versions['program'] = 'another';
       });
       const { status, stdout, stderr } = await runInProcess(['replay', folder, '--runs-dir', runs]);
-      expect(stderr).toContain('warning: the run was recorded by program another');
+      expect(stderr).toMatch(/warning: the run was recorded by raft-chaos \S+ \(build another\)/);
       expect(stdout).toContain('replayed: 1 of 1');
       expect(status).toBe(0);
     });

@@ -22,7 +22,10 @@ interface Part {
   readonly requirement?: unknown;
 }
 
-/** Lists all that a schema accepts, such as `.faults[].hub: optional string`. The order of fields is ignored. */
+/**
+ * Lists all that a schema accepts, such as `.faults[].hub: optional string`. The order of fields is
+ * ignored.
+ */
 export function describeShape(schema: GenericSchema): string {
   return `${linesOf(schema, '').join('\n')}\n`;
 }

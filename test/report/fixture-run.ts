@@ -148,6 +148,7 @@ export function hostileRun(hostile: string): RunData {
 
 function testRecord(): TestRecord {
   return {
+    historyFormat: 1,
     name: 'broadcast-raft',
     runId: '20260301T101500Z-42',
     startedAt: '2026-03-01T10:15:00.000Z',

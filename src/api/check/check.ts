@@ -7,6 +7,7 @@ import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
 import { isSizeLimitError } from '../../checker/budget.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
+import { migrateHistory } from '../../controller/store/migrations/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryStream, streamHistory } from '../../history/read-file.ts';
 import { type Context, loggerOf } from '../../runner/progress.ts';
@@ -100,7 +101,8 @@ function checkFile(path: string, values: CheckValues, warn: (message: string) =>
     warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
   }
 
-  const check = ({ operations, format, lineOf }: HistoryStream): CheckedHistory => {
+  const check = ({ operations: recorded, format, lineOf }: HistoryStream): CheckedHistory => {
+    const operations = format === 'jsonl' ? migrateHistory(recorded, 0) : recorded;
     // Only a report needs the operations in memory. Otherwise a checker may stream them.
     const retainedOps: Operation[] = [];
     const source = values.report === undefined ? operations : copyOperationsInto(operations, retainedOps);

@@ -4,7 +4,7 @@ import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { loadWorkload } from '../../controller/spec/user-module.ts';
-import { readRunHistory, readTestRecord, runFiles, writeRunJson } from '../../controller/store/run-folder.ts';
+import { readRunHistory, readTestRecord, runFiles, writeResults } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from '../../controller/store/stored-logs.ts';
 import { renderRunReport } from '../../report/write-report.ts';
 import { type CheckValues, checkerOptions, checkRequestOf } from './options.ts';
@@ -43,7 +43,7 @@ export async function checkFolder(
   // A run has no stored verdict if the harness died before checking it.
   if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {
     try {
-      writeRunJson(folder, runFiles.results, results);
+      writeResults(folder, results);
     } catch (error) {
       warn(`the verdict was not stored: ${asChaosError(error, folder).message}`);
     }

@@ -3,12 +3,14 @@ import { writeError } from '../../base/errors.ts';
 import { plural } from '../../base/format.ts';
 import { listDirectory, writeOutput } from '../../base/real/folder-files.ts';
 import type { Results } from '../../checker/verdict.ts';
+import { historyFormat } from '../../controller/store/migrations/events.ts';
 import {
   makeDirectories,
   runFiles,
   type TestRecord,
+  writeResults,
   writeRunFile,
-  writeRunJson,
+  writeTestRecord,
 } from '../../controller/store/run-folder.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
@@ -122,9 +124,9 @@ function runOutput(folder: string, test: TestRecord, results: Results): Output {
   makeDirectories(smallest);
 
   const { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs } = test;
-  const record = { name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs };
-  writeRunJson(smallest, runFiles.test, record);
-  writeRunJson(smallest, runFiles.results, results);
+  const record = { historyFormat, name, runId, startedAt, command, options, versions, cluster, traceOffsetsNs };
+  writeTestRecord(smallest, record);
+  writeResults(smallest, results);
   return {
     checkPath: smallest,
     history: join(smallest, runFiles.history),

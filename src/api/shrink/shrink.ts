@@ -4,19 +4,22 @@
 
 import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { UsageError } from '../../base/errors.ts';
+import { ChaosError, UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { formatSemantics, semanticsOf } from '../../controller/check/checker-options.ts';
+import { recurrenceIn, type TargetFailure } from '../../controller/recurrence.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
 import { definitionsOf, loadWorkload } from '../../controller/spec/user-module.ts';
-import { readOriginal } from '../../controller/store/replay.ts';
+import { migrateHistory } from '../../controller/store/migrations/events.ts';
+import { readOriginal, testToReplay } from '../../controller/store/replay.ts';
 import { readEmbeddedRun } from '../../controller/store/report-data.ts';
 import { readRunHistory, runFiles, type TestRecord } from '../../controller/store/run-folder.ts';
+import { describeRelease, isDifferentBuild } from '../../controller/versions.ts';
 import type { Operation } from '../../history/operation.ts';
 import { readHistory } from '../../history/read-file.ts';
 import { verdictLabel } from '../../report/format.ts';
@@ -72,7 +75,8 @@ export async function shrinkPath(path: string, options: ShrinkOptions, context: 
 async function shrinkFile(path: string, values: ShrinkValues, context: Context): Promise<HistoryShrinkResult> {
   rejectOptions(storedCodeOptions, values, 'the folder of a run');
   const request = checkRequestOf(values);
-  const { operations, warnings, format } = readHistory(path, values.format, readOptionsOf(values));
+  const { operations: recorded, warnings, format } = readHistory(path, values.format, readOptionsOf(values));
+  const operations = format === 'jsonl' ? [...migrateHistory(recorded, 0)] : recorded;
   warnings.forEach(loggerOf(context, 'warning'));
   const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
   requireInvalid(path, check(operations));
@@ -117,7 +121,7 @@ async function shrinkFolder(
 ): Promise<RunShrinkResult | HistoryShrinkResult> {
   const { budgetMs } = values;
   const userWorkload = values.workload && (await loadWorkload(values.workload));
-  const { test, results } = readOriginal(folder, { workload: userWorkload?.definition });
+  const { test, results, failure } = readOriginal(folder, { workload: userWorkload?.definition });
   const workload = workloadOf(test.options, { workload: userWorkload?.definition });
   requireInvalid(folder, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
@@ -131,18 +135,18 @@ async function shrinkFolder(
     return shrinkHistory({ path: folder, test, operations, check, commandOf, budgetMs }, context);
   }
   return shrinkSimulated(
-    { test, report: join(folder, runFiles.report), stored: { results, operations } },
+    { test, failure, report: join(folder, runFiles.report), stored: { results, operations } },
     values,
     context,
   );
 }
 
 function shrinkReport(path: string, values: ShrinkValues, context: Context): Promise<RunShrinkResult> {
-  const { test, results } = readEmbeddedRun(path);
+  const { test, results, failure } = readEmbeddedRun(path);
   requireInvalid(path, results);
   rejectOptions({ ...checkerOptions, ...fileOptions }, values, 'a history file');
   if (test.options.backend === 'sim') {
-    return shrinkSimulated({ test, report: path, stored: null }, values, context);
+    return shrinkSimulated({ test, failure, report: path, stored: null }, values, context);
   }
   throw new UsageError('nothing-to-shrink', `${path} does not contain the history of its Docker run`, {
     remedy: "Pass the run's folder.",
@@ -151,6 +155,7 @@ function shrinkReport(path: string, values: ShrinkValues, context: Context): Pro
 
 interface SimulatedInput {
   readonly test: TestRecord;
+  readonly failure: TargetFailure | null;
   /** The path of the run's report. */
   readonly report: string;
   /** Null if there is only the report. The run is then simulated again, to get its history. */
@@ -158,7 +163,7 @@ interface SimulatedInput {
 }
 
 async function shrinkSimulated(
-  { test: recorded, report, stored }: SimulatedInput,
+  { test: recorded, report, stored, failure }: SimulatedInput,
   values: ShrinkValues,
   context: Context,
 ): Promise<RunShrinkResult> {
@@ -168,14 +173,23 @@ async function shrinkSimulated(
   const source = stored === null ? report : dirname(report);
   const test = withNamedModules(recorded, code, source);
   const commandOf = commandWith('shrink', source, shrinkOptions, values);
-  const spec = restoreSpec(test.options, { commandOf, values, code }, context);
-  const { results, operations } = stored ?? (await simulateRun(spec, definitionsOf(code)));
+  const toReplay = stored === null ? test : testToReplay({ test, ...stored });
+  const spec = restoreSpec(toReplay.options, { commandOf, values, code }, context);
+  const isOfOtherRelease = isDifferentBuild(test.versions);
+  const run = stored === null || isOfOtherRelease ? await simulateRun(spec, definitionsOf(code)) : stored;
+  if (isOfOtherRelease && 'historySha256' in run && run.historySha256 !== test.ending?.historySha256) {
+    const inexact = `the run of ${describeRelease(test.versions)} cannot be replayed exactly`;
+    if (failure === null || recurrenceIn({ ...run, options: spec }, failure) !== 'recurred') {
+      throw new ChaosError('replay-differs', `${inexact}, and its nearest repetition does not have its failure`, {
+        remedy: 'That proves no fix. `raft-chaos replay` also tries nearby seeds: shrink a run that it stores.',
+      });
+    }
+    context.emit({ type: 'warning', message: `${inexact}, so a repetition with the same failure is shrunk` });
+  }
+  const { results, operations } = run;
   requireInvalid(`the replay of ${report}`, results);
 
-  const version = test.versions['raft-chaos'] ?? 'unknown';
-  const mismatchRemedy =
-    `It was interrupted, or recorded by another version (${version}). ` +
-    `Run it again, and shrink that run: ${test.command}`;
+  const mismatchRemedy = `It was interrupted, or its code has changed. Run it again, and shrink that run: ${test.command}`;
   const request = { spec, results, operations, report, budgetMs, runsDirectory, mismatchRemedy };
   return withPool(code, (pool) => shrinkRun({ ...request, pool }, context));
 }

@@ -8,7 +8,7 @@ import { addOptions, type Exit, type WithJsonFlag } from '../options.ts';
 import { printReplays } from '../print-results.ts';
 
 const help = `
-If the code has changed and a simulated failure does not recur, nearby seeds and the run before shrinking are tried too.
+If the code has changed and a simulated failure does not recur, nearby seeds and the run before shrinking are tried too. If another release recorded the run and its history differs now, a pass proves no fix, and the status is 2.
 
 Exit status: that of the new verdicts, or 255 if unchanged code produced a different history.`;
 

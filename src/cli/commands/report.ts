@@ -9,7 +9,7 @@ import {
   readRunHistory,
   readTestRecord,
   runFiles,
-  writeRunJson,
+  writeResults,
 } from '../../controller/store/run-folder.ts';
 import { readCrashOrigins, readServerErrors } from '../../controller/store/stored-logs.ts';
 import { hasUnreadTraces } from '../../report/explanation/read-explanation.ts';
@@ -48,7 +48,7 @@ async function regenerateReport(
       serverErrors: readServerErrors(folder),
     });
   if (stored === null) {
-    writeRunJson(folder, runFiles.results, results);
+    writeResults(folder, results);
   }
 
   const run = { test, results, operations, observer: system?.observer };

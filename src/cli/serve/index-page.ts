@@ -9,7 +9,7 @@ import { describeOperationCounts } from '../../checker/figures.ts';
 import { countFaultsAndActions } from '../../checker/health/actions.ts';
 import type { Validity } from '../../checker/verdict.ts';
 import { readResults, readTestRecord, runFiles } from '../../controller/store/run-folder.ts';
-import { findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
+import { describeUnreadable, findRuns, nightlyDepth, runsDepth } from '../../controller/store/run-list.ts';
 import { listChecks, summarizeChecks } from '../../report/check-lines.ts';
 import { describeHeld } from '../../report/digest.ts';
 import { renderDocument } from '../../report/document.ts';
@@ -76,7 +76,7 @@ function summarize(folder: string): { valid: Validity | null; headline: string; 
     const size = [countFaultsAndActions(faults, hardCases), describeOperationCounts(stats), checks].join(' · ');
     return { valid, headline: valid === true ? describeHeld(results) : headlineOf(results), size };
   } catch (error) {
-    return { valid: null, headline: asChaosError(error, folder).message };
+    return { valid: null, headline: describeUnreadable(error, folder) };
   }
 }
 

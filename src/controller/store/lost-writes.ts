@@ -18,7 +18,7 @@ import { readLists } from './stored-logs.ts';
 
 const fileName = 'lost-writes.json';
 
-const schema = v.array(
+export const lostWritesSchema = v.array(
   v.object({
     path: v.string(),
     timeNs: v.number(),
@@ -43,7 +43,7 @@ const schema = v.array(
 );
 
 /** A `LostWrite`, with its timestamps converted to nanoseconds since the history began. */
-export type StoredLostWrite = Readonly<v.InferOutput<typeof schema>[number] & { node: string }>;
+export type StoredLostWrite = Readonly<v.InferOutput<typeof lostWritesSchema>[number] & { node: string }>;
 
 type LostWritesByNode = readonly (readonly [node: string, writes: readonly LostWrite[]])[];
 
@@ -89,7 +89,7 @@ export function storeLostWrites(
 }
 
 export function readLostWrites(folder: string): StoredLostWrite[] {
-  return [...readLists(folder, fileName, schema)].flatMap(([node, writes]) =>
+  return [...readLists(folder, fileName, lostWritesSchema)].flatMap(([node, writes]) =>
     writes.map((write) => ({ ...write, node })),
   );
 }

@@ -13,6 +13,7 @@ import { checkRun } from '../check/check-run.ts';
 import { type AnalyzedRun, recurrenceIn, type TargetFailure, targetFailureOf } from '../recurrence.ts';
 import type { Definitions } from '../spec/definitions.ts';
 import { withPlayedEpisodes } from '../spec/run-spec.ts';
+import { withRecordedFaults } from './migrations/faults.ts';
 import { type EmbeddedRun, isReportPath, readEmbeddedRun } from './report-data.ts';
 import { readResults, readRunHistory, readTestRecord, runFiles, type TestRecord } from './run-folder.ts';
 import type { StoredRun } from './stored-run.ts';
@@ -56,8 +57,14 @@ export function storedFailureOf(run: Pick<StoredRun, 'test' | 'results' | 'opera
   return targetFailureOf({ ...run, options }, shrunkFrom?.failure.signature);
 }
 
-/** In Docker, the episodes that a seed draws depend on measured times, so a replay needs them. */
+/**
+ * In Docker, the episodes that a seed draws depend on measured times, so a replay needs them. So
+ * does a run from before all faults were in episodes, since its seed now gives other faults.
+ */
 export function testToReplay({ test, operations }: Pick<StoredRun, 'test' | 'operations'>): TestRecord {
+  if (test.historyFormat === 0) {
+    return { ...test, options: withRecordedFaults(test.options, operations) };
+  }
   return capabilitiesOf(test.options).isDeterministic
     ? test
     : { ...test, options: withPlayedEpisodes(test.options, operations) };
@@ -118,7 +125,8 @@ export function readRunToReplay(path: string, definitions: Definitions): DockerO
 
   // A simulation can be replayed even if its history is lost or damaged.
   try {
-    return { ...readOriginal(path, definitions), history: 'readable' };
+    const original = readOriginal(path, definitions);
+    return { ...original, test: testToReplay({ test, ...readRunHistory(path) }), history: 'readable' };
   } catch (error) {
     if (!(error instanceof UsageError)) {
       throw error;

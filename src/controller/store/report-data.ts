@@ -1,19 +1,33 @@
 import { statSync } from 'node:fs';
+import type { InferOutput } from 'valibot';
 import { UsageError } from '../../base/errors.ts';
-import type { Results } from '../../checker/verdict.ts';
-import type { TargetFailure } from '../recurrence.ts';
-import { parseDocument, readRunFile, type TestRecord, withSafeCommand } from './run-folder.ts';
+import { migrate } from '../../base/stored-format.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import { embeddedRunMigrations } from './migrations/embedded-run.ts';
+import { testMigrations } from './migrations/test-record.ts';
+import {
+  migrateTest,
+  parseDocument,
+  readRunFile,
+  type TestRecord,
+  withoutFormat,
+  withSafeCommand,
+} from './run-folder.ts';
 import { embeddedRunSchema } from './schemas.ts';
 
 /** The data that a run's report embeds, so that the file alone reproduces the run. */
-export interface EmbeddedRun {
-  /** Unless the run was simulated, its options have the episodes that it played. */
+export interface EmbeddedRun extends Readonly<InferOutput<typeof embeddedRunSchema>> {
   readonly test: TestRecord;
-  readonly results: Pick<Results, 'valid'>;
-  /** A replay looks for this failure. It is null unless the run was invalid. */
-  readonly failure: TargetFailure | null;
-  /** Describes the event that caused the first reported anomaly. Null if it is not known. */
-  readonly cause: string | null;
+}
+
+/** Returns the document to embed. */
+export function withFormats(run: EmbeddedRun): object {
+  return { format: embeddedRunMigrations.length, ...run, test: { format: testMigrations.length, ...run.test } };
+}
+
+function update(document: unknown, source: string): unknown {
+  const run = withoutFormat(migrate(document, embeddedRunMigrations, source));
+  return isRecord(run) ? { ...run, test: migrateTest(run['test'], source) } : run;
 }
 
 /**
@@ -52,7 +66,11 @@ export function readEmbeddedRun(path: string): EmbeddedRun {
   }
 
   const json = page.slice(start + embeddedRunTag.length, page.indexOf('</script>', start));
-  const run = parseDocument(`the run in ${path}`, json, embeddedRunSchema, 'Ask for a new copy.') as EmbeddedRun;
+  const run = parseDocument(`the run in ${path}`, json, {
+    schema: embeddedRunSchema,
+    update,
+    remedy: 'Ask for a new copy.',
+  });
   // Rebuild the command that repeats the run, because users paste it into a shell.
   return { ...run, test: withSafeCommand(run.test, path) };
 }

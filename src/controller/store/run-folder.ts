@@ -4,21 +4,25 @@
 
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import type { GenericSchema, InferOutput } from 'valibot';
+import { type GenericSchema, type InferOutput, is } from 'valibot';
 import { errorCode, UsageError, writeError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { formatPairs, isFreeText } from '../../base/options.ts';
 import { listDirectory, replaceFile, resolveFile } from '../../base/real/folder-files.ts';
 import { redacted } from '../../base/secrets/shapes.ts';
+import { migrate, requireKnownFormat } from '../../base/stored-format.ts';
+import { isRecord, recordOf } from '../../base/value-checks.ts';
+import { resultsSchema } from '../../checker/results-schema.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { bigintReplacer, parseJson } from '../../history/formats/json.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { formatNemesis, isModule } from '../../nemesis/spec.ts';
-import type { TargetFailure } from '../recurrence.ts';
 import { isInline, restoreCommand } from '../spec/command.ts';
 import type { RunSpec } from '../spec/run-spec.ts';
-import { invalidFields, resultsSchema, testRecordSchema } from './schemas.ts';
-import type { RunSize } from './shrink-record.ts';
+import { historyFormat, migrateHistory } from './migrations/events.ts';
+import { resultsMigrations } from './migrations/results.ts';
+import { testMigrations } from './migrations/test-record.ts';
+import { invalidFields, testRecordSchema } from './schemas.ts';
 
 /**
  * The files in `runs/<test>/<time>/`. They are written as the run progresses, so the run can be
@@ -34,23 +38,11 @@ export const runFiles = {
   nodes: 'nodes',
 } as const;
 
-/** The contents of `test.json`: a run's options and environment. Two fields are narrowed here. */
-export interface TestRecord extends Readonly<InferOutput<typeof testRecordSchema>> {
-  /**
-   * Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the
-   * corresponding time in the run's history.
-   */
+type StoredTestRecord = Readonly<InferOutput<typeof testRecordSchema>>;
+
+/** The contents of `test.json`: a run's options and environment. */
+export interface TestRecord extends StoredTestRecord {
   readonly traceOffsetsNs: Readonly<Record<string, number>>;
-  /**
-   * The run that was shrunk to this one. `report` is the path of its report relative to this run's
-   * folder, or null if it is not known.
-   */
-  readonly shrunkFrom?: {
-    readonly report: string | null;
-    readonly size: RunSize;
-    readonly options: RunSpec;
-    readonly failure: TargetFailure;
-  };
 }
 
 /** Returns the options with which to reproduce a run. */
@@ -141,21 +133,51 @@ export function writeRunFile(folder: string, name: string, content: string): voi
   }
 }
 
-export function writeRunJson(folder: string, name: string, document: TestRecord | Results): void {
+function writeRunJson(folder: string, name: string, document: object): void {
   writeRunFile(folder, name, `${JSON.stringify(document, bigintReplacer, 2)}\n`);
+}
+
+export function writeTestRecord(folder: string, test: TestRecord): void {
+  writeRunJson(folder, runFiles.test, { format: testMigrations.length, ...test });
+}
+
+export function writeResults(folder: string, results: Results): void {
+  writeRunJson(folder, runFiles.results, { format: resultsMigrations.length, ...results });
 }
 
 /** Reads `test.json`. Throws a UsageError if the folder does not contain a valid run. */
 export function readTestRecord(folder: string): TestRecord {
   const remedy = 'Restore it, or check the history alone with `raft-chaos check`.';
-  return withSafeCommand(readRunJson(folder, runFiles.test, testRecordSchema, remedy) as TestRecord, folder);
+  return withSafeCommand(
+    readRunJson(folder, runFiles.test, { schema: testRecordSchema, update: migrateTest, remedy }),
+    folder,
+  );
+}
+
+/** Like `migrate`, for a test record. It also refuses one whose history is of a newer version. */
+export function migrateTest(document: unknown, source: string): unknown {
+  const test = migrate(document, testMigrations, source);
+  requireKnownFormat(recordOf(test)['historyFormat'], historyFormat, `the history of ${source}`);
+  return withoutFormat(test);
+}
+
+/**
+ * Removes the version, which only a document's reader and writer know. Returns undefined if it is
+ * not a version.
+ */
+export function withoutFormat(document: unknown): unknown {
+  if (!isRecord(document) || !Number.isInteger(document['format']) || Number(document['format']) < 0) {
+    return undefined;
+  }
+  const { format: _, ...fields } = document;
+  return fields;
 }
 
 /**
  * Rebuilds the command of the run at `path` from its options, because users paste it into a shell
  * and the stored one may be untrusted.
  */
-export function withSafeCommand(test: TestRecord, path: string): TestRecord {
+export function withSafeCommand(test: StoredTestRecord, path: string): TestRecord {
   // A replayed or shrunk run follows a fixed list of faults, which flags cannot express. So it is
   // repeated with `raft-chaos replay`.
   const isReplay = test.options.plannedEpisodes !== undefined || test.command.startsWith('raft-chaos replay ');
@@ -221,7 +243,8 @@ export function readResults(folder: string): Results | null {
     return null;
   }
   const remedy = `Remove it, then check the run again: \`raft-chaos check ${shellQuote(folder)}\`.`;
-  return readRunJson(folder, runFiles.results, resultsSchema, remedy) as Results;
+  const update = (document: unknown, source: string) => withoutFormat(migrate(document, resultsMigrations, source));
+  return readRunJson(folder, runFiles.results, { schema: resultsSchema, update, remedy });
 }
 
 /**
@@ -231,13 +254,19 @@ export function readResults(folder: string): Results | null {
  */
 export const maxJsonBytes = 1 << 28;
 
-/**
- * Reads and validates one of a run's JSON files. `remedy` says what to do if the file is invalid.
- */
-function readRunJson(folder: string, name: string, schema: GenericSchema, remedy: string): unknown {
+interface DocumentReader<Document> {
+  /** It only validates: the document is kept as it is, with its order of fields. */
+  readonly schema: GenericSchema<unknown, Document>;
+  /** Brings the parsed JSON up to date. `source` names it in errors. */
+  update(document: unknown, source: string): unknown;
+  /** What to do if the document is invalid. */
+  readonly remedy: string;
+}
+
+function readRunJson<Document>(folder: string, name: string, reader: DocumentReader<Document>): Document {
   const path = join(folder, name);
   const json = readRunFile(path, 'Pass a run folder, such as runs/latest. `raft-chaos list runs` lists them.');
-  return parseDocument(path, json, schema, remedy);
+  return parseDocument(path, json, reader);
 }
 
 /** Throws a UsageError if the file is a link, is too large, or cannot be read. */
@@ -253,11 +282,15 @@ export function readRunFile(path: string, remedy?: string): string {
   }
 }
 
-/** Parses and validates untrusted JSON. `source` names it in errors. */
-export function parseDocument(source: string, json: string, schema: GenericSchema, remedy: string): unknown {
+/** Parses, migrates and validates untrusted JSON. `source` names it in errors. */
+export function parseDocument<Document>(
+  source: string,
+  json: string,
+  { schema, update, remedy }: DocumentReader<Document>,
+): Document {
   const invalid = (problem: string) =>
     new UsageError('bad-run', `${source} ${problem}`, {
-      remedy: `The file is corrupt or from another version. ${remedy}`,
+      remedy: `The file is corrupt. ${remedy}`,
     });
   let document: unknown;
   try {
@@ -266,18 +299,25 @@ export function parseDocument(source: string, json: string, schema: GenericSchem
     throw invalid(`is not JSON: ${(error as Error).message}`);
   }
 
-  const fields = invalidFields(schema, document);
-  if (fields.length > 0) {
+  const current = update(document, source);
+  if (!conforms(schema, current)) {
+    const fields = current === undefined && isRecord(document) ? ['format'] : invalidFields(schema, current);
     throw invalid(`has missing or invalid fields: ${fields.join(', ')}`);
   }
-  return document;
+  return current;
+}
+
+function conforms<Document>(schema: GenericSchema<unknown, Document>, document: unknown): document is Document {
+  return is(schema, document);
 }
 
 /** Reads a stored run's history. The history is empty if the run ended before recording began. */
 export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
   if (resolveFile(folder, runFiles.history) !== null) {
-    return readHistory(path, 'jsonl');
+    const format = resolveFile(folder, runFiles.test) === null ? 0 : readTestRecord(folder).historyFormat;
+    const file = readHistory(path, 'jsonl');
+    return { ...file, operations: [...migrateHistory(file.operations, format)] };
   }
   return { format: 'jsonl', operations: [], warnings: [`${path} not found: the run recorded no operations`] };
 }

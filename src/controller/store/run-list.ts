@@ -44,8 +44,16 @@ export function readVerdict(folder: string): { readonly valid: Validity | null; 
     const { valid, summary } = readResults(folder) ?? { valid: null, summary: 'not checked' };
     return { valid, summary };
   } catch (error) {
-    return { valid: null, summary: asChaosError(error, folder).message };
+    return { valid: null, summary: describeUnreadable(error, folder) };
   }
+}
+
+/**
+ * Says why a run cannot be read. A run of a newer release is not damaged, so it gets the remedy.
+ */
+export function describeUnreadable(error: unknown, folder: string): string {
+  const { code, message, remedy } = asChaosError(error, folder);
+  return code === 'newer-format' ? `${message}. ${remedy}` : message;
 }
 
 /** The modification time of one of a run's files, or null if the file does not exist. */

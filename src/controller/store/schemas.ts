@@ -1,14 +1,13 @@
-// The schemas of stored JSON files. The files may be damaged, or come from another version of this
-// program or from another person.
+// The schemas of a run's options and of the run in a report, in their current versions. The files
+// may be damaged, or come from another person. migrations/ brings older ones up to date.
 
 import * as v from 'valibot';
-import { isRecord } from '../../base/value-checks.ts';
-import { severities } from '../../checker/anomaly-kinds.ts';
-import { anomalySchema, checkerResultSchema } from '../../checker/result-shape.ts';
-import { errorGroupSchema } from '../../checker/results-schema.ts';
+import type { EntriesOf } from '../../base/stored-format.ts';
+import { validitySchema } from '../../checker/result-shape.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
-import { discardedChanges, hardCase } from '../../history/event-values.ts';
+import type { TargetFailure } from '../recurrence.ts';
 import { runSpecSchema } from '../spec/run-spec.ts';
+import type { RunSize } from './shrink-record.ts';
 
 const maxListedFields = 10;
 
@@ -23,9 +22,7 @@ export function invalidFields(schema: v.GenericSchema, document: unknown): reado
 }
 
 const number = v.pipe(v.number(), v.finite());
-const strings = v.array(v.string());
-const validity = v.union([v.boolean(), v.literal('unknown')]);
-const anomalies = v.array(anomalySchema);
+
 /**
  * The failure that a replay should reproduce. `signature` identifies it across runs. For a crash,
  * `crashedAt` says how far the run had got.
@@ -33,10 +30,12 @@ const anomalies = v.array(anomalySchema);
 const targetFailure = v.object({
   signature: v.string(),
   crashedAt: v.nullable(v.object({ timeNs: number, succeeded: number })),
-});
+} satisfies EntriesOf<TargetFailure>);
 
 /** A run's `test.json`: its options and environment. */
 export const testRecordSchema = v.object({
+  /** The version of the events in `history.jsonl`, which is never rewritten. */
+  historyFormat: v.pipe(v.number(), v.safeInteger(), v.minValue(0)),
   name: v.string(),
   /** The command that repeats the run, including the seed. */
   command: v.string(),
@@ -48,22 +47,31 @@ export const testRecordSchema = v.object({
   versions: v.record(v.string(), v.string()),
   /** Facts that the backend reports, such as versions, image digests and addresses. */
   cluster: v.looseObject({}),
+  /**
+   * Each node's trace offset, in nanoseconds. Adding it to a trace timestamp gives the
+   * corresponding time in the run's history.
+   */
   traceOffsetsNs: v.record(v.string(), v.union([number, v.bigint()])),
   /**
    * The environment variables that the system's module has read. One is null if it was not set, and
    * true if its value is withheld as a possible secret. A run in Docker stores only the latter.
    */
   environment: v.exactOptional(v.record(v.string(), v.nullable(v.union([v.literal(true), v.string()])))),
+  /**
+   * The run that was shrunk to this one. `report` is the path of its report relative to this run's
+   * folder, or null if it is not known.
+   */
   shrunkFrom: v.optional(
     v.object({
       report: v.nullable(v.string()),
       size: v.object({
-        steps: v.optional(v.pipe(v.array(number), v.readonly())),
         faults: number,
         operations: number,
+        clients: number,
+        keys: number,
         nodes: number,
         seconds: number,
-      }),
+      } satisfies EntriesOf<RunSize>),
       options: v.pipe(
         runSpecSchema,
         v.check((spec) => capabilitiesOf(spec).isDeterministic),
@@ -88,83 +96,11 @@ export const testRecordSchema = v.object({
 
 /** The data that `report.html` embeds, so that the run can be replayed from that file alone. */
 export const embeddedRunSchema = v.object({
+  /** Unless its options determine the run, they have the episodes that it played. */
   test: testRecordSchema,
-  results: v.object({ valid: validity }),
+  results: v.object({ valid: validitySchema }),
+  /** A replay looks for this failure. It is null unless the run was invalid. */
   failure: v.nullable(targetFailure),
+  /** Describes the event that caused the first reported anomaly. Null if it is not known. */
   cause: v.nullable(v.string()),
-});
-
-const outcomeCounts = v.object({ ok: number, fail: number, info: number });
-
-/** A run's `results.json`. `Results` in checker/verdict.ts documents the fields. */
-export const resultsSchema = v.object({
-  valid: validity,
-  summary: v.string(),
-  // `v.record` alone accepts an array.
-  checkers: v.pipe(v.custom(isRecord), v.record(v.string(), checkerResultSchema)),
-  anomalies,
-  faults: v.array(
-    v.object({
-      nemesis: v.string(),
-      description: v.string(),
-      startTime: number,
-      endTime: v.optional(number),
-      effective: v.boolean(),
-      leavesQuorum: v.boolean(),
-      longestPauseNs: v.optional(number),
-      evidence: strings,
-      operations: v.array(number),
-    }),
-  ),
-  findings: v.array(
-    v.object({
-      kind: v.string(),
-      severity: v.picklist(severities),
-      title: v.string(),
-      count: number,
-      related: v.optional(v.record(v.string(), number)),
-      nearby: v.optional(
-        v.object({ when: v.picklist(['between', 'before', 'final-power-cut']), faults: v.array(number) }),
-      ),
-      precedesFaults: v.optional(v.boolean()),
-      episode: v.optional(
-        v.object({
-          number,
-          shownNs: v.optional(number),
-          hasEnded: v.boolean(),
-          firstNumber: number,
-          steps: v.array(v.object({ timeNs: number, sentence: v.string() })),
-        }),
-      ),
-      powerCuts: v.optional(v.array(v.object({ node: v.string(), timeNs: number, changes: discardedChanges }))),
-      anomalies: v.array(number),
-      operations: v.array(number),
-      faults: v.array(number),
-    }),
-  ),
-  hardCases: v.optional(v.array(v.object({ ...hardCase.entries, faults: v.array(number) }))),
-  outages: v.array(
-    v.object({
-      fromNs: number,
-      toNs: number,
-      served: number,
-      nodes: v.optional(strings),
-      hasEnded: v.boolean(),
-      faults: v.array(number),
-    }),
-  ),
-  errors: v.optional(v.array(errorGroupSchema)),
-  warnings: v.optional(v.array(v.object({ kind: v.string(), sentence: v.string() }))),
-  quotedCheckers: v.optional(strings),
-  servers: v.optional(strings),
-  notTried: v.optional(strings),
-  unavailableFaults: v.optional(v.array(v.object({ faults: strings, reason: v.string() }))),
-  stats: v.object({
-    operations: number,
-    ...outcomeCounts.entries,
-    throughput: v.nullable(number),
-    latencyNs: v.nullable(v.object({ p50: number, p95: number, p99: number, max: number })),
-    byFunction: v.record(v.string(), outcomeCounts),
-    duringFaults: v.record(v.string(), v.object({ ok: number, all: number })),
-  }),
 });

@@ -2,8 +2,9 @@ import { closeSync, openSync, readFileSync, readSync } from 'node:fs';
 import { StringDecoder } from 'node:string_decoder';
 import * as v from 'valibot';
 import { listDirectory, resolveFile } from '../../base/real/folder-files.ts';
-import type { CrashOrigins } from '../../checker/health/crashes.ts';
-import type { ServerErrors } from '../../checker/health/failed-requests.ts';
+import type { EntriesOf } from '../../base/stored-format.ts';
+import type { CrashOrigin, CrashOrigins } from '../../checker/health/crashes.ts';
+import type { ServerError, ServerErrors } from '../../checker/health/failed-requests.ts';
 import type { NodeLog } from '../../checker/health/log-patterns.ts';
 import { maxJsonBytes, runFiles } from './run-folder.ts';
 
@@ -19,9 +20,11 @@ export function readNodeLogs(folder: string): NodeLog[] {
   );
 }
 
-const crashOriginsSchema = v.array(v.object({ source: v.optional(v.string()), connection: v.optional(v.string()) }));
+export const crashOriginsSchema = v.array(
+  v.object({ source: v.optional(v.string()), connection: v.optional(v.string()) } satisfies EntriesOf<CrashOrigin>),
+);
 
-const serverErrorsSchema = v.array(
+export const serverErrorsSchema = v.array(
   v.object({
     time: v.number(),
     request: v.string(),
@@ -29,7 +32,7 @@ const serverErrorsSchema = v.array(
     logged: v.optional(v.string()),
     database: v.optional(v.object({ sqlState: v.string(), message: v.string() })),
     source: v.optional(v.string()),
-  }),
+  } satisfies EntriesOf<ServerError>),
 );
 
 /** Reads the source locations of the crashes of simulated nodes. */

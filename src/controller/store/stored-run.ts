@@ -50,6 +50,7 @@ import { redactSpec } from '../spec/secret-options.ts';
 import { validateSpec } from '../spec/validate-spec.ts';
 import { versions } from '../versions.ts';
 import { fetchLostWrites, storeLostWrites } from './lost-writes.ts';
+import { historyFormat } from './migrations/events.ts';
 import { moveRedacted } from './redacted-files.ts';
 import {
   createRunFolder,
@@ -57,7 +58,8 @@ import {
   replayCommandOf,
   runFiles,
   type TestRecord,
-  writeRunJson,
+  writeResults,
+  writeTestRecord,
 } from './run-folder.ts';
 import { shortageFinder } from './shortage.ts';
 import { readCrashOrigins, readNodeLogs, readServerErrors } from './stored-logs.ts';
@@ -186,8 +188,8 @@ async function executeAndStore(request: StoredRunRequest): Promise<StoredRun> {
   const test: TestRecord = { ...recorder.test, ...environmentOf(options), command, ending };
   const run = { folder, detached, test, results, operations, observer: system.observer, historySha256, failure };
   try {
-    writeRunJson(folder, runFiles.results, results);
-    writeRunJson(folder, runFiles.test, test);
+    writeResults(folder, results);
+    writeTestRecord(folder, test);
     if (results.valid === false) {
       storeLostWrites(folder, lostWrites, operations, recorder.originNs);
     } else if (results.valid === true) {
@@ -317,7 +319,7 @@ async function checkRecordedRun(
 export function addLateFailure(run: StoredRun, error: ChaosError): StoredRun {
   const results = redactResults(run.test.options, withHarnessFailure(run.results, error));
   try {
-    writeRunJson(run.folder, runFiles.results, results);
+    writeResults(run.folder, results);
   } catch {
     // Ignore this error, because the original failure is already being reported.
   }
@@ -479,6 +481,7 @@ class Recorder {
         : request.command;
     const startedAt = new Date().toISOString();
     this.test = {
+      historyFormat,
       name: testName(request),
       runId,
       startedAt,
@@ -496,7 +499,7 @@ class Recorder {
         },
       }),
     };
-    writeRunJson(folder, runFiles.test, this.test);
+    writeTestRecord(folder, this.test);
   }
 
   /** The stored operations. Null until the history begins. */
@@ -532,7 +535,7 @@ class Recorder {
       cluster: redactData(metadata),
       traceOffsetsNs,
     };
-    writeRunJson(this.folder, runFiles.test, this.test);
+    writeTestRecord(this.folder, this.test);
     if (this.#request.isReplay !== true) {
       updateLatest(this.folder);
     }
@@ -581,7 +584,7 @@ class Recorder {
     const isNews = anomalies.every(({ kind }) => kind !== anomaly?.kind && this.#phase === 'running');
     if (anomaly !== undefined && isNews) {
       anomalies.push(anomaly);
-      writeRunJson(this.folder, runFiles.test, { ...this.test, anomalies });
+      writeTestRecord(this.folder, { ...this.test, anomalies });
       this.#reportProgress(anomaly);
     }
   }

@@ -3,9 +3,10 @@
 // run, because a change there leaves all before it as it was.
 
 import { nodeNames } from '../../base/node-names.ts';
+import type { TimedFault } from '../../controller/fault-steps.ts';
 import { fullEnding, type PlannedOperation } from '../../controller/shrunk-run.ts';
 import { maxLoadMs, type RunSpec } from '../../controller/spec/run-spec.ts';
-import { type Episode, type EpisodeStep, type FaultStep, isRoleStep, type RoleStep } from '../../history/episode.ts';
+import { type Episode, type EpisodeStep, isRoleStep, type RoleStep } from '../../history/episode.ts';
 import { settleAfter } from '../../nemesis/sources/source.ts';
 import { isModule } from '../../nemesis/spec.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
@@ -112,8 +113,6 @@ export function withFewerReads(run: PlannedRun): readonly PlannedRun[] {
 }
 
 // The rest applies to a pinned run (pin.ts), whose faults and operations have times.
-
-export type TimedFault = FaultStep & { readonly atMs: number; readonly forMs: number };
 
 export function faultsOf(run: PlannedRun): readonly TimedFault[] {
   return stepsOfRun(run).filter((step): step is TimedFault => step.kind === 'fault');
