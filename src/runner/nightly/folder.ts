@@ -86,8 +86,17 @@ function readVersionedManifest(folder: string) {
 
 /** Throws a UsageError if the manifest or the summary is not understood, or if they disagree. */
 export function readNightly(folder: string): StoredNightly {
+  return readAgainst(folder, findSummary);
+}
+
+/** Like `readNightly`, as if the folder had no summary. */
+export function readWithoutSummary(folder: string): StoredNightly {
+  return readAgainst(folder, () => null);
+}
+
+function readAgainst(folder: string, summaryOf: typeof findSummary): StoredNightly {
   const { manifest, hasVersion } = readVersionedManifest(folder);
-  const summary = findSummary(folder);
+  const summary = summaryOf(folder);
   if (summary !== null && summary.id !== manifest.id) {
     const problem = `has the summary of ${summary.id}, but the manifest of ${manifest.id}`;
     throw damagedError(manifestFormat, folder, problem);

@@ -15,14 +15,14 @@ import type { MergedShards } from '../many/summary.ts';
 import { entriesOf } from '../many/symptoms.ts';
 import { Tally } from '../many/tally.ts';
 import { catchUp, endingOf, finalizeNightly, type NightlyOutput, tallyNightly } from './finalize.ts';
-import { readNightly, readSummary, type StoredNightly, writeManifest } from './folder.ts';
+import { readNightly, readSummary, readWithoutSummary, type StoredNightly, writeManifest } from './folder.ts';
 import { checkLedger, readLedger, restoreFailures } from './ledger.ts';
 import { wrapWriteErrors } from './stored-file.ts';
 import type { NightlyManifest, StoredLedger } from './stored-schema.ts';
 
 /**
  * Like `mergeShards`. If a folder is damaged, this throws too, but first records the other shards
- * and the failures in its summary. Otherwise the next nightly run would know none of them.
+ * and the failures in its summary or records. Otherwise the next nightly run would know none.
  */
 export function mergeFolders(folders: readonly string[], output: NightlyOutput): ManyResult {
   try {
@@ -36,19 +36,37 @@ export function mergeFolders(folders: readonly string[], output: NightlyOutput):
 }
 
 function recordRemains(folders: readonly string[], output: NightlyOutput): void {
-  const damaged = folders.filter((folder) => unlessDamaged(() => tallyNightly(readNightly(folder))) === null);
-  const intact = folders.filter((folder) => !damaged.includes(folder));
-  if (intact.length > 0 && damaged.length > 0) {
-    mergeShards(intact.map(readNightly), output);
+  const remains = folders.map(remainsOf);
+  const intact = remains.flatMap(({ shard }) => shard ?? []);
+  if (intact.length > 0 && remains.some(({ isDamaged }) => isDamaged)) {
+    mergeShards(intact, output);
   }
-  const seen = damaged
-    .flatMap((folder) => unlessDamaged(() => readSummary(folder).failures) ?? [])
+  const seen = remains
+    .flatMap(({ failures }) => failures)
     .flatMap(entriesOf)
     .filter(({ failedRuns }) => failedRuns > 0);
   if (seen.length > 0) {
     checkLedger(output.nightlyDir);
     restoreFailures(output.nightlyDir, seen);
   }
+}
+
+/** A folder has its failures twice, in its records and in its summary, and either may survive. */
+function remainsOf(folder: string) {
+  const readWhole = (read: typeof readNightly): StoredNightly | null =>
+    unlessDamaged(() => {
+      const shard = read(folder);
+      tallyNightly(shard);
+      return shard;
+    });
+  const whole = readWhole(readNightly);
+  if (whole !== null) {
+    return { isDamaged: false, shard: whole, failures: [] };
+  }
+  const summary = unlessDamaged(() => readSummary(folder));
+  const rest = summary === null ? readWhole(readWithoutSummary) : null;
+  const shard = rest && { ...rest, doubt: `The ${resultFiles.summary} of ${basename(folder)} cannot be read.` };
+  return { isDamaged: true, shard, failures: summary?.failures ?? [] };
 }
 
 function isDamage(error: unknown): boolean {

@@ -48,6 +48,15 @@ describe('a merge', () => {
       expect(statesOf(nights)).toEqual(['new']);
     }));
 
+  it('records the failure of a shard whose summary is cut, from its records', () =>
+    withDirectory(async (directory) => {
+      const { passed, failed, nights } = await twoShards(directory);
+      truncateSync(join(failed, 'summary.json'), 100);
+      expect(() => merge(nights, passed, failed)).toThrow('summary.json');
+      expect(statesOf(nights)).toEqual(['new']);
+      expect((await scriptedNightly(nights)).status).toBe(1);
+    }));
+
   it('checks an unfinished shard against its summary', () =>
     withDirectory(async (directory) => {
       const { folder } = await scriptedNightly(directory, { shard: '1/2', failing: [0], maxRuns: 1 });
