@@ -130,7 +130,7 @@ export function summarize(runs: Tally, plan: RunPlan & Ending, ledger?: KnownFai
   const details = isFailing ? gaps : [...gaps, summary];
   const sentences = isFailing || verdict === true ? [...headline, ...details] : [...details, ...headline];
   if (shard !== null) {
-    sentences.push(`This is only shard ${shard}: \`nightly merge\` gives the verdict of the nightly run.`);
+    sentences.push(`This is only shard ${shard}: merge the shards to get the verdict of the nightly run.`);
   }
 
   const coverage = summarizeCoverage(parts, before.nights);

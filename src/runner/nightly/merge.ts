@@ -6,12 +6,13 @@ import { basename, dirname, join } from 'node:path';
 import { errorCode, UsageError } from '../../base/errors.ts';
 import { listFilesRecursive } from '../../base/real/folder-files.ts';
 import { makeDirectories } from '../../controller/store/run-folder.ts';
+import { refOf } from '../many/failures.ts';
 import type { RunRecord } from '../many/record.ts';
 import { mapFolders } from '../many/record.ts';
 import { RecordFile } from '../many/record-file.ts';
 import type { ManyResult } from '../many/report/write-report.ts';
 import { resultFiles } from '../many/report/write-report.ts';
-import type { MergedShards } from '../many/summary.ts';
+import type { LedgerEntry, MergedShards, NightlyRef } from '../many/summary.ts';
 import { entriesOf } from '../many/symptoms.ts';
 import { Tally } from '../many/tally.ts';
 import { catchUp, endingOf, finalizeNightly, type NightlyOutput, tallyNightly } from './finalize.ts';
@@ -38,17 +39,23 @@ export function mergeFolders(folders: readonly string[], output: NightlyOutput):
 function recordRemains(folders: readonly string[], output: NightlyOutput): void {
   const remains = folders.map(remainsOf);
   const intact = remains.flatMap(({ shard }) => shard ?? []);
-  if (intact.length > 0 && remains.some(({ isDamaged }) => isDamaged)) {
-    mergeShards(intact, output);
-  }
+  const canMerge = intact.length > 0 && remains.some(({ isDamaged }) => isDamaged);
+  const night = canMerge ? refOf(mergeShards(intact, output).summary) : null;
   const seen = remains
     .flatMap(({ failures }) => failures)
     .flatMap(entriesOf)
-    .filter(({ failedRuns }) => failedRuns > 0);
+    .filter(({ failedRuns }) => failedRuns > 0)
+    .map((entry) => (night === null ? entry : seenIn(night, entry)));
   if (seen.length > 0) {
     checkLedger(output.nightlyDir);
     restoreFailures(output.nightlyDir, seen);
   }
+}
+
+/** Names the merged night in place of the shard, so that merging it again gives the same state. */
+function seenIn(night: NightlyRef, entry: LedgerEntry): LedgerEntry {
+  const renamed = (ref: NightlyRef): NightlyRef => (ref.id === entry.lastSeen.id ? night : ref);
+  return { ...entry, firstSeen: renamed(entry.firstSeen), since: renamed(entry.since), lastSeen: night };
 }
 
 /** A folder has its failures twice, in its records and in its summary, and either may survive. */

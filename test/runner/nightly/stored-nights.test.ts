@@ -57,6 +57,18 @@ describe('a merge', () => {
       expect((await scriptedNightly(nights)).status).toBe(1);
     }));
 
+  it('still calls a failure new once its damaged shard is restored', () =>
+    withDirectory(async (directory) => {
+      const { passed, failed, nights } = await twoShards(directory);
+      const path = join(failed, 'records.jsonl');
+      const whole = readFileSync(path);
+      truncateSync(path, 0);
+      expect(() => merge(nights, passed, failed)).toThrow('has 0 runs');
+      writeFileSync(path, whole);
+      merge(nights, passed, failed);
+      expect(statesOf(nights)).toEqual(['new']);
+    }));
+
   it('checks an unfinished shard against its summary', () =>
     withDirectory(async (directory) => {
       const { folder } = await scriptedNightly(directory, { shard: '1/2', failing: [0], maxRuns: 1 });
@@ -128,6 +140,7 @@ describe('a shard', () => {
       const { passed } = await twoShards(directory);
       const read = (name: string) => readFileSync(join(passed, name), 'utf8');
       expect(read('index.html')).toMatch(/<title>partial · shard 1\/2.*<h1><span class="badge unchecked">partial/s);
+      expect(read('index.html').match(/<h1>.*<\/h1>/s)?.[0]).not.toContain('`');
       expect(read('summary.md')).toMatch(/^## partial: .*only shard 1\/2/);
     }));
 
