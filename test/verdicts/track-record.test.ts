@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { recordOf, writeRecords } from '../runner/many/records.ts';
-import { storedManifest } from '../runner/nightly/report/fixtures.ts';
+import { signatureOf, storedManifest } from '../runner/nightly/report/fixtures.ts';
 import { writeSuite } from './fixtures.ts';
 
 const load = (path: string) => import(join(import.meta.dirname, 'track-record', path));
@@ -12,11 +12,17 @@ const { rows } = await load('libraries/rows.mjs');
 /** Matches a nightly run with one invalid run, in which n1 stays behind. */
 function match(changedFiles: Record<string, unknown>) {
   const startedAt = '2027-01-01T00:00:00Z';
-  const run = recordOf('a', { valid: false, folder: 'run', startedAt: '2027-01-01T00:05:00Z', seconds: 61 });
+  const run = recordOf('a', {
+    valid: false,
+    signatures: [signatureOf('stall')],
+    folder: 'run',
+    startedAt: '2027-01-01T00:05:00Z',
+    seconds: 61,
+  });
   const files = {
     'ledger.json': { nights: [{ id: 'a' }] },
     'a/manifest.json': manifest,
-    'a/summary.json': { startedAt, endedAt: startedAt, tests: [] },
+    'a/summary.json': { id: 'a', commit: null, startedAt, endedAt: startedAt, tests: [], accept: [], failures: [] },
     'a/run/results.json': { anomalies: [{ kind: 'not-converged', sentence: 'n1 is behind.', nodes: ['n1'] }] },
     'a/run/nodes/n1/stderr.log': '',
     ...changedFiles,

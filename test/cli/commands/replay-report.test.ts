@@ -56,7 +56,7 @@ it.each([
   ['is truncated', () => page.slice(0, -100), 'is truncated'],
   ['is another page', () => '<!doctype html><html></html>', 'is not the report of a finished run'],
   ['is a history', () => '{"index":0}\n', 'is not the report of a finished run'],
-  ['has broken JSON', () => page.replace('{"test":{', '{"test":'), 'is not JSON'],
+  ['has broken JSON', () => page.replace('"test":{', '"test":'), 'is not JSON'],
   ['has a path as a name', () => page.replaceAll('"bug":"lost-ack"', '"bug":"/../../x"'), 'invalid fields'],
 ])('refuses a file that %s', async (_, content, message) => {
   const { status, stdout } = await replay(save(content()));
