@@ -283,19 +283,24 @@ it('so does a forged ledger', async () => {
   };
   const ledger = readJson(root, 'nights/ledger.json');
   expect(await planRetests(ledger)).not.toEqual([]);
-  await fuzz(ledger, /retests\.0\.(system|option|nemesis)|proof\.workload/, async (forged, field) =>
-    expect(JSON.stringify(await planRetests(forged)), field).not.toContain('FORGED'),
-  );
+  await fuzz(ledger, /retests\.0\.(system|option|nemesis)|proof\.workload/, async (forged, field) => {
+    const planned = await planRetests(forged).catch((error) =>
+      error.code === 'bad-ledger' ? [] : Promise.reject(error),
+    );
+    expect(JSON.stringify(planned), field).not.toContain('FORGED');
+  });
 });
 
 it('so does a forged nightly folder, when it is merged or resumed', () => {
-  const stored = { manifest: { ...night.manifest, isFinished: false, budgetMs: 1 }, record: night.records[0] };
+  const { digest: _, ...unsealed } = night.manifest;
+  const stored = { manifest: { ...unsealed, isFinished: false, budgetMs: 1 }, record: night.records[0] };
   return fuzz(
     stored,
     /^manifest\.(id|commit|isFinished|runsPerTest|shard|tests\.0\.options)/,
     async ({ manifest, record }, field) => {
       // A forged test must get its turn, so it has time left and no finished run.
       const isTest = field.startsWith('manifest.tests.0.options');
+      rmSync(runs, { recursive: true, force: true });
       writeFiles(runs, {
         'sent/manifest.json': JSON.stringify(isTest ? { ...manifest, budgetMs: 30_000 } : manifest),
         'sent/records.jsonl': isTest ? '' : `${JSON.stringify(record)}\n`,
@@ -314,6 +319,7 @@ it("so does a shard's forged log", async () => {
     shard: { manifest: night.manifest, records: night.records },
   };
   const collect = async (documents: object) => {
+    rmSync(runs, { recursive: true, force: true });
     const lines = Object.entries(documents).map(
       ([name, document]) => `raft-chaos-${name} ${brotliCompressSync(JSON.stringify(document)).toString('base64')}`,
     );
