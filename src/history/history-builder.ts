@@ -42,6 +42,15 @@ export interface FileLocation {
 export interface ParsedHistory {
   readonly operations: readonly Operation[];
   readonly warnings: readonly string[];
+  readonly cut?: Cut | undefined;
+}
+
+/** Says that the end of a file is missing, or may be. Its unfinished last record was not read. */
+export interface Cut {
+  /** Names the file and the line. */
+  readonly sentence: string;
+  /** Whether the file is in time order, so that what is missing came after all that was read. */
+  readonly isInOrder: boolean;
 }
 
 /**
@@ -58,6 +67,8 @@ export interface ReadOptions {
   readonly renaming?: Renaming;
   /** Whether the file may start mid-history, with completions whose invocations are missing. */
   readonly isPartial?: boolean;
+  /** Whether a file whose end is missing gives a history with a `cut`, instead of an error. */
+  readonly acceptsCut?: boolean;
   /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
   /**
@@ -88,7 +99,10 @@ interface BuilderOptions extends ReadOptions {
 export class HistoryBuilder {
   /** Maps each operation's index to its line in the file. */
   lines = new LineMap();
+  /** Where the file is cut, if it is. The reader sets this before it calls `end`. */
+  cutAt: FileLocation | null = null;
 
+  readonly #acceptsCut: boolean;
   readonly #renamer: Renamer;
   readonly #isPartial: boolean;
   readonly #clockErrorNs: number;
@@ -134,6 +148,7 @@ export class HistoryBuilder {
     this.#remedy = options.remedy;
     this.#renamer = new Renamer(options.renaming);
     this.#isPartial = options.isPartial ?? false;
+    this.#acceptsCut = options.acceptsCut ?? this.#isPartial;
     this.#clockErrorNs = options.clockErrorNs ?? 0;
     this.#keepsFileTimes = options.keepsFileTimes ?? false;
     this.#allowsAnnotations = options.allowsAnnotations ?? false;
@@ -183,18 +198,14 @@ export class HistoryBuilder {
 
   /**
    * Finishes the history and returns the operations that `drain` has not returned. Call this after
-   * adding the last operation. `truncatedAt` is the location of an incomplete operation at the end
-   * of the file, or null if there is none.
+   * adding the last operation.
    */
-  end(truncatedAt: FileLocation | null): ParsedHistory {
-    const warnings: string[] = [];
-    if (truncatedAt !== null) {
-      const where = `the file ends inside the value that starts at line ${truncatedAt.line}, column ${truncatedAt.column}`;
-      if (this.#count === 0) {
-        throw this.parseError(where, truncatedAt);
-      }
-      warnings.push(`${this.#file}: ${where}, which is ignored`);
+  end(): ParsedHistory {
+    const error = this.cutAt && this.parseError('the file seems to be cut off here', this.cutAt);
+    if (error !== null && !this.#acceptsCut) {
+      throw error;
     }
+    const warnings = error === null ? [] : [error.message];
 
     // A file without any invocations records only completions by design, so restore their types.
     if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
@@ -207,11 +218,12 @@ export class HistoryBuilder {
     warnings.push(...this.#fieldWarnings());
     warnings.push(...(this.#isInOrder ? this.#orderWarnings() : this.#sortOperations()));
 
+    const cut = error === null ? undefined : { sentence: error.message, isInOrder: this.#isInOrder };
     if (!this.#mayHaveKeys) {
-      return { operations: this.#operations, warnings };
+      return { operations: this.#operations, warnings, cut };
     }
     const hasCallRecords = this.#splitCompletions.size > 0;
-    return { operations: splitIndependentKeys(this.#operations, { hasCallRecords }), warnings };
+    return { operations: splitIndependentKeys(this.#operations, { hasCallRecords }), warnings, cut };
   }
 
   /** Creates an error that includes the file location. */

@@ -131,7 +131,7 @@ function build(records: readonly unknown[]): readonly Operation[] {
     // The builder may change the object that it is given.
     builder.add(isRecord(record) ? { ...record } : record, { line: position + 1 });
   }
-  const { operations } = builder.end(null);
+  const { operations } = builder.end();
 
   // The builder has renumbered the operations. Restore the caller's own indices if they still rise
   // in the new order, so that anomalies cite numbers that the caller knows.

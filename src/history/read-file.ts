@@ -3,12 +3,12 @@
 
 import { UsageError } from '../base/errors.ts';
 import { CsvParser } from './formats/csv.ts';
-import { decodeChunks, decodeLines } from './formats/decoding.ts';
+import { decodeChunks } from './formats/decoding.ts';
 import { EdnHistoryParser, JsonHistoryParser } from './formats/edn-history.ts';
 import { detectFormat, type HistoryFormat, isEdn } from './formats/format.ts';
 import { JepsenLinesParser } from './formats/jepsen-lines.ts';
 import { JsonlParser } from './formats/jsonl.ts';
-import { OutOfOrderError, type ParsedHistory, type ReadOptions } from './history-builder.ts';
+import { type Cut, OutOfOrderError, type ParsedHistory, type ReadOptions } from './history-builder.ts';
 import { type Operation, RejectedOperationError } from './operation.ts';
 import { FileSource } from './source.ts';
 
@@ -18,9 +18,11 @@ export interface HistoryStream {
   readonly operations: Iterable<Operation>;
   /** Returns the one-based line number of an already consumed operation, given its index. */
   readonly lineOf: (index: number) => number;
+  /** Returns the file's `cut`, once all operations have been consumed. */
+  readonly cut: () => Cut | undefined;
 }
 
-/** A complete history and its file format. */
+/** A history and its file format. Whoever gives a verdict on it must allow for its `cut`. */
 export interface HistoryFile extends ParsedHistory {
   readonly format: HistoryFormat;
 }
@@ -70,12 +72,12 @@ export function streamHistory<T>(
 
     // The first pass saw the operations in the wrong order, so its result or error means nothing.
     const second = new FilePass(source, first.format, options);
-    const { operations, warnings } = second.readAll();
+    const { operations, warnings, cut } = second.readAll();
     for (const warning of warnings) {
       warn(warning);
     }
     try {
-      return consume({ format: second.format, operations, lineOf: second.lineOf });
+      return consume({ format: second.format, operations, lineOf: second.lineOf, cut: () => cut });
     } catch (thrown) {
       throw second.withLocation(thrown);
     }
@@ -86,9 +88,6 @@ export function streamHistory<T>(
 
 type Parser = JsonlParser | CsvParser | JepsenLinesParser | EdnHistoryParser;
 
-/** The format is detected from this much of the file. */
-const sniffBytes = 1 << 16;
-
 /** One pass of reading and parsing a history file, from start to end. */
 class FilePass {
   readonly format: HistoryFormat;
@@ -97,27 +96,24 @@ class FilePass {
    * returned.
    */
   isOutOfOrder = false;
+  #cut: Cut | undefined;
   readonly #path: string;
   readonly #parser: Parser;
   /** Parses the history file lazily: each iteration reads one chunk and passes it to the parser. */
   readonly #parseSteps: Iterable<void>;
 
   constructor(source: FileSource, format: HistoryFormat | 'auto', options: ReadOptions = {}) {
-    const { path } = source;
-    const chunks = source.chunks();
-    const first = chunks.next().value ?? new Uint8Array();
-    const head = new TextDecoder().decode(first.subarray(0, sniffBytes));
-
-    this.#path = path;
-    this.format = format === 'auto' ? detectFormat(head, path) : format;
-    this.#parser = createParser(this.format, path, head, options);
-    this.#parseSteps = feed(this.#parser, path, prepend(first, chunks));
+    const head = new TextDecoder().decode(source.chunks().next().value);
+    this.#path = source.name;
+    this.format = format === 'auto' ? detectFormat(head, source.name) : format;
+    this.#parser = createParser(this.format, source.name, head, { ...options, acceptsCut: true });
+    this.#parseSteps = feed(this.#parser, source);
   }
 
   readonly lineOf = (index: number): number => this.#parser.history.lines.get(index);
 
   stream(warn: (warning: string) => void): HistoryStream {
-    return { format: this.format, operations: this.#operations(warn), lineOf: this.lineOf };
+    return { format: this.format, operations: this.#operations(warn), lineOf: this.lineOf, cut: () => this.#cut };
   }
 
   readAll(): ParsedHistory {
@@ -142,21 +138,18 @@ class FilePass {
       for (const _ of this.#parseSteps) {
         yield* this.#parser.history.drain();
       }
+      // The last line, if it has no line break, is parsed only now, and may be out of order too.
+      const { operations, warnings, cut } = this.#parser.end();
+      this.#cut = cut;
+      for (const warning of warnings) {
+        warn(warning);
+      }
+      yield* operations;
     } catch (thrown) {
       this.isOutOfOrder = thrown instanceof OutOfOrderError;
       throw thrown;
     }
-    const { operations, warnings } = this.#parser.end();
-    for (const warning of warnings) {
-      warn(warning);
-    }
-    yield* operations;
   }
-}
-
-function* prepend(first: Uint8Array, rest: Iterable<Uint8Array>): Generator<Uint8Array> {
-  yield first;
-  yield* rest;
 }
 
 function createParser(format: HistoryFormat, path: string, head: string, options: ReadOptions): Parser {
@@ -172,18 +165,12 @@ function createParser(format: HistoryFormat, path: string, head: string, options
   return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path, options) : new JepsenLinesParser(path, options);
 }
 
-/** Passes the file to a parser, as text or as lines, and pauses after each chunk. */
-function* feed(parser: Parser, path: string, bytes: Iterable<Uint8Array>): Generator<void> {
-  if ('push' in parser) {
-    for (const text of decodeChunks(path, bytes)) {
-      yield parser.push(text);
-    }
-    return;
-  }
-  for (const lines of decodeLines(path, bytes)) {
-    for (const line of lines) {
-      parser.line(line);
-    }
-    yield;
+/** Passes the file to a parser, and pauses after each chunk. */
+function* feed(parser: Parser, source: FileSource): Generator<void> {
+  const atEnd = (line: number, isInCharacter: boolean): void => {
+    parser.history.cutAt = isInCharacter || source.isCut ? { line } : null;
+  };
+  for (const text of decodeChunks(source.name, source.chunks(), atEnd)) {
+    yield parser.push(text);
   }
 }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { closeSync, fstatSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, fstatSync, mkdtempSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { asChaosError, UsageError } from '../base/errors.ts';
@@ -9,92 +9,76 @@ import { asChaosError, UsageError } from '../base/errors.ts';
  * are copied to an anonymous temporary file. A gzip file is decompressed into such a file too.
  */
 export class FileSource {
-  readonly path: string;
-  readonly #fd: number;
-  /** The temporary copy of a pipe's contents. Null for a regular file. */
-  readonly #spoolFd: number | null;
-  #decompressedFd: number | null = null;
+  /** What messages call the file. */
+  readonly name: string;
+  /** Whether `chunks` has found a gzip file that ends too early. */
+  isCut = false;
+  /** The pipe, until it has been copied to its end. Null for a regular file. */
+  #pipeFd: number | null = null;
+  /** The regular file that has the bytes. */
+  #fd: number;
+  #isDecompressed = false;
+  readonly #ownFds: number[] = [];
 
-  /** Throws a `no-history` UsageError if the file cannot be read. */
+  /** `-` is the standard input. Throws a `no-history` UsageError if the file cannot be read. */
   constructor(path: string) {
-    this.path = path;
-    this.#fd = withReadError(path, () => openSync(path, 'r'));
-    this.#spoolFd = withReadError(path, () => (fstatSync(this.#fd).isFile() ? null : createAnonymousFile()));
+    this.name = path === '-' ? 'standard input' : path;
+    this.#fd = path === '-' ? 0 : this.#open(() => openSync(path, 'r'));
+    if (!withReadError(this.name, () => fstatSync(this.#fd).isFile())) {
+      this.#pipeFd = this.#fd;
+      this.#fd = this.#open(createAnonymousFile);
+    }
   }
 
   /** Yields the bytes from the start. Throws a `bad-history` UsageError for a damaged gzip file. */
   *chunks(): Generator<Uint8Array, undefined> {
-    if (this.#decompressedFd === null && this.isGzip()) {
-      for (const _ of this.#unreadChunks()) {
-        // Read a pipe to its end, so that its temporary copy is complete.
-      }
-      this.#decompressedFd = withReadError(this.path, createAnonymousFile);
-      gunzip(this.path, this.#spoolFd ?? this.#fd, this.#decompressedFd);
+    if (!this.#isDecompressed && this.isGzip()) {
+      withReadError(this.name, () => this.#copyPipe(Number.POSITIVE_INFINITY));
+      const compressedFd = this.#fd;
+      this.#fd = this.#open(createAnonymousFile);
+      this.isCut = gunzip(this.name, compressedFd, this.#fd) === 'cut';
+      this.#isDecompressed = true;
     }
-    yield* this.#decompressedFd === null ? this.#rawChunks() : this.#read(this.#decompressedFd, 'file');
+    for (let position = 0, chunk = this.#read(0); chunk.length > 0; chunk = this.#read(position)) {
+      position += chunk.length;
+      yield chunk;
+    }
   }
 
   close(): void {
-    closeSync(this.#fd);
-    for (const fd of [this.#spoolFd, this.#decompressedFd]) {
-      if (fd !== null) {
-        closeSync(fd);
-      }
+    for (const fd of this.#ownFds) {
+      closeSync(fd);
     }
   }
 
   /** Checks for gzip's two magic bytes, because a pipe has no file extension. */
   isGzip(): boolean {
-    const head: number[] = [];
-    for (const chunk of this.#rawChunks()) {
-      head.push(...chunk.subarray(0, 2));
-      if (head.length >= 2) {
-        break;
-      }
-    }
-    return head[0] === 0x1f && head[1] === 0x8b;
+    const [first, second] = this.#read(0);
+    return first === 0x1f && second === 0x8b;
   }
 
-  /**
-   * Yields the bytes without decompressing them. For a pipe, replays the temporary copy and then
-   * reads on.
-   */
-  *#rawChunks(): Generator<Uint8Array, undefined> {
-    yield* this.#read(this.#spoolFd ?? this.#fd, 'file');
-    yield* this.#unreadChunks();
+  #open(open: () => number): number {
+    const fd = withReadError(this.name, open);
+    this.#ownFds.push(fd);
+    return fd;
   }
 
-  /**
-   * Yields the rest of a pipe, and appends it to the temporary copy. Yields nothing for a regular
-   * file.
-   */
-  *#unreadChunks(): Generator<Uint8Array, undefined> {
-    if (this.#spoolFd === null) {
-      return;
-    }
-    for (const chunk of this.#read(this.#fd, 'pipe')) {
-      this.#spool(chunk, fstatSync(this.#spoolFd).size);
-      yield chunk;
-    }
-  }
-
-  *#read(fd: number, kind: 'file' | 'pipe'): Generator<Uint8Array, undefined> {
-    for (let position = 0; ;) {
+  /** Only the last chunk is short, however a pipe's writer has split the bytes. */
+  #read(position: number): Uint8Array {
+    return withReadError(this.name, () => {
+      this.#copyPipe(position + chunkBytes);
       const chunk = new Uint8Array(chunkBytes);
-      const count = withReadError(this.path, () =>
-        readSync(fd, chunk, 0, chunkBytes, kind === 'pipe' ? null : position),
-      );
-      if (count === 0) {
-        return;
-      }
-      position += count;
-      yield chunk.subarray(0, count);
-    }
+      return chunk.subarray(0, readSync(this.#fd, chunk, 0, chunkBytes, position));
+    });
   }
 
-  #spool(bytes: Uint8Array, position: number): void {
-    for (let written = 0; written < bytes.length;) {
-      written += writeSync(this.#spoolFd!, bytes, written, bytes.length - written, position + written);
+  /** Copies from the pipe until the copy has `size` bytes, or the pipe ends. */
+  #copyPipe(size: number): void {
+    while (this.#pipeFd !== null && fstatSync(this.#fd).size < size) {
+      const chunk = new Uint8Array(chunkBytes);
+      const count = readSync(this.#pipeFd, chunk);
+      writeFileSync(this.#fd, chunk.subarray(0, count));
+      this.#pipeFd = count === 0 ? null : this.#pipeFd;
     }
   }
 }
@@ -105,13 +89,17 @@ export class FileSource {
  */
 const chunkBytes = 1 << 16;
 
+const cutStatus = 2;
+
 const gunzipProgram = `
   const fs = require('node:fs');
-  const input = fs.createReadStream('', { fd: 0, start: 0 });
+  const { size } = fs.fstatSync(0);
   const gunzip = require('node:zlib').createGunzip({ chunkSize: ${chunkBytes} });
-  require('node:stream/promises').pipeline(input, gunzip, fs.createWriteStream('', { fd: 1 })).catch((error) => {
+  fs.createReadStream('', { fd: 0, start: 0 }).pipe(gunzip).on('data', (chunk) => fs.writeFileSync(1, chunk));
+  gunzip.on('end', () => require('node:assert')(gunzip.bytesWritten === size, 'other data follows it'));
+  process.on('uncaughtException', (error) => {
     fs.writeSync(2, error.message);
-    process.exitCode = 1;
+    process.exit(error.code === 'Z_BUF_ERROR' ? ${cutStatus} : 1);
   });`;
 
 /**
@@ -119,16 +107,17 @@ const gunzipProgram = `
  * asynchronous, so this function runs them in a subprocess and waits for it. Decompressing in
  * advance also verifies gzip's checksum before any checker sees the data.
  */
-function gunzip(path: string, inputFd: number, outputFd: number): void {
+function gunzip(path: string, inputFd: number, outputFd: number): 'whole' | 'cut' {
   const { status, signal, error, stderr } = spawnSync(process.execPath, ['-e', gunzipProgram], {
     stdio: [inputFd, outputFd, 'pipe'],
     env: { ...process.env, NODE_OPTIONS: '' },
   });
-  if (status !== 0) {
+  if (status !== 0 && status !== cutStatus) {
     throw new UsageError('bad-history', `cannot decompress ${path}: ${error?.message ?? signal ?? stderr}`, {
-      remedy: `If the file is truncated or damaged, copy it again, or recover its beginning with \`gzip -dc\`. Its contents must also fit into ${tmpdir()}.`,
+      remedy: `If the file is damaged, copy it again. Its contents must also fit into ${tmpdir()}.`,
     });
   }
+  return status === 0 ? 'whole' : 'cut';
 }
 
 /** Creates a temporary file and unlinks it, so that the OS reclaims it even after a crash. */

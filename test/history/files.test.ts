@@ -196,7 +196,7 @@ describe('reading', () => {
       const [first, ...rest] = taken;
       expect([first, ...rest]).toEqual(operations(2));
     });
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('line 3: ignored the truncated last line')]]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('line 3: the file seems to be cut off')]]);
   });
 
   test('a missing file, and a folder', () => {
@@ -222,8 +222,14 @@ describe('a gzip file', () => {
     expect(readHistory(path).operations.map(({ time }) => time)).toEqual([1, 2, 5, 6]);
   });
 
+  test('has a cut if it ends early, even between two records', () => {
+    writeFileSync(path, bytes.subarray(0, -4));
+    expect(readHistory(path)).toMatchObject({ operations: { length: 4 }, cut: { isInOrder: false } });
+  });
+
   test.each([
-    ['is truncated', bytes.subarray(0, -12), /cannot decompress .*unexpected end/],
+    ['is followed by text', Buffer.concat([bytes, Buffer.from('{"f":"read"}')]), /cannot decompress/],
+    ['is followed by NUL bytes and text', Buffer.concat([bytes, Buffer.from('\0\0{}')]), /cannot decompress/],
     ['has a wrong checksum', bytes.with(-6, bytes.at(-6)! ^ 1), /cannot decompress .*data check/],
   ])('is refused if it %s', (_, damaged, message) => {
     writeFileSync(path, damaged);

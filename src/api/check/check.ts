@@ -5,6 +5,7 @@ import { shellQuote } from '../../base/escape.ts';
 import { argsOf, parseOptions } from '../../base/options.ts';
 import { checkOutput, writeOutput } from '../../base/real/folder-files.ts';
 import { isSizeLimitError } from '../../checker/budget.ts';
+import { allowingForCut } from '../../checker/cut.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { migrateHistory } from '../../controller/store/migrations/events.ts';
@@ -101,12 +102,13 @@ function checkFile(path: string, values: CheckValues, warn: (message: string) =>
     warn(`the system's consistency model is not in this file. To apply it, pass the run folder: ${dirname(path)}`);
   }
 
-  const check = ({ operations: recorded, format, lineOf }: HistoryStream): CheckedHistory => {
+  const check = ({ operations: recorded, format, lineOf, cut }: HistoryStream): CheckedHistory => {
     const operations = format === 'jsonl' ? migrateHistory(recorded, 0) : recorded;
     // Only a report needs the operations in memory. Otherwise a checker may stream them.
     const retainedOps: Operation[] = [];
     const source = values.report === undefined ? operations : copyOperationsInto(operations, retainedOps);
-    const results = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
+    const ofRead = addLineNumbers(checkHistory(source, { ...request, format }), lineOf);
+    const results = values.partial ? ofRead : allowingForCut(ofRead, cut());
 
     const renderPage = async (): Promise<string> => {
       const { renderHistoryReport } = await import('../../report/history-page.ts');
@@ -151,7 +153,7 @@ function* copyOperationsInto(operations: Iterable<Operation>, retainedOps: Opera
  * because checking can take a long time.
  */
 function requireReportPath(report: string, history: string): void {
-  if (existsSync(report) && realpathSync(report) === realpathSync(history)) {
+  if (history !== '-' && existsSync(report) && realpathSync(report) === realpathSync(history)) {
     throw new UsageError('bad-option', `--report ${report} would replace the history itself`, {
       remedy: 'Choose another path for the report, such as report.html.',
     });

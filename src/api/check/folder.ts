@@ -1,5 +1,6 @@
 import { asChaosError } from '../../base/errors.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
+import { allowingForCut } from '../../checker/cut.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
@@ -25,13 +26,13 @@ export async function checkFolder(
     values.workload === undefined ? undefined : await loadWorkload({ workload: values.workload, options: {} });
   const request = checkRequestOf(values);
   const test = readTestRecord(folder);
-  const { operations, warnings: fileWarnings, format } = readRunHistory(folder);
+  const { operations, warnings: fileWarnings, format, cut } = readRunHistory(folder);
   for (const warning of fileWarnings) {
     warn(warning);
   }
 
   const hasCheckerOverride = Object.keys(checkerOptions).some((key) => key in request);
-  const results = hasCheckerOverride
+  const ofRead = hasCheckerOverride
     ? checkHistory(operations, { ...request, format, logs: readNodeLogs(folder) })
     : checkRun(test.options, operations, {
         ...request,
@@ -39,6 +40,7 @@ export async function checkFolder(
         crashOrigins: readCrashOrigins(folder),
         serverErrors: readServerErrors(folder),
       });
+  const results = values.partial ? ofRead : allowingForCut(ofRead, cut);
 
   // A run has no stored verdict if the harness died before checking it.
   if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {

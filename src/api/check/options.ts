@@ -212,6 +212,9 @@ export function rejectOptions(table: OptionTable, values: Readonly<Record<string
  * not exist.
  */
 export function isFolder(path: string): boolean {
+  if (path === '-') {
+    return false;
+  }
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats !== undefined) {
     return stats.isDirectory();

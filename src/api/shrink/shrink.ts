@@ -7,6 +7,7 @@ import { dirname, join } from 'node:path';
 import { ChaosError, UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
+import { allowingForCut } from '../../checker/cut.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
@@ -75,11 +76,11 @@ export async function shrinkPath(path: string, options: ShrinkOptions, context: 
 async function shrinkFile(path: string, values: ShrinkValues, context: Context): Promise<HistoryShrinkResult> {
   rejectOptions(storedCodeOptions, values, 'the folder of a run');
   const request = checkRequestOf(values);
-  const { operations: recorded, warnings, format } = readHistory(path, values.format, readOptionsOf(values));
+  const { operations: recorded, warnings, format, cut } = readHistory(path, values.format, readOptionsOf(values));
   const operations = format === 'jsonl' ? [...migrateHistory(recorded, 0)] : recorded;
   warnings.forEach(loggerOf(context, 'warning'));
   const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
-  requireInvalid(path, check(operations));
+  requireInvalid(path, allowingForCut(check(operations), values.partial ? undefined : cut));
 
   const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
   const inherited = { ...defaultsUnlikeJsonl(format), ...checkSettings };

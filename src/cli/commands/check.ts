@@ -18,7 +18,10 @@ By default, the checker is inferred from the history, with --nil-read absent and
 and txt have --failed-cas never-happened, and for registers --nil-read unknown. docs/reference/history-format.md describes the formats.`;
 
 export function configure(command: Command, exit: Exit): void {
-  addOptions(command.argument('<path>', 'a run folder or a history file', resolveLatest), checkOptions)
+  addOptions(
+    command.argument('<path>', 'a run folder, a history file, or - for standard input', resolveLatest),
+    checkOptions,
+  )
     .addHelpText('after', helpText(help))
     .action(async (path: string, { json, ...options }: WithJsonFlag<CheckOptions>) => {
       const terminal = new Terminal();
@@ -70,7 +73,7 @@ function isSmallFile(path: string): boolean {
  * running out of memory can be reported.
  */
 async function check(path: string, options: CheckOptions, emit: (event: ProgressEvent) => void): Promise<CheckResult> {
-  if (!existsSync(path) || isSmallFile(path)) {
+  if (path !== '-' && (!existsSync(path) || isSmallFile(path))) {
     const { checkRunOrFile } = await import('../../api/check/check.ts');
     return checkRunOrFile(path, options, { interrupt: new Interrupt(), emit });
   }

@@ -20,6 +20,7 @@ interface ExportArguments {
   readonly from: HistoryFormat | 'auto';
   readonly rename?: string;
   readonly output?: string;
+  readonly partial?: boolean;
 }
 
 export function configure(command: Command): void {
@@ -28,6 +29,7 @@ export function configure(command: Command): void {
     .addOption(new Option('--format <format>', 'output format').choices(['edn', 'jsonl']).makeOptionMandatory())
     .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
     .option('--rename <list>', fileOptions.rename.description)
+    .option('--partial', 'export the whole records of a file that is cut off')
     .option('--output <file>', 'output file (default: standard output)')
     .action(exportHistory);
 }
@@ -35,7 +37,12 @@ export function configure(command: Command): void {
 async function exportHistory(path: string, args: ExportArguments): Promise<void> {
   const { format, output } = args;
   const terminal = new Terminal();
-  const { operations, warnings } = readInput(path, args);
+  const { operations, warnings, cut } = readInput(path, args);
+  if (cut !== undefined && !args.partial) {
+    throw new UsageError('bad-history', cut.sentence, {
+      remedy: 'An export would hide that. Pass --partial to export the rest, and check the result with --partial too.',
+    });
+  }
   for (const warning of warnings) {
     terminal.log(`warning: ${warning}`);
   }

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { resolveLatest } from '../../base/real/latest-run.ts';
+import { allowingForCut } from '../../checker/cut.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
@@ -34,7 +35,7 @@ async function regenerateReport(
   const loaded = args.system === undefined ? undefined : await loadSystem(args.system);
   const test = loaded ? withNamedModules(recorded, { system: loaded }, folder) : recorded;
   const system = loaded && systemOf(test.options, { system: loaded.definition });
-  const { operations, warnings } = readRunHistory(folder);
+  const { operations, warnings, cut } = readRunHistory(folder);
   for (const warning of warnings) {
     terminal.log(`warning: ${warning}`);
   }
@@ -43,10 +44,13 @@ async function regenerateReport(
   const stored = readResults(folder);
   const results =
     stored ??
-    checkRun(test.options, operations, {
-      crashOrigins: readCrashOrigins(folder),
-      serverErrors: readServerErrors(folder),
-    });
+    allowingForCut(
+      checkRun(test.options, operations, {
+        crashOrigins: readCrashOrigins(folder),
+        serverErrors: readServerErrors(folder),
+      }),
+      cut,
+    );
   if (stored === null) {
     writeResults(folder, results);
   }

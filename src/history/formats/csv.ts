@@ -1,5 +1,6 @@
 import { CsvError, parse } from 'csv-parse/sync';
 import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
+import { findHeader } from './format.ts';
 import { parseJson } from './json.ts';
 
 /**
@@ -9,9 +10,14 @@ import { parseJson } from './json.ts';
 export class CsvParser {
   readonly history: HistoryBuilder;
   readonly #chunks: Buffer[] = [];
+  readonly #renaming: ReadOptions['renaming'];
+  #header: readonly string[] | null = null;
+  /** The number of cells in each row. It exceeds the header's if all rows end with a separator. */
+  #width: number | null = null;
 
   constructor(file: string, options: ReadOptions = {}) {
     this.history = new HistoryBuilder(file, { ...options, remedy });
+    this.#renaming = options.renaming;
   }
 
   /** Buffers a chunk until `end`, because csv-parse's synchronous API needs the whole input. */
@@ -21,39 +27,94 @@ export class CsvParser {
 
   /** Parses the table and returns its operations. Call this after the last chunk. */
   end(): ParsedHistory {
+    const head = String(this.#chunks[0] ?? '');
+    const header = findHeader(head) ?? { line: 1, delimiter: /[,;\t]/.exec(head)?.[0] ?? ',' };
+    const { delimiter } = header;
+    const title = head.split(/(?<=\n|\r(?!\n))/, header.line - 1).join('');
+    const table = Buffer.concat(this.#chunks).subarray(Buffer.byteLength(title));
+    /** The offset of the text after the last line break. */
+    const tail = Math.max(table.lastIndexOf('\n'), table.lastIndexOf('\r')) + 1;
+    // Where the next row begins.
+    let line = header.line;
+    let offset = 0;
     try {
-      parse<Record<string, string>>(Buffer.concat(this.#chunks), {
-        // The first separator in the file is the header's.
-        delimiter: /[,;\t]/.exec(String(this.#chunks[0]))?.[0] ?? ',',
-        record_delimiter: ['\r\n', '\n'],
-        // Name any unnamed column, such as the index that pandas writes, so that the user can refer
-        // to it in `--rename`, the flag that renames or drops fields.
-        columns: (header: string[]) => header.map((name, index) => name.trim() || `column${index + 1}`),
-        skip_empty_lines: true,
+      parse(table, {
+        delimiter,
+        record_delimiter: ['\r\n', '\n', '\r'],
+        trim: true,
         // Tables with tabs often have JSON in cells that are not quoted.
         relax_quotes: true,
-        // Tolerate lines that have only spaces. `on_record` rejects any other line with too few
-        // cells.
-        relax_column_count_less: true,
-        skip_records_with_empty_values: true,
-        on_record: (row, { lines, error }) => {
-          if (error !== undefined && error['lines'] === lines) {
-            throw error;
+        // `#addRow` counts the cells, because empty rows may have any number.
+        relax_column_count: true,
+        on_record: (cells: string[], { bytes }) => {
+          const [, ...laterLines] = cells.join(delimiter).split(/\r\n?|\n/);
+          // Two stray quotes turn the rows between them into one cell.
+          if (laterLines.some((text) => text.split(delimiter).length >= (this.#header ?? cells).length)) {
+            throw this.history.parseError('a quote in this row is closed only in a later row', { line });
           }
-          const fields = Object.entries(row).map(([name, cell]) => [name, parseCell(cell)]);
-          this.history.add(Object.fromEntries(fields), { line: lines });
+          if (bytes > tail && this.#mayBeUnfinished(cells, table.at(-1) === quote)) {
+            this.history.cutAt = { line };
+          } else if (cells.some((cell) => cell !== '')) {
+            this.#addRow(cells, line);
+          }
+          line += 1 + laterLines.length;
+          offset = bytes;
           return null;
         },
       });
     } catch (thrown) {
-      if (thrown instanceof CsvError) {
-        throw this.history.parseError(thrown.message, { line: Number(thrown['lines']) });
+      if (!(thrown instanceof CsvError)) {
+        throw thrown;
       }
-      throw thrown;
+      if (thrown.code !== 'CSV_QUOTE_NOT_CLOSED' || offset < tail) {
+        throw this.history.parseError(`${thrown.message.split(':')[0]}: a quote in this row is misplaced`, { line });
+      }
+      this.history.cutAt = { line };
     }
-    return this.history.end(null);
+    return this.history.end();
+  }
+
+  /**
+   * Whether a last row without a line break could be the beginning of a longer one. Spreadsheets
+   * write such rows, so one with all its cells is taken as whole if it ends with a quote, a type or
+   * a time. A shortened type is refused, as is an end that precedes its start.
+   */
+  #mayBeUnfinished(cells: readonly string[], endsWithQuote: boolean): boolean {
+    if (this.#header === null || cells.every((cell) => cell === '')) {
+      return false;
+    }
+    const name = this.#header[cells.length - 1] ?? '';
+    const isCertain = cells.at(-1) !== '' && /^(?:type|time|start|end)$/.test(this.#renaming?.get(name) ?? name);
+    const isWhole = cells.length >= this.#header.length && (endsWithQuote || isCertain || name === '');
+    return !isWhole || this.history.cutAt !== null;
+  }
+
+  #addRow(cells: readonly string[], line: number): void {
+    const header = this.#header;
+    if (header === null) {
+      const repeated = cells.find((name, index) => name !== '' && cells.indexOf(name) < index);
+      if (repeated !== undefined) {
+        throw this.history.parseError(`the header row has two columns named ${repeated}`, { line });
+      }
+      this.#header = cells;
+      return;
+    }
+
+    this.#width ??= Math.max(cells.length, header.findLastIndex((name) => name !== '') + 1);
+    if (cells.length !== this.#width || cells.slice(header.length).some((cell) => cell !== '')) {
+      const expected = cells.length === this.#width ? header.length : this.#width;
+      throw this.history.parseError(`expected ${expected} columns, found ${cells.length}`, { line });
+    }
+    // Name any unnamed column that is filled, such as the index that pandas writes, so that the
+    // user can refer to it in `--rename`, the flag that renames or drops fields.
+    const fields = cells.flatMap((cell, index) =>
+      header[index] || cell ? [[header[index] || `column${index + 1}`, parseCell(cell)]] : [],
+    );
+    this.history.add(Object.fromEntries(fields), { line });
   }
 }
+
+const quote = 0x22;
 
 const nullCell = /^(?:|null|nil|none|\\N)$/i;
 const canonicalNumber = /^-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?$/;
@@ -83,5 +144,5 @@ function parseCell(cell: string): unknown {
 }
 
 const remedy =
-  'The first row names the fields, such as process,f,key,value,result,start,end, and each row after it is a call; ' +
+  'A CSV header row names the fields, such as process,f,key,value,result,start,end, and each row after it is a call; ' +
   'fix it, or select another format with --format.';

@@ -5,8 +5,7 @@ import { EdnError } from './edn-values.ts';
 /**
  * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations.
  * Each operation is a map or record whose field names are keywords or strings. `HistoryBuilder`
- * handles missing and unusual fields. If the file ends in the middle of an operation, that
- * operation is dropped with a warning.
+ * handles missing and unusual fields.
  */
 export class EdnHistoryParser {
   readonly history: HistoryBuilder;
@@ -28,7 +27,8 @@ export class EdnHistoryParser {
    * last chunk.
    */
   end(): ParsedHistory {
-    return this.history.end(this.#withLocation(() => this.#reader.end()));
+    this.history.cutAt = this.#withLocation(() => this.#reader.end()) ?? this.history.cutAt;
+    return this.history.end();
   }
 
   #withLocation<T>(read: () => T): T {

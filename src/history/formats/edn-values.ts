@@ -1,6 +1,7 @@
 // Turns the tokens that edn.ts finds into JavaScript values: numbers, names, strings and maps.
 
 import { stringify } from '../../base/stringify.ts';
+import { parseJson } from './json.ts';
 
 /**
  * An EDN value represented as a plain JavaScript value. Keywords and symbols become strings without
@@ -70,29 +71,25 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
     return parseNumber(token, location);
   }
 
+  // A keyword, `:name` or `::name`.
   if (code === colon) {
-    return parseKeyword(token, location);
+    const name = token.slice(token.startsWith('::') ? 2 : 1);
+    if (name === '') {
+      throw new EdnError(`expected a name after ${token}`, location);
+    }
+    return intern(name);
   }
   const literal = literals.get(token);
   return literal === undefined ? intern(token) : literal;
 }
 
-/** The name in `:name` or `::name`. */
-function parseKeyword(token: string, location: EdnLocation): string {
-  const name = token.slice(token.startsWith('::') ? 2 : 1);
-  if (name === '') {
-    throw new EdnError(`expected a name after ${token}`, location);
-  }
-  return intern(name);
-}
-
 /** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
 export function parseJsonToken(token: string, location: EdnLocation): EdnValue {
-  const value = token === 'null' ? null : parseToken(token, location);
-  if (typeof value === 'string') {
+  try {
+    return parseJson(token) as EdnValue;
+  } catch {
     throw new EdnError(`not JSON: ${token.slice(0, 40)}`, location);
   }
-  return value;
 }
 
 const zero = 0x30;
@@ -145,21 +142,17 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
 }
 
 function parseNumber(token: string, location: EdnLocation): EdnValue {
-  // An integer, in decimal or hexadecimal. Clojure marks a big one with N.
-  if (/^[+-]?(\d+|0[xX][0-9a-fA-F]+)N?$/.test(token)) {
-    const digits = token.replace(/N$/, '');
-    const isShort = digits.length < 16 && !/x/i.test(digits);
-    if (isShort) {
-      return Number(digits);
-    }
-    // `BigInt` accepts no sign before a hexadecimal number.
-    const exact = digits.startsWith('-') ? -BigInt(digits.slice(1)) : BigInt(digits.replace('+', ''));
+  // An integer, in decimal or hexadecimal. Clojure marks a big one with N, and an exact one with M.
+  const [, sign, digits] = /^([+-]?)(\d+|0[xX][0-9a-fA-F]+)(?:N|(?:\.0*)?M)?$/.exec(token) ?? [];
+  if (digits !== undefined) {
+    const exact = sign === '-' ? -BigInt(digits) : BigInt(digits);
     return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
   }
 
-  // A decimal number. Clojure marks an exact one with M.
+  // A decimal number. An exact one with more than 15 digits stays a string, lest it be rounded.
   if (/^[+-]?\d+(\.\d*)?([eE][+-]?\d+)?M?$/.test(token)) {
-    return Number(token.replace('M', ''));
+    const text = token.replace(/^\+|M$/g, '').replace(/(\.\d*?)0+$/, '$1');
+    return token.endsWith('M') && /[1-9](?:\.?\d){15}/.test(text) ? text : Number(text);
   }
 
   // A ratio such as 1/3 stays a string, because a number would round it.
@@ -193,6 +186,12 @@ export function buildSet(items: readonly EdnValue[]): EdnValue {
     .map(({ item }) => item);
 }
 
+/** Spells out the keys of `#:a{:b 1, :_/c 2}`, which is `{:a/b 1, :c 2}`. */
+export function withNamespace(items: readonly EdnValue[], namespace: string): EdnValue[] {
+  const qualify = (key: string) => (key.includes('/') ? key.replace(/^_\//, '') : `${namespace}/${key}`);
+  return items.map((item, index) => (index % 2 === 0 && typeof item === 'string' ? qualify(item) : item));
+}
+
 /** Builds a map from alternating keys and values. */
 export function buildMap(items: readonly EdnValue[], location: EdnLocation): EdnValue {
   if (items.length % 2 === 1) {
@@ -200,23 +199,18 @@ export function buildMap(items: readonly EdnValue[], location: EdnLocation): Edn
   }
   const map: Record<string, EdnValue> = {};
   for (let index = 0; index < items.length; index += 2) {
-    const key = formatMapKey(items[index]!);
+    const name = items[index]!;
+    const key = typeof name === 'string' ? name : stringify(name);
     const value = items[index + 1]!;
     if (map[key] !== undefined && Object.hasOwn(map, key)) {
       throw new EdnError(`duplicate map key ${key.slice(0, 40)}`, location);
     }
     // Plain assignment to `__proto__` would change the map's prototype.
     if (key === '__proto__') {
-      Object.defineProperty(map, key, { ...ownProperty, value });
+      Object.defineProperty(map, key, { enumerable: true, writable: true, configurable: true, value });
     } else {
       map[key] = value;
     }
   }
   return map;
-}
-
-const ownProperty = { enumerable: true, writable: true, configurable: true };
-
-function formatMapKey(key: EdnValue): string {
-  return typeof key === 'string' ? key : stringify(key);
 }

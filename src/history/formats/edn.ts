@@ -18,14 +18,15 @@ import {
   symbolicNumbers,
   taggedValue,
   unescapeString,
+  withNamespace,
 } from './edn-values.ts';
-import { endOfString, maxNestingDepth } from './json.ts';
+import { maxNestingDepth } from './json.ts';
 
 /** Parses a string that contains exactly one form. Throws an EdnError on invalid input. */
 export function parseEdn(text: string): EdnValue {
   const forms: EdnValue[] = [];
   const reader = new EdnReader((form) => forms.push(form), 'whole forms');
-  reader.push(text);
+  reader.push(`${text}\n`);
   const open = reader.end();
   if (open !== null) {
     throw new EdnError('unexpected end of input', open);
@@ -75,8 +76,10 @@ export class EdnReader {
   readonly #emitsElements: boolean;
   readonly #isJson: boolean;
   readonly #stack: Frame[] = [];
-  /** Whether no chunk will follow, so that the end of the text also ends a token. */
-  #isLastChunk = false;
+  /** The location of the outermost map in the record that is being read. */
+  #record: EdnLocation | null = null;
+  /** Whether a later line inside `#record` may have been meant as the next record. */
+  #mayHideRecords = false;
   #text = '';
   #offset = 0;
   #line = 1;
@@ -110,17 +113,23 @@ export class EdnReader {
   }
 
   /**
-   * Returns the location of an unfinished form, or null if there is none. Call this after the last
-   * chunk.
+   * Returns the location of the unfinished last form, or null if there is none. Throws an EdnError
+   * if other records seem to follow that form. Call this after the last chunk.
    */
   end(): EdnLocation | null {
-    this.#isLastChunk = true;
-    while (this.#readNext()) {}
-    if (this.#offset < this.#text.length) {
-      return this.#location();
+    // The end of the text ends a comment or a top-level token. Any other token may be unfinished.
+    const next = this.#text[this.#offset];
+    if (next === ';' || (this.#stack.length === 0 && next !== '#' && next !== '"')) {
+      this.push('\n');
     }
-    const innermost = this.#stack.findLast(({ kind }) => !kind.startsWith('spread')) ?? this.#stack[0];
-    return innermost?.location ?? null;
+    const open = this.#stack.find(({ kind }) => !kind.startsWith('spread'))?.location;
+    if (/\n\s*\S/.test(this.#text.slice(this.#offset))) {
+      throw new EdnError('this string is never closed', this.#location());
+    }
+    if (open !== undefined && this.#mayHideRecords) {
+      throw new EdnError('this operation is never closed: a bracket or a quote is missing', open);
+    }
+    return open ?? (this.#stack.length > 0 || this.#offset < this.#text.length ? this.#location() : null);
   }
 
   /** Parses the next token. Returns false if the text does not contain a complete token. */
@@ -209,7 +218,7 @@ export class EdnReader {
     return { line: this.#line, column: this.#offset - this.#lineStart + 1 };
   }
 
-  /** Skips spaces, control characters and byte order marks. In EDN, commas are whitespace too. */
+  /** Skips spaces and byte order marks. In EDN, commas are whitespace too. */
   #skipWhitespace(): void {
     for (; this.#offset < this.#text.length; this.#offset++) {
       const code = this.#text.charCodeAt(this.#offset);
@@ -217,6 +226,9 @@ export class EdnReader {
         this.#advanceLine(this.#offset);
       } else if (code > space && (code !== comma || this.#isJson) && code !== byteOrderMark) {
         return;
+      } else if (code < space && (code < tab || code > carriageReturn)) {
+        // After a power loss, NUL bytes may stand where operations were.
+        throw new EdnError(`unexpected control character (code ${code})`, this.#location());
       }
     }
   }
@@ -227,12 +239,9 @@ export class EdnReader {
   }
 
   #skipComment(): boolean {
-    const end = this.#text.indexOf('\n', this.#offset);
-    if (end < 0 && !this.#isLastChunk) {
-      return false;
-    }
-    this.#offset = end < 0 ? this.#text.length : end;
-    return true;
+    const length = this.#text.slice(this.#offset).search(/[\r\n]/);
+    this.#offset += Math.max(length, 0);
+    return length >= 0;
   }
 
   /** Reads a string, or a regular expression (`#"..."`), which keeps its backslashes. */
@@ -247,13 +256,14 @@ export class EdnReader {
     }
 
     // A string may span lines.
-    let lineBreak = this.#text.indexOf('\n', start);
-    while (lineBreak >= 0 && lineBreak < end) {
-      this.#advanceLine(lineBreak);
-      lineBreak = this.#text.indexOf('\n', lineBreak + 1);
-    }
-
     const raw = this.#text.slice(start, end);
+    for (let lineBreak = raw.indexOf('\n'); lineBreak >= 0; lineBreak = raw.indexOf('\n', lineBreak + 1)) {
+      if (this.#isJson) {
+        throw new EdnError('this string is not closed on its line', location);
+      }
+      this.#advanceLine(start + lineBreak);
+      this.#mayHideRecords = true;
+    }
     this.#offset = end + 1;
     this.#deliver(opening === '#"' ? copyString(raw) : unescapeString(raw), location);
     return true;
@@ -263,7 +273,7 @@ export class EdnReader {
     // The character after the backslash is part of the token even if it is normally a delimiter, as
     // in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
-    if (this.#mayContinueInNextChunk(end)) {
+    if (end >= this.#text.length) {
       return false;
     }
     const name = this.#text.slice(this.#offset + 1, end);
@@ -274,14 +284,7 @@ export class EdnReader {
 
   /** Reads what begins with `#`: a set, a discarded form, a regular expression or a tag. */
   #readDispatch(location: EdnLocation): boolean {
-    const next = this.#text[this.#offset + 1];
-    if (next === undefined) {
-      if (this.#isLastChunk) {
-        throw new EdnError('expected a form after #', location);
-      }
-      return false;
-    }
-    switch (next) {
+    switch (this.#text[this.#offset + 1]) {
       case '{':
         this.#offset += 2;
         this.#open('set', location);
@@ -299,37 +302,33 @@ export class EdnReader {
 
   #readTag(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (this.#mayContinueInNextChunk(end)) {
+    if (end >= this.#text.length) {
       return false;
     }
     const tag = this.#text.slice(this.#offset + 1, end);
     if (tag === '') {
-      throw new EdnError(`expected a tag after #, found ${this.#text[end] ?? 'the end'}`, location);
+      throw new EdnError(`expected a tag after #, found ${this.#text[end]}`, location);
     }
     this.#offset = end;
-    // `##Inf`, `##-Inf` and `##NaN` look like tags, but are numbers.
-    const symbolicNumber = symbolicNumbers.get(tag);
-    if (symbolicNumber === undefined) {
+    // `##Inf`, `##-Inf` and `##NaN` look like tags, but are numbers. `#'a/b` is the name of a var.
+    const value = tag.startsWith("'") ? `#${tag}` : symbolicNumbers.get(tag);
+    if (value === undefined) {
       this.#pushFrame({ kind: 'tag', location, items: [], tag });
     } else {
-      this.#deliver(symbolicNumber, location);
+      this.#deliver(value, location);
     }
     return true;
   }
 
   #readToken(location: EdnLocation): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
-    if (this.#mayContinueInNextChunk(end)) {
+    if (end >= this.#text.length) {
       return false;
     }
     const token = this.#text.slice(this.#offset, end);
     this.#offset = end;
     this.#deliver(this.#isJson ? parseJsonToken(token, location) : parseToken(token, location), location);
     return true;
-  }
-
-  #mayContinueInNextChunk(tokenEnd: number): boolean {
-    return tokenEnd >= this.#text.length && !this.#isLastChunk;
   }
 
   #tokenEnd(from: number): number {
@@ -347,6 +346,9 @@ export class EdnReader {
     this.#previous = 'opening';
     const isOutermost = this.#stack.every((frame) => frame.kind === 'tag');
     const isSpread = this.#emitsElements && isOutermost && (kind === 'list' || kind === 'vector');
+    if (kind === 'map') {
+      this.#noteMap(location);
+    }
     if (!isSpread) {
       this.#pushFrame({ kind, location, items: [] });
       return;
@@ -355,6 +357,12 @@ export class EdnReader {
     // Drop any tags on the top-level collection, because only its elements are emitted.
     this.#stack.length = 0;
     this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
+  }
+
+  /** A map on a later line that is indented no further than its record may be the next record. */
+  #noteMap(location: EdnLocation): void {
+    this.#record ??= location;
+    this.#mayHideRecords ||= location.line > this.#record.line && location.column <= this.#record.column;
   }
 
   #pushFrame(frame: Frame): void {
@@ -380,7 +388,7 @@ export class EdnReader {
     if (frame.kind === 'spread list' || frame.kind === 'spread vector') {
       return;
     }
-    this.#deliver(buildCollection(frame), frame.location);
+    this.#deliver(buildCollection(frame, this.#stack.at(-1)?.tag), frame.location);
   }
 
   /** Adds a complete form to its enclosing collection, or emits it if it is at the top level. */
@@ -391,6 +399,8 @@ export class EdnReader {
     for (;;) {
       const frame = this.#stack.at(-1);
       if (frame === undefined || frame.kind === 'spread list' || frame.kind === 'spread vector') {
+        this.#record = null;
+        this.#mayHideRecords = false;
         this.#emit(form, start);
         return;
       }
@@ -410,14 +420,25 @@ export class EdnReader {
   }
 }
 
-function buildCollection({ kind, items, location }: Frame): EdnValue {
+function buildCollection({ kind, items, location }: Frame, tag: string | undefined): EdnValue {
   if (kind === 'map') {
-    return buildMap(items, location);
+    return buildMap(tag?.startsWith(':') ? withNamespace(items, tag.slice(1)) : items, location);
   }
   return kind === 'set' ? buildSet(items) : items;
 }
 
+/** The offset of the quote that closes a string, or the length of the text if there is none. */
+function endOfString(text: string, start: number): number {
+  let offset = start;
+  while (offset < text.length && text[offset] !== '"') {
+    offset += text[offset] === '\\' ? 2 : 1;
+  }
+  return Math.min(offset, text.length);
+}
+
+const tab = 0x09;
 const newline = 0x0a;
+const carriageReturn = 0x0d;
 const space = 0x20;
 const comma = 0x2c;
 const byteOrderMark = 0xfeff;

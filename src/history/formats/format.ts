@@ -16,57 +16,36 @@ export type HistoryFormat = (typeof historyFormats)[number];
  * Matches a line of Jepsen's log, such as `INFO jepsen.util - 0 :invoke ...` in Porcupine's tests.
  * Newer logs have `:` instead of ` -`.
  */
-const jepsenLogLine = /^.*\bjepsen\.\S+?( -|:) \S+\s+:(?:invoke|ok|fail|info)\s/m;
+const jepsenLogLine = /\bjepsen\.[\w.-]+( -|:) /;
 /** Such as `0 :invoke :read nil`. */
-const historyTxtLine = /^\s*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/;
-const leadingSpaceAndComments = /^(?:[\s,\ufeff]|;.*(?:\n|$))+/;
-/** At least three names, such as `process,f,value`. */
-const csvHeader = /^(?:"?[A-Za-z][\w .-]*"?[,;\t]){2,}"?[A-Za-z][\w .-]*"?\r?$/;
-/** Such as `{"type":` or `[{"type":`. */
-const jsonObjectStart = /^\[?\s*\{\s*(?:"(?:[^"\\]|\\.)*"\s*:|\})/;
-const pythonDictStart = /^\[?\s*\{\s*'/;
-/** Such as `{"ind`, with nothing after it. */
-const truncatedFirstField = /^\{\s*(?:"(?:[^"\\]|\\.)*"?\s*)?$/;
+const historyTxtLine = /^[ \t]*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/m;
+/** Such as `{"type":` or `[{"type":`, or as much of that as the file has. */
+const jsonStart = /^(?:\[\s*)?\{\s*(?:"[^"]*(?:"\s*(?::|$)|$)|\}|$)/;
+/** A map or an empty collection, after any comments, tags and opening brackets. */
+const ednStart = /^(?:[\s,[(]|;.*[\r\n]|#[\w.-]+(?![\w.-]))*(?:\{\s*(?![\s'])|[\])]\s*$)/;
 
 /**
  * Detects a file's format from its first bytes and its name. Unrecognized files are treated as
- * `jsonl`, so that the JSONL parser reports the error.
+ * `jsonl`, so that the JSONL parser reports the error. It also explains Python's dicts.
  */
 export function detectFormat(head: string, path: string): HistoryFormat {
-  const log = jepsenLogLine.exec(head);
-  if (log !== null) {
-    // Porcupine's test logs have the older separator, ` -`.
-    return log[1] === ':' ? 'txt' : 'porcupine';
+  const text = head.trimStart();
+  const [firstLine = '', ...more] = text.split(/[\r\n]/, 2);
+  if (jsonStart.test(text)) {
+    return text.startsWith('{') && (more.length === 0 || firstLine.trimEnd().endsWith('}')) ? 'jsonl' : 'json';
   }
-  if (historyTxtLine.test(head)) {
-    return 'txt';
+  if (isEdn(text) && (/[\s,[({]:[a-z]/i.test(text) || !/\.jsonl?(?:\.gz)?$/i.test(path))) {
+    return isKeyValue(firstLine) ? 'porcupine' : 'edn';
   }
-
-  const text = head.replace(leadingSpaceAndComments, '');
-  const [firstLine = ''] = text.split('\n', 1);
-  if (csvHeader.test(firstLine)) {
+  if (/^[^:{]+$/.test(findHeader(head)?.text ?? '')) {
     return 'csv';
   }
-  if (jsonObjectStart.test(text)) {
-    return isJsonLines(text) ? 'jsonl' : 'json';
+  const log = jepsenLogLine.exec(head);
+  if (log !== null || historyTxtLine.test(head)) {
+    // Porcupine's test logs have the older separator, ` -`.
+    return log?.[1] === ' -' ? 'porcupine' : 'txt';
   }
-
-  // Python prints dicts with single quotes, which is not valid JSON. Choose `jsonl` anyway, because
-  // that parser's error message explains the mistake.
-  if (pythonDictStart.test(text)) {
-    return 'jsonl';
-  }
-  // A file that ends inside its first field name is probably a truncated history written by this
-  // package.
-  if (truncatedFirstField.test(text)) {
-    return 'jsonl';
-  }
-
-  const mayBeJson = /\.jsonl?(?:\.gz)?$/i.test(path) && !hasKeyword(text);
-  if (!isEdn(text) || mayBeJson) {
-    return 'jsonl';
-  }
-  return isKeyValue(firstLine) ? 'porcupine' : 'edn';
+  return /\.[ct]sv(?:\.gz)?$/i.test(path) ? 'csv' : 'jsonl';
 }
 
 /**
@@ -74,17 +53,22 @@ export function detectFormat(head: string, path: string): HistoryFormat {
  * format: EDN maps, and lines of Jepsen's log.
  */
 export function isEdn(head: string): boolean {
-  return /^\s*[[({#]/.test(head);
+  return ednStart.test(head);
 }
 
-function isJsonLines(text: string): boolean {
-  const [line = '', ...more] = text.split('\n', 2);
-  return !text.startsWith('[') && (more.length === 0 || line.trimEnd().endsWith('}'));
-}
-
-/** Whether the text contains an EDN keyword, such as `:type`. */
-function hasKeyword(text: string): boolean {
-  return /[\s,[({]:[a-z]/i.test(text);
+/**
+ * Finds the header of a table, which is the first line with three filled cells, and its separator.
+ * The lines above it, such as a title or `sep=;`, have too few cells to be calls.
+ */
+export function findHeader(head: string): { text: string; line: number; delimiter: string } | undefined {
+  for (const [index, text] of head.split(/\r\n?|\n/).entries()) {
+    const unquoted = text.replace(/"[^"]*"/g, (cell) => (cell === '""' ? '' : 'cell'));
+    const delimiter = [...',;\t'].find((each) => unquoted.split(each).filter((cell) => cell.trim()).length >= 3);
+    if (delimiter !== undefined) {
+      return { text, line: index + 1, delimiter };
+    }
+  }
+  return undefined;
 }
 
 /** Whether a line is from one of Porcupine's key-value tests. */

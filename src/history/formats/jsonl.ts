@@ -1,82 +1,47 @@
-import type { UsageError } from '../../base/errors.ts';
-import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
-import { NestingDepthError, parseJson } from './json.ts';
+import { type FileLocation, HistoryBuilder, type ReadOptions } from '../history-builder.ts';
+import { parseJson } from './json.ts';
+import { LineParser } from './line-parser.ts';
 
 /**
- * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. An incomplete
- * last line is dropped with a warning. The parsed objects go to `history`, which validates them and
- * turns them into operations.
+ * Parses one JSON object per line, as in `history.jsonl`. Blank lines are skipped. The parsed
+ * objects go to `history`, which validates them and turns them into operations.
  */
-export class JsonlParser {
-  readonly #file: string;
-  readonly history: HistoryBuilder;
-  #line = 0;
-  /**
-   * The parse error for a line that may be truncated. It is thrown if another line follows, because
-   * only the last line may be truncated.
-   */
-  #truncationError: UsageError | null = null;
-
+export class JsonlParser extends LineParser {
   constructor(file: string, options: ReadOptions = {}) {
-    this.#file = file;
-    this.history = new HistoryBuilder(file, { ...options, remedy });
+    super(new HistoryBuilder(file, { ...options, remedy }));
   }
 
-  /** Parses the next line, which must not include its line break. */
-  line(text: string): void {
-    this.#line++;
-    if (text.trim() === '') {
-      return;
-    }
-    if (this.#truncationError !== null) {
-      throw this.#truncationError;
-    }
-    const parsed = this.#parse(text);
-    if (parsed !== undefined) {
-      this.history.add(parsed, { line: this.#line });
-    }
-  }
-
-  /**
-   * Finishes parsing and returns any operations that the caller has not yet taken from `history`.
-   * Call this after the last line.
-   */
-  end(): ParsedHistory {
-    const { operations, warnings } = this.history.end(null);
-    if (this.#truncationError === null) {
-      return { operations, warnings };
-    }
-    const warning = `${this.#file}, line ${this.#line}: ignored the truncated last line`;
-    return { operations, warnings: [...warnings, warning] };
-  }
-
-  /** Parses a line. Returns undefined if it could be a truncated last line. */
-  #parse(text: string): unknown {
+  protected parse(text: string, location: FileLocation): void {
+    let record: unknown;
     try {
-      return parseJson(text);
+      record = parseJson(text);
     } catch (thrown) {
-      const line = this.#line;
-      if (thrown instanceof NestingDepthError) {
-        throw this.history.parseError(thrown.message, { line, column: thrown.column });
-      }
-
       const { message } = thrown as SyntaxError;
-      const position = / at position (\d+)/.exec(message)?.[1];
-      const location = position === undefined ? { line } : { line, column: Number(position) + 1 };
-      if (/^\s*\{\s*'/.test(text)) {
-        throw this.history.parseError('expected JSON, found a Python dict', location, pythonRemedy);
-      }
+      const offset = offsetOf(message, text);
+      const where = offset === null ? location : { ...location, column: offset + 1 };
+      throw /^\s*\{\s*'/.test(text)
+        ? this.history.parseError('expected JSON, found a Python dict', where, pythonRemedy)
+        : this.history.parseError(`not JSON: ${message}`, where);
+    }
+    this.history.add(record, location);
+  }
 
-      const error = this.history.parseError(`not JSON: ${message}`, location);
-      // After a crash, the last line may be truncated or filled with NUL bytes. Anything else is an
-      // error.
-      if (!/^\s*(?:\{\s*(?:"|$)|\0)/.test(text)) {
-        throw error;
-      }
-      this.#truncationError = error;
-      return undefined;
+  /** It is if its only fault is that it ends. A power loss may leave NUL bytes after that. */
+  protected mayBeUnfinished(text: string): boolean {
+    const written = text.replace(/(?<!\0)\0+$/, '');
+    try {
+      JSON.parse(written);
+      return written !== text;
+    } catch (thrown) {
+      return /^\s*(?:\{|$)/.test(written) && offsetOf((thrown as SyntaxError).message, written) === written.length;
     }
   }
+}
+
+/** Where `JSON.parse` failed in `text`, or null if its message does not say. */
+function offsetOf(message: string, text: string): number | null {
+  const position = message.startsWith('Unexpected end') ? text.length : / at position (\d+)/.exec(message)?.[1];
+  return position === undefined ? null : Number(position);
 }
 
 const pythonRemedy = 'Serialize each operation with json.dumps(operation).';

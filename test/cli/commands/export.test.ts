@@ -31,13 +31,15 @@ it('round-trips a history between formats, to standard output or a file', async 
   });
 });
 
-it('accepts a run folder, and warns of a truncated history', async () => {
+it('accepts a run folder, and a truncated history only with --partial', async () => {
   await withDirectory(async (directory) => {
     writeFileSync(join(directory, 'history.jsonl'), `${jsonl}{"index":2,"ty`);
-    const { status, stdout, stderr } = await runInProcess(['export', directory, '--format', 'edn']);
+    const args = ['export', directory, '--format', 'edn'];
+    expect(await runInProcess(args)).toMatchObject({ status: 254, stdout: '' });
+    const { status, stdout, stderr } = await runInProcess([...args, '--partial']);
     expect([status, stdout]).toEqual([0, edn]);
     expect(stderr).toContain('warning:');
-    expect(stderr).toContain('truncated last line');
+    expect(stderr).toContain('cut off');
   });
 });
 

@@ -85,18 +85,32 @@ describe('accepted', () => {
   });
 });
 
-describe('a truncated last line is dropped with a warning', () => {
-  test.each(['{', '{"index":1,"time":7,"ty', ok.slice(0, -1), '\0\0\0\0'])('%j', (tail) => {
-    const { operations, warnings } = parse(invoke, tail);
-    expect(operations).toHaveLength(1);
-    expect(warnings).toMatchSnapshot();
+describe('a last line without a line break', () => {
+  const read = (tail: string, options = {}) => {
+    const parser = new JsonlParser('history.jsonl', options);
+    parser.push(`${invoke}\n${tail}`);
+    return parser.end();
+  };
+  const line = '{"type":"ok", "process":0,"f":"write","value":[-1.5e+3,true,null,"\\u00e9\\n",{}]}';
+
+  test('is a cut if it is the beginning of an object, perhaps followed by NUL bytes', () => {
+    for (let length = 0; length < line.length; length++) {
+      for (const tail of [line.slice(0, length || 1), `${line.slice(0, length)}\0\0`]) {
+        expect(read(tail, { acceptsCut: true })).toMatchObject({ operations: { length: 1 }, cut: { isInOrder: true } });
+        expect(() => read(tail)).toThrow('line 2: the file seems to be cut off');
+      }
+    }
   });
 
-  test('blank lines may follow it, but no operation', () => {
-    expect(parse(invoke, '{"ind', '').warnings).toHaveLength(1);
-    const error = errorOf(invoke, '{"ind', '', ok);
-    expect(error.message).toContain('history.jsonl, line 2');
+  test.each([`${ok},`, ok + ok, `${ok}{`, '{"a":1 "b"', '{"ind\n', '[1'])('%j is a syntax error', (tail) => {
+    expect(() => read(tail, { acceptsCut: true })).toThrow(/line 2.*not JSON/);
   });
+});
+
+test('keeps large integers exact beside a long string', () => {
+  const text = 'x\\n'.repeat(4e6);
+  const [operation] = parse(`{"type":"invoke","f":"write","value":["${text}",9007199254740993,1e30]}`).operations;
+  expect((operation!.value as unknown[]).slice(1)).toEqual([9007199254740993n, 1e30]);
 });
 
 describe('malformed', () => {

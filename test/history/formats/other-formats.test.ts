@@ -49,7 +49,7 @@ it('parses JSON cells, and numbers only in canonical form', () => {
 });
 
 it.each([
-  ['process,f,start,end\na,read,1\n', /line 2: .* 4, .* 3/],
+  ['process,f,start,end\na,read,1\n', /line 2: expected 4 columns, found 3/],
   ['process,f,start,end\na,"read,1,2\n', /line 2: Quote/],
   ['client,f,key,value,result,start,end\na,put,x,1,,1,2', 'line 2: unknown field "client"'],
 ])('rejects %j', (text, problem) => expect(() => read(text)).toThrow(problem));

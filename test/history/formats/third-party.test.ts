@@ -93,9 +93,7 @@ describe('Jepsen EDN', () => {
       [1, 8],
       [0, 9],
     ]);
-    expect(warnings).toEqual([
-      expect.stringContaining('the file ends inside the value that starts at line 3, column 1'),
-    ]);
+    expect(warnings).toEqual([expect.stringContaining('line 3, column 1: the file seems to be cut off')]);
   });
 
   it('renumbers operations by position, with a warning', () => {
@@ -152,7 +150,9 @@ describe('Jepsen EDN', () => {
     ],
     ['{:type :invoke\n :process}', 'line 1, column 1: the last key of a map has no value'],
     ['[{:type :invoke)]', 'line 1, column 16: expected the end of the map that begins at line 1, column 2, found )'],
-    ['[{:type', 'the file ends inside the value that starts at line 1, column 2'],
+    ['{:f :read\n{:f :read}\n', 'line 1, column 1: this operation is never closed'],
+    ['{:f "read}\n{:f :read}', 'line 1, column 5: this string is never closed'],
+    ['\n\0\0{:f :read}', 'line 2, column 1: unexpected control character'],
   ])('%j is rejected with its location', (text, problem) => {
     expect(() => read(text, 'edn')).toThrow(UsageError);
     expect(() => read(text, 'edn')).toThrow(problem);
@@ -203,10 +203,8 @@ describe("Jepsen's operations in JSON", () => {
   it('drop a truncated last operation with a warning', () => {
     const { operations, warnings } = read(`[${invoke},\n${ok.slice(0, -4)}`);
     expect(operations).toHaveLength(1);
-    expect(warnings).toEqual([
-      expect.stringContaining('the file ends inside the value that starts at line 2, column 1'),
-    ]);
-    expect(read(`[${invoke},\n${ok}`).warnings).toEqual([expect.stringContaining('line 1, column 1')]);
+    expect(warnings).toEqual([expect.stringContaining('line 2, column 1: the file seems to be cut off')]);
+    expect(read(`[${invoke},\n${ok}`).warnings).toEqual([expect.stringContaining('cut off')]);
   });
 
   it.each([
