@@ -1,6 +1,6 @@
 import { asChaosError } from '../../base/errors.ts';
 import { resolveFile } from '../../base/real/folder-files.ts';
-import { allowingForCut } from '../../checker/cut.ts';
+import { allowingForCut, allowingForCutRun } from '../../checker/cut.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
@@ -40,7 +40,7 @@ export async function checkFolder(
         crashOrigins: readCrashOrigins(folder),
         serverErrors: readServerErrors(folder),
       });
-  const results = values.partial ? ofRead : allowingForCut(ofRead, cut);
+  const results = (hasCheckerOverride ? allowingForCut : allowingForCutRun)(ofRead, values.partial ? undefined : cut);
 
   // A run has no stored verdict if the harness died before checking it.
   if (!hasCheckerOverride && resolveFile(folder, runFiles.results) === null) {

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { resolveLatest } from '../../base/real/latest-run.ts';
-import { allowingForCut } from '../../checker/cut.ts';
+import { allowingForCutRun } from '../../checker/cut.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
 import { systemOf } from '../../controller/spec/definitions.ts';
 import { loadSystem } from '../../controller/spec/user-module.ts';
@@ -44,7 +44,7 @@ async function regenerateReport(
   const stored = readResults(folder);
   const results =
     stored ??
-    allowingForCut(
+    allowingForCutRun(
       checkRun(test.options, operations, {
         crashOrigins: readCrashOrigins(folder),
         serverErrors: readServerErrors(folder),

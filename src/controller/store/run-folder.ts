@@ -311,13 +311,19 @@ function conforms<Document>(schema: GenericSchema<unknown, Document>, document: 
   return is(schema, document);
 }
 
-/** Reads a stored run's history. The history is empty if the run ended before recording began. */
+/**
+ * Reads a stored run's history. The history is empty if the run ended before recording began. It
+ * has a `cut` if the run did not finish.
+ */
 export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
   if (resolveFile(folder, runFiles.history) !== null) {
-    const format = resolveFile(folder, runFiles.test) === null ? 0 : readTestRecord(folder).historyFormat;
+    const test = resolveFile(folder, runFiles.test) === null ? null : readTestRecord(folder);
     const file = readHistory(path, 'jsonl');
-    return { ...file, operations: [...migrateHistory(file.operations, format)] };
+    // The folder of a shrunk history has no `ending` either, but it is always invalid.
+    const isUnfinished = test !== null && test.ending === undefined && readResults(folder)?.valid !== false;
+    const cut = file.cut ?? (isUnfinished ? { sentence: 'The run did not finish', isInOrder: true } : undefined);
+    return { ...file, cut, operations: [...migrateHistory(file.operations, test?.historyFormat ?? 0)] };
   }
   return { format: 'jsonl', operations: [], warnings: [`${path} not found: the run recorded no operations`] };
 }
