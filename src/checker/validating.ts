@@ -1,7 +1,7 @@
 // The public versions of the functions that take a history. Checkers trust their input, so each
 // wrapper first validates the history in the same way as a history file, and throws a `bad-history`
 // UsageError if it is malformed. The rest of `src` already has valid histories, and imports the
-// unwrapped functions.
+// unwrapped functions. The wrappers also guess no meaning that the options leave open.
 
 import { type HistoryInput, validateHistory, validateStream } from '../history/in-memory.ts';
 import * as pairing from '../history/operation.ts';
@@ -9,18 +9,26 @@ import { type Operation, RejectedOperationError } from '../history/operation.ts'
 import * as composition from './compose.ts';
 import * as invariant from './define-invariant.ts';
 import * as elle from './elle/check.ts';
-import * as bank from './invariants/bank.ts';
 import * as counter from './invariants/counter.ts';
 import * as longFork from './invariants/long-fork.ts';
 import * as queue from './invariants/queue.ts';
 import * as sessions from './invariants/sessions.ts';
 import * as set from './invariants/set-full.ts';
 import * as ids from './invariants/unique-ids.ts';
-import * as linearizability from './linearizability/check.ts';
+import type { LinearizabilityOptions } from './linearizability/check.ts';
+import type { SequentialModel } from './linearizability/model.ts';
 import * as register from './linearizability/register.ts';
 import * as offsets from './log/offsets.ts';
 import * as totalOrder from './log/total-order.ts';
 import * as watch from './log/watch.ts';
+import {
+  checkOpenBank,
+  checkOpenLinearizability,
+  checkOpenRwRegister,
+  emptyStart,
+  laggingStart,
+  withOpenStart,
+} from './meanings.ts';
 
 /** Pairs invocations with their completions, in invocation order. */
 export const pairOperations = validating(pairing.pairOperations);
@@ -36,11 +44,11 @@ export const defineInvariant = validatingFactory(invariant.defineInvariant);
 /** Checks the isolation of transactions that read and append to lists. */
 export const checkListAppend = streamingOneKey(elle.checkListAppend);
 /** Checks the isolation of transactions that read and write registers. */
-export const checkRwRegister = streamingOneKey(elle.checkRwRegister);
+export const checkRwRegister = streamingOneKey(checkOpenRwRegister);
 /** Checks that transfers between accounts keep the total that every read shows. */
-export const checkBank = validatingOneKey(bank.checkBank);
+export const checkBank = validatingOneKey(checkOpenBank);
 /** Checks that every read lies between the acknowledged and the attempted additions. */
-export const checkCounter = validatingOneKey(counter.checkCounter);
+export const checkCounter = validatingOneKey(withOpenStart(counter.checkCounter, emptyStart));
 /** Checks that no two reads see two writes in different orders. */
 export const checkLongFork = validatingOneKey(longFork.checkLongFork);
 /** Checks that no element is dequeued more often than it was enqueued. */
@@ -48,15 +56,19 @@ export const checkQueue = validatingOneKey(queue.checkQueue);
 /** Checks that every enqueued element is dequeued exactly once. */
 export const checkTotalQueue = validatingOneKey(queue.checkTotalQueue);
 /** Checks the four session guarantees on registers with unique values. */
-export const checkSessions = validating(sessions.checkSessions);
+export const checkSessions = validating(withOpenStart(sessions.checkSessions, laggingStart));
 /** Checks that every element of a set becomes and stays visible. */
-export const checkSetFull = validatingOneKey(set.checkSetFull);
+export const checkSetFull = validatingOneKey(withOpenStart(set.checkSetFull, emptyStart));
 /** Checks that no id is generated twice. */
 export const checkUniqueIds = validatingOneKey(ids.checkUniqueIds);
 /** Checks each key against a sequential model. The verdict is `unknown` if the budget runs out. */
-export const checkLinearizability = validating(linearizability.checkLinearizability);
+export const checkLinearizability = validating((history, model: SequentialModel, options?: LinearizabilityOptions) =>
+  checkOpenLinearizability(history, model, options),
+);
 /** Checks the linearizability of registers with `read`, `write` and `cas`. */
-export const checkRegister = validating(register.checkRegister);
+export const checkRegister = validating((history, options?: LinearizabilityOptions) =>
+  register.checkRegister(history, options, checkOpenLinearizability),
+);
 /** Checks logs with offsets, such as Kafka's partitions. */
 export const checkOffsets = streaming(offsets.checkOffsets);
 /** Checks that all nodes deliver the same broadcasts in the same order. */

@@ -2,7 +2,6 @@ import { freemem } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import { resolveSearch } from '../../src/cli/model-options.ts';
 import { resolveScope } from '../../src/cli/model-scope.ts';
-import { semanticsOf } from '../../src/controller/check/checker-options.ts';
 import { createBudget, freeMemoryBytes } from '../../src/controller/check/search-limits.ts';
 import { runOptions } from '../../src/controller/spec/run-options.ts';
 import { describeDuration, type RunSpec } from '../../src/controller/spec/run-spec.ts';
@@ -139,11 +138,6 @@ describe('the defaults in the help are true', () => {
     });
     const { memoryBytes, timeMs } = createBudget({});
     expect([memoryBytes / freeMemoryBytes(), timeMs]).toEqual([expect.closeTo(0.75, 1), undefined]);
-
-    const notes = (await helpOf('check', '--help-all')).replaceAll('\n', ' ');
-    const [own, jepsen] = [semanticsOf({ format: 'jsonl' }), semanticsOf({ format: 'edn' })];
-    expect(notes).toContain(`with --nil-read ${own.nilRead} and --failed-cas ${own.failedCas}.`);
-    expect(notes).toContain(`have --failed-cas ${jepsen.failedCas}, and for registers --nil-read ${jepsen.nilRead}.`);
   });
 
   it('for model check', { tags: 'integration' }, async () => {

@@ -85,7 +85,7 @@ export const checkerOptions = {
     name: 'totalAmount',
     type: integerType(0),
     description: 'bank: the total of all accounts',
-    defaultDescription: 'the total in the first read',
+    defaultDescription: 'the total on which the reads agree',
   },
   negativeBalances: { name: 'negativeBalances', type: booleanType, description: 'bank: balances may be negative' },
   atLeastOnce: {

@@ -16,7 +16,7 @@ import { clientPairs, type Operation } from '../../history/operation.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { renderHistoryReport } from '../../report/history-page.ts';
 import type { Context } from '../../runner/progress.ts';
-import { minimizeHistory, type ShrunkHistory } from '../../runner/shrink/minimize-history.ts';
+import { minimizeHistory } from '../../runner/shrink/minimize-history.ts';
 import { exitStatus } from '../../runner/status.ts';
 
 interface HistoryShrinkRequest {
@@ -32,7 +32,7 @@ interface HistoryShrinkRequest {
   /**
    * Returns the command that checks the shrunk history at `path` in the same way as the original.
    */
-  readonly commandOf: (path: string, shrunk: ShrunkHistory) => string;
+  readonly commandOf: (path: string) => string;
   readonly budgetMs: number;
 }
 
@@ -73,7 +73,7 @@ export async function shrinkHistory(
 
   const { results } = shrunk;
   const { checkPath, history, report, write } = test === null ? fileOutput(path) : runOutput(path, test, results);
-  const command = request.commandOf(checkPath, shrunk);
+  const command = request.commandOf(checkPath);
   write(history, shrunk.operations.map(formatOperation));
 
   const page = {

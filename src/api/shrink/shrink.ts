@@ -8,10 +8,12 @@ import { ChaosError, UsageError } from '../../base/errors.ts';
 import { shellQuote } from '../../base/escape.ts';
 import { parseOptions, type WithDefaults, withDefaults } from '../../base/options.ts';
 import { allowingForCut } from '../../checker/cut.ts';
+import { getModel } from '../../checker/linearizability/check.ts';
+import { readsNil } from '../../checker/meanings.ts';
 import type { Results } from '../../checker/verdict.ts';
 import { checkHistory } from '../../controller/check/check-history.ts';
 import { checkRun } from '../../controller/check/check-run.ts';
-import { formatSemantics, semanticsOf } from '../../controller/check/checker-options.ts';
+import { isNilOpen, withOwnFailures } from '../../controller/check/format-meanings.ts';
 import { recurrenceIn, type TargetFailure } from '../../controller/recurrence.ts';
 import { simulateRun } from '../../controller/simulation.ts';
 import { workloadOf } from '../../controller/spec/definitions.ts';
@@ -79,40 +81,23 @@ async function shrinkFile(path: string, values: ShrinkValues, context: Context):
   const { operations: recorded, warnings, format, cut } = readHistory(path, values.format, readOptionsOf(values));
   const operations = format === 'jsonl' ? [...migrateHistory(recorded, 0)] : recorded;
   warnings.forEach(loggerOf(context, 'warning'));
-  const check = (history: readonly Operation[]): Results => checkHistory(history, { ...request, format });
-  requireInvalid(path, allowingForCut(check(operations), values.partial ? undefined : cut));
+  const results = checkHistory(operations, { ...request, format });
+  requireInvalid(path, allowingForCut(results, values.partial ? undefined : cut));
 
-  const checkSettings = withDefaults({ ...checkerOptions, ...limitOptions }, values);
-  const inherited = { ...defaultsUnlikeJsonl(format), ...checkSettings };
-  // Returns the `raft-chaos check` command that reproduces the failure from the shrunk file.
-  const commandOf = (output: string, shrunk: { operations: readonly Operation[]; results: Results }): string => {
-    // Only linearizability has options that depend on the format. Other checkers refuse them.
-    if (shrunk.results.checkers['linearizability'] === undefined) {
-      return checkCommandOf(output, checkSettings);
-    }
-
-    const semantics = semanticsOf({ ...request, format });
-    const { summary } = checkHistory(shrunk.operations, { ...request, ...semantics, format: 'jsonl' });
-    // As flags, the original format's defaults would override the model's own defaults, which
-    // normally take precedence. That could change the result, so add these flags only if checking
-    // with them gives the same summary.
-    return checkCommandOf(output, summary === shrunk.results.summary ? inherited : checkSettings);
-  };
-
-  return shrinkHistory({ path, test: null, operations, check, commandOf, budgetMs: values.budgetMs }, context);
-}
-
-/**
- * Each history format has defaults for what a read of nil and a failed cas mean. Returns the
- * defaults of `format` that differ from those of JSON lines. The shrunk history is written as JSON
- * lines, so the command that checks it must state them.
- */
-function defaultsUnlikeJsonl(format: keyof typeof formatSemantics) {
-  const { nilRead, failedCas } = formatSemantics[format];
-  return {
-    ...(nilRead !== formatSemantics.jsonl.nilRead && { nilRead }),
-    ...(failedCas !== formatSemantics.jsonl.failedCas && { failedCas }),
-  };
+  // The shrunk history is written as JSON lines, so what the original format means must be stated.
+  // If nil is open, a failure that remains without the reads of nil is one under both meanings.
+  const model = results.checkers['linearizability']?.stats?.['model'];
+  const ignoresNil =
+    typeof model === 'string' &&
+    isNilOpen(operations, getModel(model), { ...request, format }) &&
+    operations.some(readsNil);
+  const stated = ignoresNil ? ({ nilRead: 'unknown' } as const) : {};
+  const check = (history: readonly Operation[]): Results =>
+    checkHistory(history, { ...request, ...stated, format: 'jsonl' });
+  const settings = { ...withDefaults({ ...checkerOptions, ...limitOptions }, values), ...stated };
+  const commandOf = (output: string): string => checkCommandOf(output, settings);
+  const own = withOwnFailures(operations, { ...request, format });
+  return shrinkHistory({ path, test: null, operations: own, check, commandOf, budgetMs: values.budgetMs }, context);
 }
 
 async function shrinkFolder(
@@ -195,7 +180,10 @@ async function shrinkSimulated(
   return withPool(code, (pool) => shrinkRun({ ...request, pool }, context));
 }
 
-function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {
+function requireInvalid(
+  path: string,
+  { valid, summary }: Pick<Results, 'valid'> & { readonly summary?: string },
+): void {
   if (valid === false) {
     return;
   }
@@ -203,7 +191,7 @@ function requireInvalid(path: string, { valid }: Pick<Results, 'valid'>): void {
     'nothing-to-shrink',
     `the verdict of ${path} is ${verdictLabel(valid)}, so there is no failure to shrink`,
     {
-      remedy: '`raft-chaos list runs` shows which runs are invalid.',
+      remedy: (valid === 'unknown' && summary) || '`raft-chaos list runs` shows which runs are invalid.',
     },
   );
 }

@@ -58,8 +58,14 @@ export function checkListAppend(history: Iterable<Operation>, options: Transacti
  * forbidden by the requested consistency models. Each value may be written to a key only once.
  */
 export function checkRwRegister(history: Iterable<Operation>, options: RegisterOptions = {}): CheckerResult {
+  return rwRegisterChecker(history, options)(options.initial);
+}
+
+/** Reads the history, and returns a function that checks it. Only its last call may give a value. */
+export function rwRegisterChecker(history: Iterable<Operation>, options: TransactionOptions) {
   const request = resolveOptions(options);
-  return checkAnalysis(analyzeRegisters(history, options.initial), request);
+  const analyze = analyzeRegisters(history);
+  return (initial: unknown): CheckerResult => checkAnalysis(analyze(initial), request);
 }
 
 /** The anomalies found so far, divided by whether the request forbids them. */

@@ -2,6 +2,7 @@ import { isMissing } from '../../history/fields.ts';
 import { clientPairs, type Operation } from '../../history/operation.ts';
 import { type Checker, independently } from '../compose.ts';
 import { initialAt } from '../linearizability/model.ts';
+import { checkOpenBank, emptyStart, isOfRun, laggingStart, withOpenStart } from '../meanings.ts';
 import type { ExcerptOptions } from '../partial.ts';
 import type { CheckerResult } from '../verdict.ts';
 import { bankVocabulary, checkBank } from './bank.ts';
@@ -57,7 +58,7 @@ export const invariants: readonly Invariant[] = [
     summary: 'every element of a set eventually becomes and stays visible; measures visibility latency',
     functions: setVocabulary.functions,
     options: ['initial', 'partial'],
-    checker: (options) => perKeyChecker(options, checkSetFull),
+    checker: (options) => withOpenStartPerKey(options, checkSetFull),
     recognizes: isSetHistory,
   },
   {
@@ -65,7 +66,10 @@ export const invariants: readonly Invariant[] = [
     summary: 'transfers between accounts keep the total that every read shows',
     functions: bankVocabulary.functions,
     options: ['total', 'negativeBalances'],
-    checker: (options) => independently((history) => checkBank(history, options)),
+    checker: (options) => (history) => {
+      const check = isOfRun(history) ? checkBank : checkOpenBank;
+      return independently((part) => check(part, options))(history);
+    },
     recognizes: (_, functions) => isSubset(functions, ['transfer', 'read']) && functions.has('transfer'),
   },
   {
@@ -73,7 +77,7 @@ export const invariants: readonly Invariant[] = [
     summary: 'every read of a counter lies between the acknowledged and the attempted additions',
     functions: counterVocabulary.functions,
     options: ['initial'],
-    checker: (options) => perKeyChecker(options, checkCounter),
+    checker: (options) => withOpenStartPerKey(options, checkCounter),
     recognizes: (history, functions) =>
       isSubset(functions, ['add', 'read']) &&
       functions.has('add') &&
@@ -106,7 +110,7 @@ export const invariants: readonly Invariant[] = [
     summary: 'read your writes, monotonic reads, monotonic writes and writes follow reads, over registers',
     functions: sessionsVocabulary.functions,
     options: ['initial', 'partial'],
-    checker: (options) => (history) => checkSessions(history, options),
+    checker: (options) => (history) => withOpenStart(checkSessions, laggingStart)(history, options),
   },
   {
     name: 'unordered-queue',
@@ -134,6 +138,14 @@ function perKeyChecker(
     const key = part.find((operation) => operation.key !== undefined)?.key;
     return check(part, { ...options, initial: initialAt(options.initial, key) });
   });
+}
+
+function withOpenStartPerKey(options: InvariantOptions, check: Parameters<typeof perKeyChecker>[1]): Checker {
+  const checkAll = withOpenStart<InvariantOptions>(
+    (history, all = {}) => perKeyChecker(all, check)(history),
+    emptyStart,
+  );
+  return (history) => checkAll(history, options);
 }
 
 function isSetHistory(history: readonly Operation[], functions: ReadonlySet<string>): boolean {

@@ -37,7 +37,7 @@ export interface Partitions {
   readonly operations: number;
   /** The number of operations that definitely took effect. */
   readonly required: number;
-  /** The rules under which some result was ignored, although it would be checked by default. */
+  /** The rules under which some result was ignored, although a run would check it. */
   readonly ignoredBy: ReadonlySet<ResultRule>;
 }
 
@@ -88,7 +88,9 @@ export function partitionHistory(
     const group = byKey.getOrInsertComputed(key, () => ({ pairs: [], calls: [], failed: [] }));
     const action = toAction(pair, model, semantics);
     for (const { rule, type, strict } of lenientRules) {
-      if (pair.completion?.type === type && !ignoredBy.has(rule) && !hasAction(pair, action, model, strict)) {
+      // A failure that has an action is checked under every rule.
+      const mayBeIgnored = pair.completion?.type === type && (type === 'ok' || action === null);
+      if (mayBeIgnored && !ignoredBy.has(rule) && !hasAction(pair, action, model, strict)) {
         ignoredBy.add(rule);
       }
     }

@@ -42,7 +42,7 @@ const maxListed = 10;
 
 /** `partial` requires a model that has an `anyState`. */
 export interface LinearizabilityOptions extends ExcerptOptions {
-  readonly semantics?: Semantics;
+  readonly semantics?: Partial<Semantics>;
   /** Resource limits for the check. Each key may use the entire memory budget. */
   readonly budget?: Budget;
   /** Whether all keys share one sequence of versions or fencing tokens, as in etcd. */
@@ -65,8 +65,9 @@ export function checkLinearizability(
   options: LinearizabilityOptions = {},
 ): CheckerResult {
   const { budget = defaultBudget } = options;
+  const semantics: Semantics = { nilRead: 'absent', ...(options.semantics ?? defaultSemantics) };
   return withinBudget(
-    () => checkHistory(history, model, { ...options, budget }),
+    () => checkHistory(history, model, { ...options, semantics, budget }),
     (reason) => {
       const message = `${describeLimit(reason, budget)} before all operations were read`;
       return { valid: 'unknown', reason: message, anomalies: [], stats: { model: model.name } };
@@ -74,10 +75,10 @@ export function checkLinearizability(
   );
 }
 
-type ResolvedOptions = LinearizabilityOptions & { readonly budget: Budget };
+type ResolvedOptions = LinearizabilityOptions & { readonly semantics: Semantics; readonly budget: Budget };
 
 function checkHistory(history: readonly Operation[], model: SequentialModel, options: ResolvedOptions): CheckerResult {
-  const { semantics = defaultSemantics, budget } = options;
+  const { semantics, budget } = options;
   // A function that does nothing but throw once the time is up.
   const checkBudget = withDeadline(budget, () => {});
   const partitions = partitionHistory(history, model, semantics, checkBudget);
@@ -107,7 +108,7 @@ function checkExcerpt(
   model: SequentialModel,
   options: ResolvedOptions,
 ): CheckerResult {
-  const { semantics = defaultSemantics, budget, globalVersions = false } = options;
+  const { semantics, budget, globalVersions = false } = options;
   const parts = withOrphans(partitions.parts, history, semantics);
   const result = checkValuesAndVersions({ ...partitions, parts }, model, options);
   if (result.valid === true) {

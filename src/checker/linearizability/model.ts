@@ -170,9 +170,9 @@ export interface Semantics {
   /**
    * How to interpret a failed cas. With `value-differed`, the cas found a different value, unless
    * it reports an error other than `cas-mismatch`. With `never-happened`, a failed cas carries no
-   * information.
+   * information. If undefined, only a failure with the code `cas-mismatch` found a different value.
    */
-  readonly failedCas: 'value-differed' | 'never-happened';
+  readonly failedCas?: 'value-differed' | 'never-happened' | undefined;
 }
 
 /**
@@ -187,8 +187,8 @@ export function initialAt(initial: unknown, key: Operation['key']): unknown {
 }
 
 /**
- * The conventions used by our own histories: `null` means no value, and `cas-mismatch` means that a
- * cas found a different value.
+ * The conventions of the harness's own histories: `null` means no value, and `cas-mismatch` means
+ * that a cas found a different value.
  */
 export const defaultSemantics: Semantics = { nilRead: 'absent', failedCas: 'value-differed' };
 
@@ -371,6 +371,6 @@ export function classifyCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'diff
   if (completion?.type !== 'fail') {
     return 'cas';
   }
-  const isMismatch = (completion.error?.code ?? 'cas-mismatch') === 'cas-mismatch';
-  return isMismatch && failedCas === 'value-differed' ? 'differs' : null;
+  const code = completion.error?.code ?? (failedCas === 'value-differed' ? 'cas-mismatch' : undefined);
+  return code === 'cas-mismatch' && failedCas !== 'never-happened' ? 'differs' : null;
 }

@@ -8,8 +8,12 @@ import { checkLinearizability, getModel, type LinearizabilityOptions } from './c
  * a different value. The result is `unknown` if no read succeeded or no write succeeded. A
  * successful cas counts as both.
  */
-export function checkRegister(history: readonly Operation[], options: LinearizabilityOptions = {}): CheckerResult {
-  const result = checkLinearizability(history, getModel('cas-register'), options);
+export function checkRegister(
+  history: readonly Operation[],
+  options: LinearizabilityOptions = {},
+  check = checkLinearizability,
+): CheckerResult {
+  const result = check(history, getModel('cas-register'), options);
   const missing = result.valid === true ? findMissingCoverage(history) : null;
   return missing === null
     ? result

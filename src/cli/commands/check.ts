@@ -14,8 +14,8 @@ import { headlineOf, printReportPath, printResults } from '../print-verdict.ts';
 import { Terminal } from '../terminal.ts';
 
 const help = `
-By default, the checker is inferred from the history, with --nil-read absent and --failed-cas value-differed. Jepsen's formats edn
-and txt have --failed-cas never-happened, and for registers --nil-read unknown. docs/reference/history-format.md describes the formats.`;
+By default, the checker is inferred from the history. If the verdict depends on something that the file leaves open, such as the
+initial value, it is unknown, and names the option that decides. docs/reference/history-format.md describes the formats.`;
 
 export function configure(command: Command, exit: Exit): void {
   addOptions(

@@ -1,13 +1,17 @@
+import { existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type Command, Option } from 'commander';
-import { fileOptions, isFolder, readOptionsOf, rejectOptions } from '../../api/check/options.ts';
+import { convertHistory } from '../../api/check/conversion.ts';
+import { checkerOptions, fileOptions, isFolder, readOptionsOf, rejectOptions } from '../../api/check/options.ts';
 import { asChaosError, ChaosError, UsageError } from '../../base/errors.ts';
 import { escapeControlLines } from '../../base/escape.ts';
 import { parseOptions } from '../../base/options.ts';
 import { writeOutput } from '../../base/real/folder-files.ts';
 import { resolveLatest } from '../../base/real/latest-run.ts';
-import { readRunHistory } from '../../controller/store/run-folder.ts';
+import type { CheckerOptions } from '../../controller/check/checker-options.ts';
+import { readRunHistory, runFiles } from '../../controller/store/run-folder.ts';
 import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -15,7 +19,7 @@ import { type HistoryFile, readHistory } from '../../history/read-file.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { Terminal } from '../terminal.ts';
 
-interface ExportArguments {
+interface ExportArguments extends Pick<CheckerOptions, 'nilRead' | 'failedCas'> {
   readonly format: 'edn' | 'jsonl';
   readonly from: HistoryFormat | 'auto';
   readonly rename?: string;
@@ -30,14 +34,24 @@ export function configure(command: Command): void {
     .addOption(new Option('--from <format>', 'input format').choices(['auto', ...historyFormats]).default('auto'))
     .option('--rename <list>', fileOptions.rename.description)
     .option('--partial', 'export the whole records of a file that is cut off')
+    .addOption(new Option('--nil-read <meaning>', checkerOptions.nilRead.description).choices(['absent', 'unknown']))
+    .addOption(
+      new Option('--failed-cas <meaning>', 'what a failed cas or acquire means').choices([
+        'value-differed',
+        'never-happened',
+      ]),
+    )
     .option('--output <file>', 'output file (default: standard output)')
     .action(exportHistory);
 }
 
 async function exportHistory(path: string, args: ExportArguments): Promise<void> {
-  const { format, output } = args;
+  const { format, output, nilRead, failedCas } = args;
   const terminal = new Terminal();
-  const { operations, warnings, cut } = readInput(path, args);
+  if (output !== undefined) {
+    requireOtherFile(output, path);
+  }
+  const { warnings, cut, ...input } = readInput(path, args);
   if (cut !== undefined && !args.partial) {
     throw new UsageError('bad-history', cut.sentence, {
       remedy: 'An export would hide that. Pass --partial to export the rest, and check the result with --partial too.',
@@ -46,8 +60,27 @@ async function exportHistory(path: string, args: ExportArguments): Promise<void>
   for (const warning of warnings) {
     terminal.log(`warning: ${warning}`);
   }
+  const meanings = { ...(nilRead && { nilRead }), failedCas };
+  const operations = convertHistory(input.operations, { format: input.format, ...meanings }, format);
   const lines = format === 'edn' ? ednLines(operations, isIndependent(operations)) : jsonLines(operations);
   await write(lines, output);
+}
+
+/** Compares the files themselves, since links and case-insensitive names give one file many paths. */
+function requireOtherFile(output: string, path: string): void {
+  const inputs = isFolder(path) ? Object.values(runFiles).map((name) => join(path, name)) : [path];
+  const identity = identityOf(output);
+  if (identity !== null && inputs.some((input) => identityOf(input) === identity)) {
+    throw new UsageError('bad-option', `--output ${output} would replace the input`, {
+      remedy: 'Choose another path for the output.',
+    });
+  }
+}
+
+/** Returns null unless the path leads to a regular file. Writing reports what is wrong with it. */
+function identityOf(path: string): string | null {
+  const stats = existsSync(path) ? statSync(path, { bigint: true }) : null;
+  return stats?.isFile() ? `${stats.dev}:${stats.ino}` : null;
 }
 
 function readInput(path: string, { from, rename }: ExportArguments): HistoryFile {

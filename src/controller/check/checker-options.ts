@@ -1,7 +1,7 @@
 import type { RegisterOptions } from '../../checker/elle/check.ts';
 import type { NodeLog } from '../../checker/health/log-patterns.ts';
 import type { InvariantOptions } from '../../checker/invariants/registry.ts';
-import { defaultSemantics, type Semantics } from '../../checker/linearizability/model.ts';
+import type { Semantics } from '../../checker/linearizability/model.ts';
 import type { HistoryFormat } from '../../history/formats/format.ts';
 import type { ResourceLimits } from './search-limits.ts';
 
@@ -36,27 +36,3 @@ export const optionFlags = {
 } as const;
 
 export type OptionName = keyof typeof optionFlags;
-
-/**
- * How each history format interprets ambiguous results, such as a read that returns nil. The user's
- * options take precedence.
- */
-export const formatSemantics: Readonly<Record<HistoryFormat, Semantics>> = {
-  jsonl: defaultSemantics,
-  edn: { nilRead: 'unknown', failedCas: 'never-happened' },
-  json: defaultSemantics,
-  txt: { nilRead: 'unknown', failedCas: 'never-happened' },
-  porcupine: { nilRead: 'absent', failedCas: 'value-differed' },
-  csv: defaultSemantics,
-};
-
-/**
- * Determines how to interpret ambiguous results in a history, such as a read that returns nil. The
- * user's options take precedence over the model's conventions, which take precedence over the
- * format's.
- */
-export function semanticsOf(request: CheckerOptions, modelDefaults: Partial<Semantics> = {}): Semantics {
-  const defaults: Semantics = { ...formatSemantics[request.format], ...modelDefaults };
-  const { initial = defaults.initial, nilRead = defaults.nilRead, failedCas = defaults.failedCas } = request;
-  return { initial, nilRead, failedCas };
-}

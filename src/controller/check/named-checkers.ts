@@ -5,16 +5,18 @@
 import { UsageError, unknownNameError } from '../../base/errors.ts';
 import type { StreamChecker } from '../../checker/analyze.ts';
 import { type Checker, independently } from '../../checker/compose.ts';
-import { checkListAppend, checkRwRegister } from '../../checker/elle/check.ts';
+import { checkListAppend } from '../../checker/elle/check.ts';
 import { checkLogs } from '../../checker/health/log-patterns.ts';
 import { invariants } from '../../checker/invariants/registry.ts';
-import { checkLinearizability, getModel, models } from '../../checker/linearizability/check.ts';
+import { getModel, models } from '../../checker/linearizability/check.ts';
 import type { SequentialModel } from '../../checker/linearizability/model.ts';
 import { checkOffsets, offsetsVocabulary } from '../../checker/log/offsets.ts';
 import { checkTotalOrder, totalOrderVocabulary } from '../../checker/log/total-order.ts';
 import { checkWatch, watchVocabulary } from '../../checker/log/watch.ts';
+import { checkOpenLinearizability, checkOpenRwRegister } from '../../checker/meanings.ts';
 import type { Operation } from '../../history/operation.ts';
-import { type CheckerOptions, type OptionName, optionFlags, semanticsOf } from './checker-options.ts';
+import { type CheckerOptions, type OptionName, optionFlags } from './checker-options.ts';
+import { isNilOpen, withOwnFailures } from './format-meanings.ts';
 import { createBudget } from './search-limits.ts';
 
 export interface NamedChecker {
@@ -43,14 +45,17 @@ export const linearizability: NamedChecker = {
   options: ['model', 'initial', 'nilRead', 'failedCas', 'partial', 'memoryBytes', 'timeMs'],
   checker: (request) => {
     const model = getModel(request.model!);
-    const semantics = semanticsOf(request, model.semantics);
-    const { partial } = request;
-    if (partial && request.initial !== undefined) {
+    const { partial, initial, nilRead = 'absent', failedCas } = request;
+    if (partial && initial !== undefined) {
       throw new UsageError('bad-option', '--partial says that the initial state is unknown, but --initial gives it', {
         remedy: 'Remove one of them.',
       });
     }
-    return (history) => checkLinearizability(history, model, { semantics, partial, budget: createBudget(request) });
+    return (history) => {
+      const options = { semantics: { initial, nilRead, failedCas }, partial, budget: createBudget(request) };
+      const own = failedCas === undefined ? withOwnFailures(history, request) : history;
+      return checkOpenLinearizability(own, model, options, isNilOpen(history, model, request));
+    };
   },
 };
 
@@ -95,7 +100,7 @@ export const namedCheckers: readonly NamedChecker[] = [
     name: 'rw-register',
     summary: 'transactions that read and write registers show no forbidden anomaly',
     options: ['initial', 'partial', 'consistencyModels', 'anomalies', 'timeMs'],
-    ...ofTransactions(checkRwRegister),
+    ...ofTransactions(checkOpenRwRegister),
   },
 ];
 

@@ -13,7 +13,7 @@ import type { Anomaly, Results } from '../../checker/verdict.ts';
 import { clientPairs, indicesOf, type Operation, type Pair } from '../../history/operation.ts';
 
 /** A subset of a history that still exhibits one of the original anomalies. */
-export interface ShrunkHistory {
+interface ShrunkHistory {
   readonly operations: readonly Operation[];
   readonly results: Results;
   /** The number of remaining client operations. */

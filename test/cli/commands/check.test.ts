@@ -32,11 +32,11 @@ describe('imported histories', () => {
   });
 
   it.each([
-    ['a nil read is inconclusive in EDN', written + readOf('nil'), [], 0],
+    ['a nil read is inconclusive in EDN', written + readOf('nil'), [], 2],
     ['unless an option overrides that', written + readOf('nil'), ['--nil-read', 'absent'], 1],
     ['a failed cas is inconclusive in EDN', written + failedCas, [], 0],
     ['unless an option overrides that', written + failedCas, ['--failed-cas', 'value-differed'], 1],
-    ['the register is initially empty', readOf('0'), [], 1],
+    ['the register may be initially empty', readOf('0'), ['--initial', 'null'], 1],
     ['unless an option overrides that', readOf('0'), ['--initial', '0'], 0],
     ['an unquoted initial string', readOf('"a b"'), ['--initial', 'a b'], 0],
     ['a quoted initial string', readOf('"a b"'), ['--initial', '"a b"'], 0],
@@ -250,11 +250,16 @@ describe('invariant checkers', () => {
       .join('\n');
 
   it.each([
-    ['a bank is inferred from transfers', `${reads('{0 5, 1 5}')} {:type :invoke :process 0 :f :transfer}`, [], 0],
+    [
+      'a bank is inferred from transfers',
+      `${reads('{0 5, 1 5}', '{0 5, 1 5}')} {:type :invoke :process 0 :f :transfer}`,
+      [],
+      0,
+    ],
     ['a bank may be named', reads('{0 5}', '{0 6}'), ['--checker', 'bank'], 1],
     ['its total may be given', reads('{0 5, 1 5}'), ['--checker', 'bank', '--total-amount', '11'], 1],
     ['no balance is below zero', reads('{0 11, 1 -1}'), ['--checker', 'bank'], 1],
-    ['unless that is allowed', reads('{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
+    ['unless that is allowed', reads('{0 11, 1 -1}', '{0 11, 1 -1}'), ['--checker', 'bank', '--negative-balances'], 0],
     ['long-fork needs no writes', reads('[[:r 0 1] [:r 1 nil]]'), ['--checker', 'long-fork'], 0],
     ['long-fork is inferred from its reads', reads('[[:r 0 1] [:r 1 nil]]', '[[:r 1 1] [:r 0 nil]]'), [], 1],
   ])('%s', async (_, text, args, status) => {

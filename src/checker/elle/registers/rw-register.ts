@@ -45,16 +45,19 @@ type VersionOrder = ReadonlyMap<number, readonly VersionEdge[]>;
  * read, a register read reveals nothing about the order of earlier writes. All that is known is
  * that the initial value comes first, plus any revisions that the database reports.
  *
- * `initialValue` is the initial value of every key, or an object that maps each key to its initial
- * value. Nil always counts as an initial value too.
+ * Reads the history once, and returns a function that analyses it from an initial value: that of
+ * every key, or an object that maps each key to its own. Nil always counts as an initial value too.
+ * Reads of that value stay marked, so only the last call may pass one.
  */
-export function analyzeRegisters(history: Iterable<Operation>, initialValue: unknown): Analysis {
+export function analyzeRegisters(history: Iterable<Operation>): (initialValue: unknown) => Analysis {
   const transactions = readTransactions(history, registerOpParser);
-  const initial = initialValues(initialValue, transactions.versions);
-  if (initial.length > 0) {
-    markInitialReads(transactions, initial);
-  }
-  return new RegisterAnalysis(transactions, initial);
+  return (initialValue) => {
+    const initial = initialValues(initialValue, transactions.versions);
+    if (initial.length > 0) {
+      markInitialReads(transactions, initial);
+    }
+    return new RegisterAnalysis(transactions, initial);
+  };
 }
 
 /**

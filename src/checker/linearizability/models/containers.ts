@@ -80,10 +80,10 @@ function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
     return { f: 'insert', value };
   }
   // A removal that failed because the queue was empty counts as an observation of the empty state.
-  // Despite its name, the option `failedCas` applies here too: `value-differed` means that a failed
-  // call has really seen the state, and otherwise a failure says nothing.
+  // Despite its name, the option `failedCas` applies here too: `never-happened` means that a
+  // failure says nothing.
   if (outcome === 'fail') {
-    const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas === 'value-differed';
+    const wasEmpty = completion?.error?.code === 'empty' && semantics.failedCas !== 'never-happened';
     return wasEmpty ? { f: 'empty' } : null;
   }
 

@@ -133,15 +133,15 @@ function foundLockHeld(pair: Pair): boolean {
 
 /**
  * Returns a call's action, or null if the call is to be ignored. A refused acquire is treated like
- * a failed compare-and-set: it proves that the lock was held only if `failedCas` is
- * `value-differed`.
+ * a failed compare-and-set: it proves that the lock was held unless `failedCas` is
+ * `never-happened`.
  */
 function mutexAction(pair: Pair, { failedCas }: Semantics): MutexAction | null {
   if (pair.invocation.f === 'release' && pair.completion?.version !== undefined) {
     throw new InvalidOpError('it has a version, but only an acquire returns a fencing token');
   }
   if (pair.invocation.f === 'acquire' && foundLockHeld(pair)) {
-    return failedCas === 'value-differed' ? 'refused' : null;
+    return failedCas === 'never-happened' ? null : 'refused';
   }
   if (pair.completion?.type === 'fail' || wasRejected(pair)) {
     return null;
