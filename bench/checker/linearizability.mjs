@@ -131,7 +131,8 @@ function compareOn({ words, model, unaided = false }, porcupine, path) {
   const theirTurns = [];
   let gaveUp = unaided;
   for (let round = 0; round < rounds; round++) {
-    const command = [join(root, 'dist/cli/main.js'), 'check', path, '--model', model];
+    // Porcupine's model also takes a failed cas for an observation.
+    const command = [join(root, 'dist/cli/main.js'), 'check', path, '--model', model, '--failed-cas', 'value-differed'];
     ourTurns.push({ ...measure(path, model), whole: timeProcess(process.execPath, command) });
     if (gaveUp) {
       continue;

@@ -25,6 +25,7 @@ import type { CheckerOptions } from '../../controller/check/checker-options.ts';
 import { parseEdn } from '../../history/formats/edn.ts';
 import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
+import { parseJson } from '../../history/formats/json.ts';
 import type { ReadOptions } from '../../history/history-builder.ts';
 import type { Workload } from '../../workload/workload.ts';
 
@@ -36,21 +37,23 @@ const valueType: OptionType<unknown, unknown> = {
   expected: 'a value',
   input: v.unknown(),
   value: v.unknown(),
-  parse: (input) => {
-    if (typeof input !== 'string') {
-      return input;
-    }
-    try {
-      return input === 'null' ? null : parseEdn(input);
-    } catch (thrown) {
-      if (thrown instanceof EdnError) {
-        return input;
-      }
-      throw thrown;
-    }
-  },
+  parse: (input) => (typeof input === 'string' ? parseValue(input) : input),
   format: JSON.stringify,
 };
+
+/** JSON comes first, because EDN would take the `:1` of `{"x":1}` for a keyword. */
+function parseValue(text: string): unknown {
+  for (const parse of [parseJson, parseEdn]) {
+    try {
+      return parse(text);
+    } catch (thrown) {
+      if (!(thrown instanceof SyntaxError || thrown instanceof EdnError)) {
+        throw thrown;
+      }
+    }
+  }
+  return text;
+}
 
 /** The options that override the checkers of a stored run. */
 export const checkerOptions = {

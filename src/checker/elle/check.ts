@@ -61,7 +61,7 @@ export function checkRwRegister(history: Iterable<Operation>, options: RegisterO
   return rwRegisterChecker(history, options)(options.initial);
 }
 
-/** Reads the history, and returns a function that checks it. Only its last call may give a value. */
+/** Reads the history, and returns a function that checks it. See `analyzeRegisters`. */
 export function rwRegisterChecker(history: Iterable<Operation>, options: TransactionOptions) {
   const request = resolveOptions(options);
   const analyze = analyzeRegisters(history);

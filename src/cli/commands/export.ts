@@ -66,7 +66,7 @@ async function exportHistory(path: string, args: ExportArguments): Promise<void>
   await write(lines, output);
 }
 
-/** Compares the files themselves, since links and case-insensitive names give one file many paths. */
+/** Compares the files themselves, since links give one file many paths. */
 function requireOtherFile(output: string, path: string): void {
   const inputs = isFolder(path) ? Object.values(runFiles).map((name) => join(path, name)) : [path];
   const identity = identityOf(output);

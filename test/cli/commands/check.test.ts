@@ -468,7 +468,9 @@ describe.each([
   });
 
   it('without one, only the read is', async () => {
-    expect((await resultsOf(sequential(read, failed), ...flags)).anomalies).toMatchObject([{ lines: [1] }]);
+    expect((await resultsOf(sequential(read, failed), ...flags, '--initial', 'null')).anomalies).toMatchObject([
+      { lines: [1] },
+    ]);
   });
 });
 

@@ -291,7 +291,8 @@ describe('--initial also works if the checker is chosen automatically', () => {
   ])('%s from %j: %j is %s', (name, initial, calls, valid) => {
     expect(verdict(name, historyOf(...calls), { initial })).toBe(valid);
     if (valid) {
-      expect(verdict(name, historyOf(...calls), {})).toBe(false);
+      expect(verdict(name, historyOf(...calls), { initial: null })).toBe(false);
+      expect(verdict(name, historyOf(...calls), {})).not.toBe(true);
     }
   });
 
@@ -341,7 +342,8 @@ describe('--initial also works if the checker is chosen automatically', () => {
     ],
   ])('with a value for each key: %s', (name, calls, initial) => {
     expect(verdict(name, historyOf(...calls), { initial })).toBe(true);
-    expect(verdict(name, historyOf(...calls), {})).toBe(false);
+    expect(verdict(name, historyOf(...calls), { initial: null })).toBe(false);
+    expect(verdict(name, historyOf(...calls), {})).not.toBe(true);
   });
 
   it('an object is a value if there are no keys', () => {
@@ -409,7 +411,9 @@ describe('a message does not deny a write that is in the history', () => {
   const failed = (f: string, value: unknown): Operation[] =>
     historyOf([f, value]).map((operation) => (operation.type === 'ok' ? { ...operation, type: 'fail' } : operation));
   const sentenceOf = (name: string, ...parts: readonly Operation[][]): string => {
-    const history = parts.flat().map((operation, index) => ({ ...operation, index, time: index }));
+    // The event of a run settles that the objects began empty.
+    const event = (['invoke', 'info'] as const).map((type) => ({ type, process: 'nemesis', f: 'first-operations' }));
+    const history = [...parts.flat(), ...event].map((operation, index) => ({ ...operation, index, time: index }));
     return checkHistory(history, { ...selectionOf(name), format: 'jsonl' }).anomalies[0]!.sentence;
   };
   const denial = /never|no transaction (wrote|appended)/;
