@@ -145,4 +145,4 @@ function parseCell(cell: string): unknown {
 
 const remedy =
   'A CSV header row names the fields, such as process,f,key,value,result,start,end, and each row after it is a call; ' +
-  'fix it, or select another format with --format.';
+  'a title above it may have at most two cells. Fix it, or select another format with --format.';

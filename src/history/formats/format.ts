@@ -17,8 +17,8 @@ export type HistoryFormat = (typeof historyFormats)[number];
  * Newer logs have `:` instead of ` -`.
  */
 const jepsenLogLine = /\bjepsen\.[\w.-]+( -|:) /;
-/** Such as `0 :invoke :read nil`. */
-const historyTxtLine = /^[ \t]*(?:\d+|:\S+)\s+:(?:invoke|ok|fail|info)\s/m;
+/** The type of an operation in `history.txt`, such as `0 :invoke :read nil`. */
+const historyTxtType = /\W:(?:invoke|ok|fail|info)\b/;
 /** Such as `{"type":` or `[{"type":`, or as much of that as the file has. */
 const jsonStart = /^(?:\[\s*)?\{\s*(?:"[^"]*(?:"\s*(?::|$)|$)|\}|$)/;
 /** A map or an empty collection, after any comments, tags and opening brackets. */
@@ -41,7 +41,7 @@ export function detectFormat(head: string, path: string): HistoryFormat {
     return 'csv';
   }
   const log = jepsenLogLine.exec(head);
-  if (log !== null || historyTxtLine.test(head)) {
+  if (log !== null || historyTxtType.test(head)) {
     // Porcupine's test logs have the older separator, ` -`.
     return log?.[1] === ' -' ? 'porcupine' : 'txt';
   }

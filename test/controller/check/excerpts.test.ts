@@ -23,7 +23,7 @@ function readExcerpt(lines: readonly NewOperation[]): readonly Operation[] {
   for (const [line, fields] of lines.entries()) {
     builder.add({ ...fields, index: line }, { line });
   }
-  return builder.end(null).operations;
+  return builder.end().operations;
 }
 
 function checkExcerpt(lines: readonly NewOperation[], request: Request): Results {
