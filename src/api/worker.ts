@@ -2,6 +2,7 @@ import type { NightlyOptions } from '../runner/nightly/options.ts';
 import type { ChaosOptions } from '../runner/options.ts';
 import type { Context } from '../runner/progress.ts';
 import type { CheckOptions } from './check/options.ts';
+import { requireExplicitSystem } from './configured-system.ts';
 import type { ReplayOptions, ShrinkOptions } from './options.ts';
 
 /** A call of the API as data, which can be sent to another process. */
@@ -16,8 +17,10 @@ export type ApiCall =
 export default async function executeCall(call: ApiCall, context: Context): Promise<unknown> {
   switch (call.name) {
     case 'run':
+      await requireExplicitSystem(call.options);
       return (await import('./run.ts')).executeRuns(call.options, context);
     case 'nightly':
+      await requireExplicitSystem(call.options);
       return executeNightlyCall(call.options, context);
     case 'replay':
       return (await import('./replay.ts')).replayRun(call.path, call.options, context);

@@ -19,6 +19,34 @@ export function escapeControlLines(text: string): string {
 }
 
 /**
+ * Like `escapeControlLines`, for text that may end up in the log of a CI job. The runner executes
+ * what looks like its commands: `::error::` at the start of a line, and `##[error]`, `##vso[` or
+ * `##teamcity[` anywhere. Their first character is escaped too.
+ */
+export function escapeForLog(text: string): string {
+  return disarmCommands(escapeControlLines(text));
+}
+
+/** The second half of `escapeForLog`, for text whose control characters are meant. */
+export function disarmCommands(text: string): string {
+  return text.replace(/^([^\S\n]*):(?=:)/gm, '$1\\u003a').replace(/#(?=#\w{0,16}\[)/g, '\\u0023');
+}
+
+/**
+ * Spells the quoted words of a command so that `escapeForLog` finds nothing to change in them, and
+ * so leaves their meaning. Such a word becomes `$'…'`, which POSIX.1-2024 has, as do Bash and zsh.
+ */
+export function escapeQuotedWords(command: string): string {
+  const hexOf = (text: string) =>
+    [...new TextEncoder().encode(text)].map((byte) => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
+  return command.replace(/\\'|'([^']*)'/g, (quoted, word: string | undefined) =>
+    word === undefined || (!word.includes('\n') && escapeForLog(`'${word}`) === `'${word}`)
+      ? quoted
+      : `$'${word.replace(/[\\#]/g, hexOf).replace(controlCharacters, hexOf)}'`,
+  );
+}
+
+/**
  * Matches control characters other than tab, format characters such as bidirectional overrides, and
  * Unicode line and paragraph separators.
  */

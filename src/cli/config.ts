@@ -168,10 +168,20 @@ function readEnv(name: string): string | undefined {
   return process.env[envNameOf(name)] || undefined;
 }
 
-function parseEnvValue({ required, parseArg }: Option, value: string): unknown {
+function parseEnvValue(option: Option, value: string): unknown {
+  const { required, parseArg } = option;
   // An option that requires no argument is a switch.
   if (!required) {
-    return !/^(0|false|no)$/i.test(value);
+    if (!/^(1|true|yes|on|0|false|no|off)$/i.test(value)) {
+      throw new UsageError(
+        'bad-option',
+        `${envNameOf(option.name())}: expected true or false, found ${JSON.stringify(value)}`,
+        {
+          remedy: 'Correct or unset it.',
+        },
+      );
+    }
+    return /^(1|true|yes|on)$/i.test(value);
   }
   return parseArg === undefined ? value : parseArg(value, undefined);
 }

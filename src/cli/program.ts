@@ -4,7 +4,7 @@
 
 import { Command, CommanderError } from 'commander';
 import { asChaosError, UsageError } from '../base/errors.ts';
-import { escapeControlLines } from '../base/escape.ts';
+import { escapeForLog } from '../base/escape.ts';
 import { packageVersion } from '../controller/versions.ts';
 import { errorToJson, exitStatus, statusOfError } from '../runner/status.ts';
 import { addConfigHook, rejectRepeatedOptions } from './config.ts';
@@ -12,6 +12,7 @@ import { examplesOf, helpConfiguration, helpText, helpWidth } from './help.ts';
 import type { Exit } from './options.ts';
 import { withSuggestion } from './suggestions.ts';
 import { Terminal } from './terminal.ts';
+import { rejectUnknownVariables } from './variables.ts';
 
 interface CommandModule {
   /**
@@ -79,6 +80,7 @@ export async function runCommandLine(args: readonly string[]): Promise<number> {
   const program = createProgram();
   const load = addLazyCommands(program, exit);
   await load(args);
+  program.hook('preAction', () => rejectUnknownVariables(program, () => load(Object.keys(commands))));
   addConfigHook(program);
   rejectRepeatedOptions(program);
 
@@ -106,8 +108,8 @@ function createProgram(): Command {
     .option('--help-all', 'show all options of a command')
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => process.stdout.write(escapeControlLines(text)),
-      writeErr: (text) => process.stderr.write(escapeControlLines(text)),
+      writeOut: (text) => process.stdout.write(escapeForLog(text)),
+      writeErr: (text) => process.stderr.write(escapeForLog(text)),
       // `reportError` prints errors, with better suggestions.
       outputError: () => undefined,
       getOutHelpWidth: helpWidth,
