@@ -6,7 +6,7 @@
 // rest of the harness is imported dynamically, once a call is made.
 
 import { ChaosError } from '../base/errors.ts';
-import { escapeControlLines } from '../base/escape.ts';
+import { escapeForLog } from '../base/escape.ts';
 import { Interrupt } from '../base/interrupt.ts';
 import { redact } from '../base/secrets/secrets.ts';
 import type { SubprocessOptions, TaskContext } from '../base/subprocess/subprocess.ts';
@@ -141,7 +141,7 @@ export function isCloneable(task: unknown): boolean {
  */
 export function adaptForTestRunner(error: ChaosError, callerStack: string): ChaosError {
   const { message, remedy } = error;
-  error.message = escapeControlLines(redact(remedy === undefined ? message : `${message}\n${remedy}`));
+  error.message = escapeForLog(redact(remedy === undefined ? message : `${message}\n${remedy}`));
   error.stack = `${error.name}: ${error.message}\n${callerStack}`;
   return error;
 }

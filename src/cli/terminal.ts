@@ -1,7 +1,7 @@
 import { stripVTControlCharacters, styleText } from 'node:util';
 import { Help } from 'commander';
 import { shortenError } from '../base/error-text.ts';
-import { escapeControl, escapeControlLines } from '../base/escape.ts';
+import { disarmCommands, escapeControl, escapeControlLines, escapeForLog, escapeQuotedWords } from '../base/escape.ts';
 import { Interrupt, terminationSignals } from '../base/interrupt.ts';
 import type { LoopbackServer } from '../base/real/loopback-server.ts';
 import { withPasteableCommands } from '../base/real/pasteable-commands.ts';
@@ -67,7 +67,10 @@ export class Terminal {
 
   printRows(rows: readonly Row[]): void {
     for (const { label, text, isVerbatim } of rows) {
-      this.#writeLine(process.stdout, isVerbatim ? escapeLine(label + text) : wrapAfterLabel(label, text));
+      this.#writeLine(
+        process.stdout,
+        isVerbatim ? escapeLine(label + escapeQuotedWords(text)) : wrapAfterLabel(label, text),
+      );
     }
   }
 
@@ -92,7 +95,7 @@ export class Terminal {
     }
     Terminal.#hasPrintedJson = true;
     this.#erase();
-    process.stdout.write(`${escapeControlLines(JSON.stringify(document, bigintReplacer, 2))}\n`);
+    process.stdout.write(`${escapeForLog(JSON.stringify(document, bigintReplacer, 2))}\n`);
   }
 
   /** Prints a progress message. */
@@ -154,7 +157,8 @@ export class Terminal {
 
   #writeLine(stream: NodeJS.WriteStream, line: string): void {
     this.#erase();
-    stream.write(`${line}\n`);
+    // Wrapping may have moved a command to the start of a line.
+    stream.write(`${disarmCommands(line)}\n`);
     this.#redraw();
   }
 

@@ -4,13 +4,19 @@ import { verdictLabel } from './format.ts';
 
 /** Escapes text for Markdown and collapses it to a single line. */
 export function escapeMarkdown(text: string): string {
-  const oneLine = escapeControl(text.replace(/\s+/g, ' '))
-    .replaceAll('&', '&amp;')
-    .replaceAll('<', '&lt;')
-    .replaceAll('>', '&gt;');
-  const escaped = oneLine.replace(/[\\`*_{}[\]()#+!|~@]/g, (character) => `\\${character}`);
-  // Put the `#12` of "operation #12" in a code span, or GitHub would link it to issue 12.
-  return escaped.replace(/(?<= )\\(#\d+)/g, '`$1`');
+  const parts = escapeControl(text.replace(/\s+/g, ' ')).split(references);
+  return parts.map((part, index) => (index % 2 === 1 ? `\`${part}\`` : escapeProse(part))).join('');
+}
+
+/**
+ * GitHub links these even after a backslash, and notifies the user or the issue. Only a code span
+ * prevents that: `@team`, the `#12` of "operation #12", `GH-12` and URLs.
+ */
+const references = /((?:(?<![a-z\d])@[\w/-]+|#\d+|\bGH-\d+|\b(?:https?:\/\/|www\.)[^\s`|<>]+)+)/i;
+
+function escapeProse(text: string): string {
+  const withEntities = text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+  return withEntities.replace(/[\\`*_{}[\]()#+!|~@$]/g, (character) => `\\${character}`);
 }
 
 /** Returns a summary heading that states the verdict and what was checked. */
