@@ -1,5 +1,6 @@
 import { messageOf, UsageError } from '../base/errors.ts';
-import { noteCredentials, noteSettings } from '../base/secrets/secrets.ts';
+import { noteSettings } from '../base/secrets/secrets.ts';
+import { noteCommand, noteFile } from '../base/secrets/settings.ts';
 import { isRecord, isText, isTexts } from '../base/value-checks.ts';
 import type { ClusterInfo, NodeDescriptor } from './cluster-info.ts';
 import type { SystemDefinition } from './definition.ts';
@@ -53,9 +54,9 @@ export function resolveNodeField<Field extends keyof NodeConfig>(
  * Registers the passwords and other secrets in each field, so that they are redacted from output.
  */
 const noteSecretsOf: { readonly [Field in keyof NodeConfig]: (result: NodeConfig[Field]) => void } = {
-  command: (words) => noteCredentials(words.join(' ')),
+  command: noteCommand,
   environment: noteSettings,
-  files: (files) => noteCredentials(Object.values(files).join('\n')),
+  files: (files) => Object.entries(files).forEach(([path, text]) => void noteFile(path, text)),
 };
 
 const validators: {

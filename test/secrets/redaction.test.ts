@@ -1,5 +1,6 @@
 import { afterAll, expect, it } from 'vitest';
-import { noteContainer, noteSettings, redact, redactData, withSecrets } from '../../src/base/secrets/secrets.ts';
+import { noteSettings, redact, redactData, withSecrets } from '../../src/base/secrets/secrets.ts';
+import { noteCommand, noteContainer, noteFile } from '../../src/base/secrets/settings.ts';
 import { operationRedactor } from '../../src/controller/redaction.ts';
 import { resolveSpec } from '../../src/controller/spec/resolve.ts';
 import { raft } from '../../src/node/raft.ts';
@@ -62,8 +63,28 @@ it.each([
   ['Authorization', `Basic ${btoa('ann:S3cr3t-of-mine')}`, 'S3cr3t-of-mine'],
   ['signingKey', 'S3cr3t-of-mine', 'S3cr3t-of-mine'],
   ['CARD', '1234567812345678', '1234567812345678'],
+  ['DB_PASS', 'sunflowers', 'sunflowers'],
+  ['PGPASSWORD', 'hunter2', 'hunter2'],
+  ['ADMIN_TOKEN', '20481024', '20481024'],
+  ['MAPS_KEY', 'a1b2c3d4e5f6', 'a1b2c3d4e5f6'],
+  ['ALERT_WEBHOOK', 'https://hooks.example.test/T01/q8Zr41xYp0Lm77aa', 'q8Zr41xYp0Lm77aa'],
 ])('finds the secret in %s: %s', async (name, value, secret) => {
   expect(await withVariables({ [name]: value }, () => redact(`bad ${secret}!`))).toBe('bad [redacted]!');
+});
+
+it.each<[string, () => void, boolean]>([
+  ['a flag', () => noteCommand(['server', '--auth-token', 'S3cr3t-of-mine']), true],
+  ['a flag in a script', () => noteCommand(['sh', '-c', "exec server --db-pass='S3cr3t-of-mine'"]), true],
+  ['a configuration file', () => noteFile('/etc/app.yml', 'port: 80\n  token: "S3cr3t-of-mine"\n'), true],
+  ['an .env file', () => noteFile('/app/.env.local', 'export SIGNING_KEY="S3cr3t-of-mine" # new\r\n'), true],
+  ['the name of a cluster', () => noteCommand(['etcd', '--initial-cluster-token=S3cr3t-of-mine']), false],
+  ['another setting', () => noteFile('/etc/app.properties', 'authProvider=S3cr3t-of-mine'), false],
+])('a value in %s is secret: %s', async (_, note, isSecret) => {
+  const text = await withVariables({}, () => {
+    note();
+    return redact('bad S3cr3t-of-mine!');
+  });
+  expect(text.includes('[redacted]')).toBe(isSecret);
 });
 
 it('redacts fields by their name, and keeps the structure of results', async () => {

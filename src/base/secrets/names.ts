@@ -4,10 +4,10 @@
 const secretName = new RegExp(
   [
     'auth(?!ors?(?![a-z])|ority)|cookie|token|secret|credential|signature|session|jwt|[cx]srf|hmac',
-    'passw|pass[-_]?(phrase|code)|pwd',
+    'passw|pass[-_]?(phrase|code)|pwd|webhook|hook[-_]?url|mnemonic',
     '(api|access|private|subscription|app|admin|master|client|license|functions|encryption|signing)[-_]?key',
     // These are so short that they count only as the last word of a name.
-    '(^|[-_.])(sig|pass|pw|sid)$',
+    '(^|[-_.])(sig|pass|pw|sid|dsn|salt|pepper|pat)$',
   ].join('|'),
   'i',
 );
@@ -16,7 +16,7 @@ const secretName = new RegExp(
  * Matches names that look like those of credentials, but whose values are often the clue to a bug,
  * such as `fencingToken` or `sessionTimeoutMs`.
  */
-const harmlessName = /idempoten|fenc|(timeout|ttl)([-_]?m?s)?$/i;
+const harmlessName = /idempoten|fenc|cluster[-_]token|(timeout|ttl)([-_]?m?s)?$/i;
 
 /**
  * Matches names that only say where a credential is, or how it is used, such as `tokenFile` or
@@ -29,14 +29,30 @@ const descriptiveName = /(file|path|dir|sock|host|name|mode|method|type)$|^oldpw
  * counts as a credential from this length on.
  */
 const minApiKeyChars = 24;
+/** The same for an environment variable such as `MAPS_KEY`, if its value has a digit. */
+const minVariableKeyChars = 12;
+
+/** Whether a name leaves no doubt that its value is a credential, however plain that looks. */
+export function namesCredential(name: string): boolean {
+  const last = /(passw(or)?d|passphrase|pwd|secret|token|(api|access|private|secret)[-_]?key|(^|[-_.])(pass|pw))$/i;
+  return last.test(withWordBreaks(name)) && isSecret(name, '');
+}
+
+/** Splits camelCase, so that `dbPass` ends in the word `pass` and `bypass` does not. */
+function withWordBreaks(name: string): string {
+  return name.replaceAll(/(?<=[a-z])(?=(Pass|Key)$)/g, '-');
+}
 
 export function isSecret(name: string, value: string): boolean {
   if (harmlessName.test(name) || descriptiveName.test(name)) {
     return false;
   }
-  // Split camelCase, so that `dbPass` ends in the word `pass` and `bypass` does not.
-  const words = name.replaceAll(/(?<=[a-z])(?=(Pass|Key)$)/g, '-');
-  return secretName.test(words) || (/(^|[-_])key$/i.test(words) && value.length >= minApiKeyChars);
+  const words = withWordBreaks(name);
+  return (
+    secretName.test(words) ||
+    (/(^|[-_])key$/i.test(words) && value.length >= minApiKeyChars) ||
+    (/_KEY$/.test(name) && /\d/.test(value) && value.length >= minVariableKeyChars)
+  );
 }
 
 /**

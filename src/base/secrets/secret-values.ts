@@ -4,13 +4,12 @@
  */
 const headLength = 4;
 /** Shorter values are not searched for, because they would match unrelated text. */
-export const minSecretLength = 8;
+export const minSecretLength = 6;
+/** The same for a word, a number, and a value that may be no credential. */
+const minPlainLength = 8;
 
-/**
- * A value that looks like an ordinary word or number is normally not redacted. The exception is a
- * value that the user has declared secret, and that has at least this length.
- */
-const minDeclaredLength = 10;
+/** These passwords are no secret, and logs are full of them. */
+const publicPasswords = /^(password|postgres|postgresql|rabbitmq|changeme|changeit|localhost)$/i;
 
 /** A set of secrets that can be found in a text, even if they are escaped, encoded or truncated. */
 export class SecretValues {
@@ -31,12 +30,12 @@ export class SecretValues {
 
   /**
    * Adds a secret, unless it is short or common. Each line of the value is added separately,
-   * because logs put a prefix before every line. `isDeclared` says that the user has explicitly
-   * declared the value secret.
+   * because logs put a prefix before every line. `isCertain` says that the user has declared
+   * the value secret, or that its name leaves no doubt.
    */
-  add(value: string, isDeclared: boolean): void {
+  add(value: string, isCertain: boolean): void {
     for (const line of value.split('\n').map((untrimmed) => untrimmed.trim())) {
-      if (this.#isCommon(line, isDeclared) || this.#values.has(line)) {
+      if (this.#isCommon(line, isCertain) || this.#values.has(line)) {
         continue;
       }
       this.#values.add(line);
@@ -92,9 +91,10 @@ export class SecretValues {
    * Whether a value, such as `postgres` or `86400000`, is too common in ordinary text to be
    * redacted.
    */
-  #isCommon(value: string, isDeclared: boolean): boolean {
-    const isOrdinary = value.length < minSecretLength || /^([a-z]{1,10}|[\d.]{1,16})$/.test(value);
-    return this.names.has(value) || (isOrdinary && !(isDeclared && value.length >= minDeclaredLength));
+  #isCommon(value: string, isCertain: boolean): boolean {
+    const isPlain = /^([a-z]{1,10}|[\d.]{1,16})$/.test(value);
+    const minLength = isCertain && !isPlain ? minSecretLength : minPlainLength;
+    return this.names.has(value) || publicPasswords.test(value) || value.length < minLength || (isPlain && !isCertain);
   }
 }
 

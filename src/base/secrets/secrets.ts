@@ -7,7 +7,7 @@
 // stored history does not depend on earlier runs in the same process.
 
 import { unescape as decodePercents } from 'node:querystring';
-import { isSecretSetting } from './names.ts';
+import { isSecretSetting, namesCredential } from './names.ts';
 import { minSecretLength, SecretValues } from './secret-values.ts';
 import { findCredentials, isCredentialField, redactCredentials, redacted } from './shapes.ts';
 
@@ -53,9 +53,9 @@ export function isDeclaredSecret(name: string, declared = declaredNames): boolea
   return declared.some((candidate) => candidate.toLowerCase() === name.toLowerCase());
 }
 
-export function noteSecret(value: string, isDeclared = false): void {
+export function noteSecret(value: string, isCertain = false): void {
   if (value !== redacted) {
-    values.add(value, isDeclared);
+    values.add(value, isCertain);
   }
 }
 
@@ -73,7 +73,7 @@ export function noteSettings(settings: Readonly<Record<string, string | undefine
     const isDeclared = isDeclaredSecret(name, declared);
     if (isDeclared || isSecretSetting(name, value)) {
       for (const part of [String(value), ...headerParts(name, String(value))]) {
-        noteSecret(part, isDeclared);
+        noteSecret(part, isDeclared || namesCredential(name));
       }
     }
     noteCredentials(String(value));
@@ -82,11 +82,14 @@ export function noteSettings(settings: Readonly<Record<string, string | undefine
 
 /**
  * The parts of a header that a server may log alone: each cookie, or the token after a scheme such
- * as `Bearer`, and the password of Basic authentication.
+ * as `Bearer`, and the password of Basic authentication. Of a webhook, it is the end of its path.
  */
 function headerParts(name: string, value: string): readonly string[] {
   if (/^cookie$/i.test(name)) {
     return value.split(';').map((cookie) => cookie.slice(cookie.indexOf('=') + 1));
+  }
+  if (/hook/i.test(name)) {
+    return value.match(/(?<=\/)[\w-]{16,}$/) ?? [];
   }
   if (!/authorization$/i.test(name)) {
     return [];
@@ -94,15 +97,6 @@ function headerParts(name: string, value: string): readonly string[] {
   const credential = value.replace(/^\w+ /, '');
   const userAndPassword = /^basic /i.test(value) ? Buffer.from(credential, 'base64').toString() : '';
   return [credential, userAndPassword.slice(userAndPassword.indexOf(':') + 1)];
-}
-
-/**
- * Notes the secrets of a container that the user has configured. Docker may report an empty `Env`
- * or `Cmd` as null, or omit it.
- */
-export function noteContainer({ Env, Cmd }: Record<'Env' | 'Cmd', readonly string[] | null | undefined>): void {
-  noteSettings(Object.fromEntries((Env ?? []).map((assignment) => assignment.split(/=(.*)/s))));
-  noteCredentials((Cmd ?? []).join(' '));
 }
 
 /** Notes the secrets in the query and the headers of a client's HTTP request. */

@@ -5,7 +5,7 @@
 import type Docker from 'dockerode';
 import { GenericContainer, Wait } from 'testcontainers';
 import { asChaosError, ChaosError } from '../../base/errors.ts';
-import { noteContainer } from '../../base/secrets/secrets.ts';
+import { noteContainer } from '../../base/secrets/settings.ts';
 
 /** A hook throws this to end `start` early, because testcontainers has no separate steps. */
 const endOfStart = new Error('the start of a container was ended on purpose');

@@ -4,10 +4,11 @@
 // run from an untrusted source cannot read arbitrary variables.
 
 import { UsageError } from '../../base/errors.ts';
-import { isSecretSetting } from '../../base/secrets/names.ts';
+import { isSecretSetting, namesCredential } from '../../base/secrets/names.ts';
 import { isDeclaredSecret, noteCredentials, noteSecret, redact } from '../../base/secrets/secrets.ts';
 import { redacted } from '../../base/secrets/shapes.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
+import { noteProgramSecrets } from '../../system/env-files.ts';
 import { noteEnvironment } from '../../system/module-environment.ts';
 import type { SystemOptions } from '../../system/tuning.ts';
 import type { RunSpec } from './run-spec.ts';
@@ -37,9 +38,10 @@ export function isSecretOption(system: SystemDefinition, name: string, value: st
  */
 export function noteGivenSecrets(system: SystemDefinition, options: SystemOptions): void {
   noteEnvironment(system.secrets ?? []);
+  noteProgramSecrets(system);
   for (const [name, value] of Object.entries(options)) {
     if (hasSecretName(system, name, value)) {
-      noteSecret(value, isDeclaredSecret(name, system.secrets ?? []));
+      noteSecret(value, isDeclaredSecret(name, system.secrets ?? []) || namesCredential(name));
     }
     noteCredentials(value);
   }

@@ -7,7 +7,7 @@ import { ChaosError } from '../../../base/errors.ts';
 import { pollUntil } from '../../../base/ports/clock.ts';
 import { realClock } from '../../../base/real/clock.ts';
 import { loadScaledDeadline } from '../../../base/real/load-scaling.ts';
-import { noteContainer } from '../../../base/secrets/secrets.ts';
+import { noteContainer } from '../../../base/secrets/settings.ts';
 import { settleAll } from '../../agent/promises.ts';
 import { labelNames } from '../engine.ts';
 import { changeState } from '../retry.ts';

@@ -16,6 +16,7 @@ import { builtFolder } from '../../../base/real/package-folder.ts';
 import type { ClusterInfo } from '../../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../../system/definition.ts';
 import { dependenciesOf, programOf } from '../../../system/dependencies.ts';
+import { noteImageSecrets } from '../../../system/env-files.ts';
 import { existingNodesOf, type ImageSetup, type ImageSource, imageOf, upgradeImageOf } from '../../../system/image.ts';
 import { type BaseImage, baseImage, ensureImage, findImage } from './base-image.ts';
 import { type Build, buildImage } from './build.ts';
@@ -153,6 +154,7 @@ class ImageBuilder {
     if (typeof image === 'string') {
       return ensureImage(this.#docker, image, this.#log, this.#platform);
     }
+    noteImageSecrets(image);
     const name = imageName(systemName);
     if ('conda' in image) {
       return this.#installedImage(name, condaInstaller(image.conda, this.#base.architecture), image);
