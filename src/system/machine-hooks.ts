@@ -63,6 +63,11 @@ export interface HookedMachine extends SimulatedMachine {
    */
   readonly nodeObserver: unknown;
   /**
+   * Takes a function that logs the process's unfinished last line. It is called once the process
+   * or the run has ended.
+   */
+  readonly onOutputEnd?: (flush: () => void) => void;
+  /**
    * Returns the delay that the nemesis `late-writes` gives the next write, or null if there is
    * none. A database that supports this nemesis calls it for each write. `points` lists where the
    * write can be delayed.

@@ -14,6 +14,7 @@ import { NodeClocks } from './clocks.ts';
 import { diskHandlers, watchHandlers } from './disk.ts';
 import { connectToSidecar, launcherHelper } from './helper.ts';
 import { checkLinkFeatures } from './link-features.ts';
+import { outputHandlers } from './output.ts';
 import { outsideHostHandlers } from './outside-hosts.ts';
 import { nftVersion, packetFilter, removePacketFilter } from './packet-filter.ts';
 import { prober } from './prober.ts';
@@ -49,6 +50,7 @@ const handlers: Omit<AgentHandlers, 'detach'> = {
   ...processHandlers(processes),
   ...prober(),
   ...traceHandlers(processes),
+  ...outputHandlers(processes),
   ...outsideHostHandlers(),
   ...clocks.handlers,
   ...diskHandlers(diskHelper, filter),

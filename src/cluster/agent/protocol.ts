@@ -82,6 +82,11 @@ export interface AgentCalls {
   outbound: { params: object; result: readonly Address[] };
   /** Returns a part of the node's trace in Base64, or null if the file cannot be read now. */
   readTrace: { params: { readonly start: number; readonly maxBytes: number }; result: string | null };
+  /**
+   * Writes a line break to the node's standard output and error. While a container runs, the engine
+   * holds back a line that has none.
+   */
+  endLines: { params: object; result: null };
   /** Resolves a host name as the node would. Returns null if that fails or takes seconds. */
   lookup: { params: { readonly host: string }; result: string | null };
   /** Returns the addresses that the node is listening on. */

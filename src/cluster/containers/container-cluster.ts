@@ -347,7 +347,9 @@ export abstract class ContainerCluster<P extends Pod> implements Cluster {
     const sinceS = existingNodesOf(this.system) === null ? 0 : this.#createdAtS;
 
     await settleAll(
-      this.podSet.pods.map(async ({ node, process }) => {
+      this.podSet.pods.map(async ({ node, process, link }) => {
+        // The logs are needed most when the run has failed, which may have ended the agent.
+        await link.request('endLines', {}).catch(() => null);
         await process.collect(join(directory, node), { sinceS, originMs });
         if (this.#keptFiles(node) !== null) {
           await copyTrace(join(directory, node), process.extract);

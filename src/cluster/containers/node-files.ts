@@ -22,7 +22,8 @@ export async function writeLogs(
   originMs: number,
 ): Promise<void> {
   await withWriteError(directory, mkdir(directory, { recursive: true }));
-  const positions = { stdout: { isLineStart: true }, stderr: { isLineStart: true } };
+  const start = (): Position => ({ isLineStart: true, emptyLine: null });
+  const positions = { stdout: start(), stderr: start() };
   const store = async (frames: Frames, write: typeof appendFile): Promise<void> => {
     for (const stream of streams) {
       for (const [extension, content] of Object.entries(splitTimestamps(frames[stream], originMs, positions[stream]))) {
@@ -62,15 +63,30 @@ export function copyData(directory: string, keep: RegExp, extract: Extract): Pro
 const timestampPrefix = /^[\d-]+T[\d:]+(?:\.\d{1,3}(\d*))?\S+ /;
 const maxTimestampBytes = 40;
 
+interface Position {
+  isLineStart: boolean;
+  /** The origin of an empty line that is held back, because the agent has added the last one. */
+  emptyLine: string | null;
+}
+
 /**
  * Separates the timestamps from the output. A long line spans several frames, each with a
  * timestamp, and gets the time of the first.
  */
-function splitTimestamps(frames: readonly Buffer[], originMs: number, position: { isLineStart: boolean }) {
+function splitTimestamps(frames: readonly Buffer[], originMs: number, position: Position) {
   const chunks: Buffer[] = [];
   let origins = '';
   for (const frame of frames) {
     const { timeNs, text } = parseFrame(frame, originMs);
+    if (position.emptyLine !== null) {
+      chunks.push(Buffer.from('\n'));
+      origins += position.emptyLine;
+      position.emptyLine = null;
+    }
+    if (position.isLineStart && text.length === 1 && text.includes('\n')) {
+      position.emptyLine = `${JSON.stringify({ time: timeNs })}\n`;
+      continue;
+    }
     chunks.push(text);
 
     for (let start = 0; start < text.length;) {

@@ -17,6 +17,7 @@ export function collectSimNode(node: SimNode, directory: string, originNs: numbe
   const { name, crashOrigins } = node;
   const write = (path: string, parts: Iterable<string | Uint8Array>) => writeFile(join(directory, name, path), parts);
 
+  node.output.flush();
   write('stdout.log', node.output.all.texts());
   write('stdout.origins.jsonl', originsSince(originNs, node));
   if (crashOrigins.length > 0) {

@@ -89,7 +89,9 @@ export class SimInspector implements Inspector {
   }
 
   output(node: string): Iterable<string> {
-    return this.#nodes.get(node).output.all.lines();
+    const { output } = this.#nodes.get(node);
+    output.flush();
+    return output.all.lines();
   }
 
   trace(node: string, start: number): string {

@@ -9,7 +9,10 @@ export class NodeOutput {
   readonly origins = new Spool();
   /** The end of the latest process's output. */
   tail = '';
+  /** Whether the unfinished lines of a process are being printed. */
+  isEnding = false;
   readonly #traceTime: (() => number) | null;
+  #flushes: (() => void)[] = [];
 
   /** `traceTime` returns the true time in nanoseconds. It is null if tracing is off. */
   constructor(traceTime: (() => number) | null) {
@@ -18,7 +21,23 @@ export class NodeOutput {
     this.all = new Spool({ usesDisk: traceTime !== null });
   }
 
+  /** `flush` must print what the latest process has written after its last line break. */
+  onEnd(flush: () => void): void {
+    this.#flushes.push(flush);
+  }
+
+  /** Call this before the output is read at the end of a run. */
+  flush(): void {
+    this.isEnding = true;
+    for (const flush of this.#flushes) {
+      flush();
+    }
+    this.isEnding = false;
+  }
+
   onProcessStart(): void {
+    this.flush();
+    this.#flushes = [];
     this.tail = '';
   }
 

@@ -329,6 +329,7 @@ export class SimNode {
       serverLog: this.#serverLog,
       runScoped: (create, discard) => this.#getOrCreateRunResource(create, discard),
       log: (line) => this.#log(line),
+      onOutputEnd: (flush) => this.output.onEnd(flush),
       trace: traceTime === null ? null : { nowNs: traceTime, append, log: this.#log.bind(this), onRunEnd },
       // For the probe, which the harness preloads into a user's program that uses the Raft library.
       probeTrace: { nowNs: () => this.#program.clock.nowNs(), append: appendIfAlive },
@@ -343,6 +344,11 @@ export class SimNode {
 
   /** Prints the program's own output, at which a breakpoint may be set. */
   #log(text: string, source?: string): void {
+    // A line that is printed only after its process has ended must not strike the next one.
+    if (this.output.isEnding) {
+      this.output.print(text, source);
+      return;
+    }
     this.events.emitOutput('before', text);
     this.output.print(text, source);
     this.events.emitOutput('after', text);

@@ -50,6 +50,9 @@ const clockTickNs = 1000;
  */
 const busyWaitLeadNs = 1e6;
 
+/** A longer line of output is divided, since a program may never end it. */
+const maxLineChars = 1 << 20;
+
 /** Node's exit status if a listener for uncaught errors throws. */
 const handlerFailureStatus = 7;
 
@@ -65,7 +68,9 @@ const realSetImmediate = globalThis.setImmediate;
 /** The simulated machine that a program runs on. */
 export interface ProgramMachine
   extends Pick<HookedMachine, 'node' | 'clock' | 'sockets' | 'files' | 'random' | 'eventLoop' | 'log' | 'exit'>,
-    Partial<Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog'>> {
+    Partial<
+      Pick<HookedMachine, 'onRareState' | 'trace' | 'warn' | 'obstacles' | 'watchRequest' | 'serverLog' | 'onOutputEnd'>
+    > {
   /**
    * A trace that records only which line of code printed each line of output. It is the fallback
    * for a node that has no full `trace`.
@@ -184,6 +189,7 @@ export class SimProcess {
     this.addresses = new HostAddresses(machine);
     this.builtinChanges = new BuiltinChanges({ isProgram });
 
+    machine.onOutputEnd?.(() => this.#flushLine());
     installPatches();
     machine.eventLoop.wrapEvents((event) => enterProcess(this, event));
     machine.eventLoop.onEnd(() => {
@@ -381,12 +387,27 @@ export class SimProcess {
     }
     this.refusals.onOutput(text);
     this.errorResponses?.onOutput(text);
-    const lines = (this.#partialLine + text).split('\n');
+    const lines = text.split('\n');
+    lines[0] = this.#partialLine + lines[0];
     this.#partialLine = lines.pop() ?? '';
-    const log = this.#outputTrace?.log ?? this.machine.log;
     for (const line of lines) {
-      log(this.#translateFrame(line), source);
+      this.#log(line, source);
     }
+    if (this.#partialLine.length > maxLineChars) {
+      this.#flushLine();
+    }
+  }
+
+  #flushLine(): void {
+    const line = this.#partialLine;
+    this.#partialLine = '';
+    if (line !== '') {
+      this.#log(line, undefined);
+    }
+  }
+
+  #log(line: string, source: string | undefined): void {
+    (this.#outputTrace?.log ?? this.machine.log)(this.#translateFrame(line), source);
   }
 
   #translateFrame(line: string): string {
@@ -464,9 +485,7 @@ export class SimProcess {
     if (this.isDead) {
       return;
     }
-    if (this.#partialLine !== '') {
-      this.print('\n');
-    }
+    this.#flushLine();
     this.isDead = true;
     const exit = this.machine.exitAt ?? this.machine.exit;
     const sites = this.#outputSites ?? new CallSites(this.#project);
