@@ -256,12 +256,12 @@ it('checks and reports a run whose controller died, and does not overwrite exist
     for (const [text, problem] of [
       [
         '{"valid":true}',
-        'has missing or invalid fields: summary, checkers, anomalies, faults, findings, outages, stats',
+        'has missing or invalid fields: summary, checkers, anomalies, findings, faults, outages, stats',
       ],
       ['null', 'has missing or invalid fields: (root)'],
       [
         '{"valid":1,"summary":"","checkers":[],"anomalies":{},"faults":null}',
-        'has missing or invalid fields: valid, checkers, anomalies, faults, findings, outages, stats',
+        'has missing or invalid fields: valid, checkers, anomalies, findings, faults, outages, stats',
       ],
     ] as const) {
       writeFileSync(join(folder, 'results.json'), text);
