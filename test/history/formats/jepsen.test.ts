@@ -99,8 +99,8 @@ describe('fields', () => {
 
   it('banks with different keys have their own totals', () => {
     const bank = (total: number) => [
+      call('read', 'nil', `{0 ${total}, 1 0}`, `:key ${total}`),
       call('transfer', '{:from 0, :to 1, :amount 1}', undefined, `:key ${total}`),
-      call('read', 'nil', `{0 ${total - 1}, 1 1}`, `:key ${total}`),
       call('read', 'nil', `{0 ${total - 1}, 1 1}`, `:key ${total}`),
     ];
     expect(check(...bank(5), ...bank(9)).valid).toBe(true);

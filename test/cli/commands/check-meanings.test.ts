@@ -1,9 +1,11 @@
 import { linkSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import * as api from '../../src/checker/index.ts';
-import { formatEdn } from '../../src/history/formats/edn-writer.ts';
-import { runInProcess, withDirectory } from '../cli/command-line.ts';
+import * as api from '../../../src/checker/index.ts';
+import { formatEdn } from '../../../src/history/formats/edn-writer.ts';
+import { scaled, testSeed } from '../../support/scale.ts';
+import { runInProcess, withDirectory } from '../command-line.ts';
 
 type Call = readonly [f: string, value: unknown, completion?: object];
 
@@ -97,6 +99,26 @@ it('the functions guess no meaning either', () => {
   expect(open.map(({ valid }) => valid)).toEqual(open.map(() => 'unknown'));
   expect(api.checkRegister(fromZero, { semantics: { initial: 0 } }).valid).toBe(true);
   expect(api.checkLinearizability(history(write(1), failedCas), register).valid).toBe(true);
+});
+
+it('a register is invalid only if it is so both from an empty start and from 0', () => {
+  const value = fc.integer({ min: 0, max: 2 });
+  const action = fc.oneof(
+    fc.record({ f: fc.constant('write'), value }),
+    fc.record({ f: fc.constant('read'), result: fc.option(value) }),
+    fc.record({ f: fc.constant('cas'), value: fc.tuple(value, value), result: fc.boolean() }),
+  );
+  const calls = fc.array(fc.tuple(action, fc.nat(8), fc.nat(5)), { minLength: 1, maxLength: 6 });
+  const property = fc.property(calls, (all) => {
+    const history = all.map(([call, start, length], process) => ({ ...call, process, start, end: start + length + 1 }));
+    const verdict = (semantics: Partial<api.Semantics>) =>
+      api.checkLinearizability(history, api.getModel('cas-register'), { semantics }).valid;
+    expect(verdict({}) === true).toBe(verdict({ initial: null }) === true);
+    if (verdict({}) === false) {
+      expect([verdict({ initial: null }), verdict({ initial: 0 })]).toEqual([false, false]);
+    }
+  });
+  fc.assert(property, { seed: testSeed(), numRuns: scaled(1000) });
 });
 
 describe('export', () => {
