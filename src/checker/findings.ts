@@ -219,7 +219,7 @@ function mergeConsequences(groups: Groups, timesOf: (kind: string) => readonly n
 
 function mergeGroup(groups: Groups, { from, into }: { readonly from: string; readonly into: string }): void {
   const moved = groups.get(from) ?? [];
-  groups.get(into)!.push(...moved);
+  groups.set(into, groups.get(into)!.concat(moved));
   groups.delete(from);
 }
 

@@ -536,6 +536,6 @@ export class AnomalyCollector {
  * Sorts and deduplicates operation indices. Drops negative indices, which represent the time before
  * the history began.
  */
-export function sortedIndices(...indices: readonly number[]): number[] {
-  return [...new Set(indices)].filter((index) => index >= 0).sort((a, b) => a - b);
+export function sortedIndices(...indices: readonly (number | readonly number[])[]): number[] {
+  return [...new Set(indices.flat())].filter((index) => index >= 0).sort((a, b) => a - b);
 }

@@ -1,6 +1,7 @@
 import { didYouMean } from '../base/errors.ts';
 import { isEvent } from '../history/events.ts';
 import { clientPairs, type Operation, type Pair, RejectedOperationError } from '../history/operation.ts';
+import { returnedFalse } from './boolean-results.ts';
 
 /** The operations that a checker or model supports. */
 export interface Vocabulary {
@@ -68,7 +69,16 @@ export function validatedCalls(history: readonly Operation[], vocabulary: Vocabu
   if (vocabulary.refusesFinal) {
     rejectFinalReads(history, vocabulary);
   }
-  return calls;
+  return calls.map(doubtFalseResult);
+}
+
+const updateNames: ReadonlySet<string> = new Set(['write', 'add', 'enqueue', 'transfer', 'broadcast']);
+
+/** An update that returned `false` may have been refused, so it does not count as acknowledged. */
+function doubtFalseResult(call: Pair): Pair {
+  const { invocation, completion } = call;
+  const isDoubted = completion !== null && updateNames.has(invocation.f) && returnedFalse(invocation, completion);
+  return isDoubted ? { invocation, completion: { ...completion, type: 'info' } } : call;
 }
 
 function rejectFinalReads(history: readonly Operation[], { name }: Vocabulary): void {

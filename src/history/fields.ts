@@ -8,7 +8,6 @@ import type { Fields } from '../base/value-checks.ts';
 import { isError, normalizeError, quoteValue } from './formats/values.ts';
 import type { Operation, OperationType } from './operation.ts';
 import type { DraftOperation } from './pairing.ts';
-import { parseTimestamp } from './times.ts';
 
 const operationTypes: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies OperationType[];
 const completionTypes: readonly unknown[] = ['ok', 'fail', 'info'] satisfies OperationType[];
@@ -44,13 +43,10 @@ function validateFlag(name: string, flag: unknown): string | null {
   return isMissing(flag) || typeof flag === 'boolean' ? null : formatMismatch(name, 'true or false', flag);
 }
 
-function validateEvent({ type, time, start, end }: Fields): string | null {
+function validateEvent({ type, start, end }: Fields): string | null {
   if (!operationTypes.includes(type)) {
     const hint = isMissing(type) ? 'a call record needs start and end' : typeHint;
     return `${formatMismatch('type', 'invoke, ok, fail or info', type)}; ${hint}`;
-  }
-  if (!isMissing(time) && parseTimestamp(time) === null) {
-    return formatMismatch('time', timeDescription, time);
   }
   if (!isMissing(end)) {
     return formatMismatch('start', 'a time, because the call has an end', start);
@@ -58,18 +54,15 @@ function validateEvent({ type, time, start, end }: Fields): string | null {
   return null;
 }
 
-function validateCallRecord({ type, time, start, end }: Fields): string | null {
+function validateCallRecord({ type, time, end, error }: Fields): string | null {
   if (!isMissing(time)) {
     return `${formatMismatch('time', 'nothing, because the call has a start', time)}; drop it with --rename time=`;
   }
   if (!isMissing(type) && !completionTypes.includes(type)) {
     return `${formatMismatch('type', 'ok, fail or info for a call record', type)}; ${typeHint}`;
   }
-  if (parseTimestamp(start) === null) {
-    return formatMismatch('start', timeDescription, start);
-  }
-  if (!isMissing(end) && parseTimestamp(end) === null) {
-    return formatMismatch('end', timeDescription, end);
+  if (isMissing(type) && error === 0) {
+    return formatMismatch('type', 'ok, fail or info, because the error 0 may mean success', type);
   }
   if (isMissing(end) && type === 'ok') {
     return formatMismatch('end', 'a time, because the call is ok', end);
@@ -90,8 +83,6 @@ function mayOmitName({ type, value, start }: Fields): boolean {
 const typeHint = 'translate other words as in --rename success=ok,timeout=info';
 
 export const missingNameMessage = 'f: expected the name of the operation, found nothing';
-
-const timeDescription = 'a number, or a string such as "2026-01-31T12:00:00.123456Z"';
 
 /**
  * Builds an operation from the fields read from a file. The caller sets the time. If a completion
@@ -156,7 +147,7 @@ export const knownFields: ReadonlySet<string> = new Set([...nativeFields, 'final
 export function isNativeOperation(fields: Fields): boolean {
   const { time, process, f, key, error, node, version, final } = fields;
   const isExact =
-    (time === undefined || typeof time === 'number') &&
+    (time === undefined || Number.isFinite(time)) &&
     (typeof process === 'number' || typeof process === 'string') &&
     typeof f === 'string' &&
     (key === undefined || typeof key === 'string' || typeof key === 'number') &&

@@ -26,7 +26,7 @@ import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 import { Renamer, type Renaming } from './renaming.ts';
 import { type HistoryEntry, OrderError, sortByTime } from './time-order.ts';
-import { parseTimestamp, Timescale, type Timestamp } from './times.ts';
+import { Timescale, type TimeUnit } from './times.ts';
 import { findUnknownFields, isAnnotation } from './unknown-fields.ts';
 
 /** A location in a file. Lines and columns are one-based. */
@@ -71,6 +71,10 @@ export interface ReadOptions {
   readonly acceptsCut?: boolean;
   /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
+  /** The unit of numeric times. `clockErrorNs` needs it, unless they are recognizably Unix times. */
+  readonly timeUnit?: TimeUnit | undefined;
+  /** How to read a CSV cell that may be text or another value. By default, it is refused. */
+  readonly ambiguousCells?: 'text' | 'parsed' | undefined;
   /**
    * Whether each operation keeps its timestamp as the file wrote it, in `fileTime`, so that
    * messages can quote it. This is not needed for histories that raft-chaos recorded itself.
@@ -129,8 +133,7 @@ export class HistoryBuilder {
    * This cannot be confirmed until the end of the file. Null until the first client invocation.
    */
   #mayHaveKeys: boolean | null = null;
-  /** Null until the first timestamp. */
-  #timescale: Timescale | null = null;
+  readonly #timescale: Timescale;
   /** Each operation's `index` field, or null if any operation lacks one. */
   #fileIndices: LineMap | null = new LineMap();
   /** The first operation whose `index` field differs from its position. */
@@ -150,6 +153,9 @@ export class HistoryBuilder {
     this.#isPartial = options.isPartial ?? false;
     this.#acceptsCut = options.acceptsCut ?? this.#isPartial;
     this.#clockErrorNs = options.clockErrorNs ?? 0;
+    this.#timescale = new Timescale(options.timeUnit, (problem, line, remedy) =>
+      this.parseError(problem, { line }, remedy),
+    );
     this.#keepsFileTimes = options.keepsFileTimes ?? false;
     this.#allowsAnnotations = options.allowsAnnotations ?? false;
   }
@@ -206,6 +212,8 @@ export class HistoryBuilder {
       throw error;
     }
     const warnings = error === null ? [] : [error.message];
+
+    this.#timescale.requireOneUnit();
 
     // A file without any invocations records only completions by design, so restore their types.
     if (!this.#hasInvocations && this.#orphanTypes.size > 0) {
@@ -269,7 +277,7 @@ export class HistoryBuilder {
 
   /** Warnings about irregularities that did not prevent the file from being read. */
   #orderWarnings(): string[] {
-    if (this.#timescale === null && this.#orderCheck.isSuspiciouslySequential) {
+    if (!this.#timescale.isUsed && this.#orderCheck.isSuspiciouslySequential) {
       return [
         `${this.#file}: no two calls overlap. If your program writes both lines of a call when it returns, add times, or the verdict may be wrong`,
       ];
@@ -303,7 +311,7 @@ export class HistoryBuilder {
     if (fields['result'] !== undefined && operation.type !== 'invoke') {
       operation.value = fields['result'];
     }
-    this.#setTime(operation, fields['time']);
+    this.#setTime(operation, fields['time'], 'time', location);
     this.#append(operation, location, index);
   }
 
@@ -327,13 +335,13 @@ export class HistoryBuilder {
     // A call without a process gets one of its own, because it may overlap any other call.
     const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
     const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
-    this.#setTime(invocation, start);
+    this.#setTime(invocation, start, 'start', location);
     this.#append(invocation, location, index);
 
     const completion = toOperation({ ...normalized, ...outcomeOfCall(normalized) }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when
     // the call may take effect, because an `info` call may do so at any later time.
-    this.#setTime(completion, hasReturned ? end : start);
+    this.#setTime(completion, hasReturned ? end : start, 'end', location);
     if (completion.time! < invocation.time!) {
       throw this.parseError(
         `the call ends (${quoteValue(end)}) before it starts (${quoteValue(start)})`,
@@ -385,41 +393,26 @@ export class HistoryBuilder {
     }
   }
 
-  #setTime(operation: DraftOperation, time: unknown): void {
+  #setTime(operation: DraftOperation, time: unknown, field: string, { line }: FileLocation): void {
     if (isMissing(time)) {
       return;
     }
-    const timestamp = parseTimestamp(time)!;
-    this.#timescale ??= new Timescale(timestamp);
-    if (!this.#timescale.fits(timestamp)) {
-      this.#changeTimescale(timestamp);
-    }
-    operation.time = this.#timescale.toNs(timestamp);
+    const { isUsed, unit } = this.#timescale;
+    operation.time = this.#timescale.toNs(time, field, line);
     if (this.#keepsFileTimes) {
       operation.fileTime = typeof time === 'number' ? time : String(time);
     }
-  }
+    if (!isUsed || unit === this.#timescale.unit) {
+      return;
+    }
 
-  /**
-   * Reinterprets all timestamps as seconds. This happens at the first fractional timestamp, which
-   * shows that the unit is not nanoseconds.
-   */
-  #changeTimescale(timestamp: Timestamp): void {
-    const before = this.#timescale!;
+    // The first fraction has shown that the earlier times are not nanoseconds.
     if (this.#hasDrained()) {
       throw new OutOfOrderError();
     }
-
-    const firstNs = this.#operations.find(({ time }) => time !== undefined)?.time;
-    const firstTimestamp = firstNs === undefined ? timestamp : before.fromNs(firstNs);
-    const hasFractions = true;
-    this.#timescale = new Timescale(firstTimestamp, hasFractions);
-    for (const operation of this.#operations) {
-      if (operation.time === undefined) {
-        continue;
-      }
-      operation.time = this.#timescale.toNs(before.fromNs(operation.time));
-      this.#orderCheck.changeTime(operation.time);
+    for (const earlier of this.#operations.filter((each) => each.time !== undefined)) {
+      earlier.time = this.#timescale.toNs(this.#timescale.integerAt(earlier.time!), field, line);
+      this.#orderCheck.changeTime(earlier.time);
     }
   }
 
@@ -467,7 +460,7 @@ export class HistoryBuilder {
 
   #sortByTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
     try {
-      return sortByTime(entries, this.#clockErrorNs);
+      return sortByTime(entries, this.#timescale.inWholeTicks(this.#clockErrorNs));
     } catch (thrown) {
       if (thrown instanceof OrderError) {
         throw this.parseError(thrown.message, thrown, thrown.remedy);
@@ -521,7 +514,7 @@ function outcomeOfCall({ f, type, value, result, error, end }: Fields): Fields {
   // transaction whose `result` is null and whose `value` is already complete, because it only
   // writes or its reads are filled in.
   const isResultInValue = result === undefined || (result === null && f === 'txn' && !hasOnlyPendingReads(value));
-  // Some programs set `error` to an empty string on success.
-  const hasSucceeded = !isMissing(end) && (isMissing(error) || error === '');
+  // Some programs set `error` to an empty string or to false on success.
+  const hasSucceeded = !isMissing(end) && (isMissing(error) || error === '' || error === false);
   return { type: type ?? (hasSucceeded ? 'ok' : 'info'), value: isResultInValue ? value : result };
 }

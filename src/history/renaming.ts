@@ -4,7 +4,8 @@ import { isMissing, knownFields } from './fields.ts';
 /**
  * Translates the names in a user's history file to those that raft-chaos expects. An entry renames
  * either a field (`client` to `process`) or a value of `f` or `type` (`success` to `ok`). Mapping a
- * field to the empty string drops it. `args.0` denotes the first element of the `args` field.
+ * field to the empty string drops it. `args.0` denotes the first element of the `args` field. An
+ * entry whose new name is `true` or `false` translates a result (`t` to `true`).
  */
 export type Renaming = ReadonlyMap<string, string>;
 
@@ -22,7 +23,18 @@ export class Renamer {
       return fields;
     }
     const renamed = this.#renameFields(fields);
-    return { ...renamed, f: this.#renameValue(renamed['f']), type: this.#renameValue(renamed['type']) };
+    const f = this.#renameValue(renamed['f']);
+    const type = this.#renameValue(renamed['type']);
+    const isCompletion = isMissing(renamed['start']) && type !== 'invoke';
+    const field = isCompletion && renamed['result'] === undefined ? 'value' : 'result';
+    const result = renamed[field];
+    const word = result === undefined || Array.isArray(result) || readName.test(`${f}`) ? undefined : `${result}`;
+    const meaning = word === undefined ? undefined : this.#renaming.get(word);
+    if (meaning !== 'true' && meaning !== 'false') {
+      return { ...renamed, f, type };
+    }
+    this.#matchedNames.add(word!);
+    return { ...renamed, f, type, [field]: meaning === 'true' };
   }
 
   /** The names that have matched nothing so far, and so may be misspelled. */
@@ -57,6 +69,9 @@ export class Renamer {
     return newName;
   }
 }
+
+/** The operations that return data, so that their results are never renamed. */
+const readName = /^(?:get|read|dequeue|generate|increment|decrement)$/;
 
 /** The new name tells whether an entry is for a field, or for a value of `f` or `type`. */
 function appliesToField(newName: string): boolean {

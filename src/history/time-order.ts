@@ -150,9 +150,9 @@ function sequenceEvents(events: readonly Event[]): void {
   // If the file has one record for a whole call, its two events are already paired. Pair the
   // others.
   const pairedCompletions = events.filter(({ invocation }) => invocation !== null);
-  const calls = pairedCompletions.map((completion): CallEvents => [completion.invocation!, completion]);
-  const pairedEvents = new Set(calls.flat());
-  calls.push(...pairEvents(events.filter((event) => !pairedEvents.has(event))));
+  const pairedCalls = pairedCompletions.map((completion): CallEvents => [completion.invocation!, completion]);
+  const pairedEvents = new Set(pairedCalls.flat());
+  const calls = pairedCalls.concat(pairEvents(events.filter((event) => !pairedEvents.has(event))));
   calls.sort((a, b) => startTime(a) - startTime(b) || endTime(a) - endTime(b));
 
   const sequenced = calls.flat();

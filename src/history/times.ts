@@ -1,137 +1,172 @@
-/**
- * A timestamp as it appears in the file, in an unknown unit. Timestamps from the same file are
- * comparable.
- */
-export type Timestamp = number | bigint;
+// Converts the timestamps of a file to nanoseconds. Two that differ by a nanosecond or more never
+// become equal, because a tie would make their calls overlap and so hide anomalies.
 
-/**
- * Parses a timestamp: a number, a numeric string or an ISO 8601 string (UTC unless it specifies a
- * time zone). Returns null for anything else.
- */
-export function parseTimestamp(time: unknown): Timestamp | null {
+import { quoteValue } from './formats/values.ts';
+
+export const timeUnits = ['ns', 'us', 'ms', 's'] as const;
+export type TimeUnit = (typeof timeUnits)[number];
+
+const nsPerUnit = { ns: 1, us: 1e3, ms: 1e6, s: 1e9 } as const;
+
+/** Creates the error for a problem on a line of the file. */
+type Refusal = (problem: string, line: number, remedy: string) => Error;
+
+/** A time in its file's unit, which for ISO 8601 is the second. Both parts have the same sign. */
+interface Timestamp {
+  readonly notation: 'a number' | 'a date with a zone' | 'a date without a zone';
+  readonly whole: number | bigint;
+  readonly fraction: number;
+  /** The number of digits after the point. */
+  readonly digits: number;
+}
+
+/** Parses a number, a decimal string or an ISO 8601 string. Returns null for anything else. */
+function parseTimestamp(time: unknown): Timestamp | null {
+  if (typeof time === 'bigint' || Number.isSafeInteger(time)) {
+    return { notation: 'a number', whole: time as number | bigint, fraction: 0, digits: 0 };
+  }
   if (typeof time === 'number') {
-    return Number.isFinite(time) ? time : null;
+    // A number beyond 2^53 has been rounded already. `String` gives tiny ones an exponent.
+    return Math.abs(time) < 2 ** 53 ? parseTimestamp(Math.abs(time) < 1e-6 ? time.toFixed(9) : String(time)) : null;
   }
-  if (typeof time === 'bigint') {
-    return time;
-  }
-  if (typeof time !== 'string') {
-    return null;
+  const text = typeof time === 'string' ? time.trim() : '';
+  const [, integer, decimals = ''] = /^(-?\d+)(?:\.(\d+))?$/.exec(text) ?? [];
+  if (integer !== undefined) {
+    const whole = integer.length < 16 ? Number(integer) : BigInt(integer);
+    const fraction = Number(`${text[0] === '-' ? '-' : ''}0.${decimals}`);
+    return { notation: 'a number', whole, fraction, digits: fraction === 0 ? 0 : decimals.length };
   }
 
-  const text = time.trim();
-  if (/^-?\d+$/.test(text)) {
-    return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text);
+  // Temporal would read a leap second as the second before it, and refuses a tenth digit.
+  const [, seconds, digits = '', zone] =
+    /^(.{10}[T ]\d\d:\d\d(?::[0-5]\d)?)(?:[.,](\d+))?\s*([Z+-].*)?$/i.exec(text) ?? [];
+  try {
+    const whole = Temporal.Instant.from(`${seconds}${zone ?? 'Z'}`).epochMilliseconds / 1e3;
+    const notation = zone === undefined ? 'a date without a zone' : 'a date with a zone';
+    return { notation, whole, fraction: Number(`0.${digits}`), digits: digits.length };
+  } catch (thrown) {
+    if (thrown instanceof RangeError) {
+      return null;
+    }
+    throw thrown;
   }
-  if (/^-?\d+\.\d+$/.test(text)) {
-    return Number(text);
-  }
-  return parseIsoNs(text);
 }
 
-const isoDate = /(\d{4})-(\d\d)-(\d\d)/;
-const isoTime = /(\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9})\d*)?)?/;
-const isoZone = /Z|([+-])(\d\d):?(\d\d)?/;
-/**
- * Such as `2026-01-31T12:00:00.123456+01:00`. The seconds, their fraction and the zone are
- * optional.
- */
-const isoDateTime = new RegExp(`^${isoDate.source}[T ]${isoTime.source}\\s*(?:${isoZone.source})?$`, 'i');
-
-/** Nanoseconds since the Unix epoch, or null if the text is not an ISO 8601 date and time. */
-function parseIsoNs(text: string): bigint | null {
-  const parts = isoDateTime.exec(text);
-  if (parts === null) {
-    return null;
-  }
-  const [, year, month, day, hours, minutes, seconds = 0, fraction = '', sign, zoneHours = 0, zoneMinutes = 0] = parts;
-  if (Number(month) < 1 || Number(month) > 12 || Number(day) < 1 || Number(day) > 31) {
-    return null;
-  }
-
-  const offsetMinutes = (sign === '-' ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes));
-  const days = daysSince1970(Number(year), Number(month), Number(day));
-  const utcMinutes = (days * 24 + Number(hours)) * 60 + Number(minutes) - offsetMinutes;
-  return BigInt(utcMinutes * 60 + Number(seconds)) * 1_000_000_000n + BigInt(fraction.padEnd(9, '0'));
+/** The unit in which a number is a Unix time between 2017 and 2039, if there is one. */
+function unixUnitOf(whole: number): TimeUnit | undefined {
+  return timeUnits.find((unit) => whole * nsPerUnit[unit] >= 1.5e18 && whole * nsPerUnit[unit] < 2.2e18);
 }
 
 /**
- * Days since the Unix epoch in the Gregorian calendar. The calculation starts each year in March,
- * so that a leap day falls at the end of the year.
- */
-function daysSince1970(year: number, month: number, day: number): number {
-  const shifted = month > 2 ? year : year - 1;
-  const leapDays = Math.floor(shifted / 4) - Math.floor(shifted / 100) + Math.floor(shifted / 400);
-  const monthsSinceMarch = (month + 9) % 12;
-  // From March on, every five months have 153 days: 31, 30, 31, 30 and 31.
-  const dayOfYear = Math.floor((153 * monthsSinceMarch + 2) / 5) + day - 1;
-  const daysBefore1970 = 719_468;
-  return 365 * shifted + leapDays + dayOfYear - daysBefore1970;
-}
-
-/**
- * The time unit used by a file. For Unix timestamps, the unit is inferred from their magnitude.
- * Other timestamps are taken as seconds if they are fractional, and otherwise as nanoseconds, as in
- * Jepsen histories.
+ * The clock of one file. The order of its times does not depend on their unit, so if that is not
+ * known, fractions are shown as seconds and integers as nanoseconds, as Jepsen's are.
  */
 export class Timescale {
-  readonly #originInFile: Timestamp;
-  readonly #nsPerUnit: number;
-  readonly #allowsFractions: boolean;
+  readonly #givenUnit: TimeUnit | undefined;
+  readonly #refusal: Refusal;
+  #first: (Timestamp & { readonly time: unknown; readonly line: number }) | null = null;
+  #knownUnit: TimeUnit | undefined;
+  #digits = 0;
+  /** The first time of each order of magnitude. */
+  readonly #magnitudes: { readonly time: unknown; readonly line: number }[] = [];
+  /** The exact value of each result that is too large for a number. */
+  readonly #rounded = new Map<number, bigint>();
 
-  /** `first` is the earliest known timestamp in the file. The unit is inferred from it. */
-  constructor(first: Timestamp, hasFractions = isFraction(first)) {
-    const epoch = epochUnits.find(
-      ({ from, to, allowsIntegers }) => first >= from && first < to && (allowsIntegers || hasFractions),
-    );
-    // Unix times and negative times are measured from the first timestamp. Other times are already
-    // relative to the start of the test.
-    this.#originInFile = epoch !== undefined || first < 0 ? first : 0;
-    this.#nsPerUnit = epoch?.nsPerUnit ?? (hasFractions ? 1e9 : 1);
-    this.#allowsFractions = hasFractions || epoch !== undefined;
+  constructor(unit: TimeUnit | undefined, refusal: Refusal) {
+    this.#givenUnit = unit;
+    this.#refusal = refusal;
+  }
+
+  get isUsed(): boolean {
+    return this.#first !== null;
+  }
+
+  /** Changes at most once after the first time: at the first fraction, if the unit is not known. */
+  get unit(): TimeUnit {
+    return this.#knownUnit ?? (this.#digits > 0 ? 's' : 'ns');
+  }
+
+  /** Converts the time in `field` to nanoseconds since the start of the history, or throws. */
+  toNs(time: unknown, field: string, line: number): number {
+    const stamp = parseTimestamp(time);
+    if (stamp === null) {
+      const problem = `${field}: expected a number, or a string such as "2026-01-31T12:00:00.123456Z", found ${quoteValue(time)}`;
+      throw this.#refusal(problem, line, 'Write a time beyond 2^53 with all its digits, or in memory as a bigint.');
+    }
+    const size = Number(stamp.whole);
+    if (this.#first === null) {
+      this.#first = { ...stamp, time, line };
+      // An integer such as 1,700,000,000 may as well be 1.7 seconds into a test.
+      const unix = unixUnitOf(size) === 's' && stamp.digits === 0 ? undefined : unixUnitOf(size);
+      this.#knownUnit = stamp.notation === 'a number' ? (this.#givenUnit ?? unix) : 's';
+    }
+    const first = this.#first;
+    if (stamp.notation !== first.notation) {
+      const problem = `${field}: ${quoteValue(time)} is ${stamp.notation}, but the time on line ${first.line} is ${first.notation}`;
+      throw this.#refusal(problem, line, 'Write all times in the same way.');
+    }
+    this.#digits = Math.max(this.#digits, stamp.digits);
+    this.#magnitudes[Math.floor(Math.log10(Math.max(1, size)))] ??= { time, line };
+
+    const factor = nsPerUnit[this.unit];
+    // Small times already count from the start of the test.
+    const isRelative = first.whole >= 0 && Number(first.whole) * factor < 1e15;
+    const origin = isRelative ? 0 : first.whole;
+    const fractionNs = Math.round(stamp.fraction * factor) - (isRelative ? 0 : Math.round(first.fraction * factor));
+    const areSmall = typeof stamp.whole === 'number' && typeof origin === 'number';
+    const ns = (areSmall ? size - origin : Number(BigInt(stamp.whole) - BigInt(origin))) * factor + fractionNs;
+    if (Math.abs(ns) < 2 ** 52) {
+      return ns;
+    }
+    const exact = (BigInt(stamp.whole) - BigInt(origin)) * BigInt(factor) + BigInt(fractionNs);
+    if (this.#rounded.getOrInsert(Number(exact), exact) !== exact) {
+      const problem = `${field}: ${quoteValue(time)} is too far from ${quoteValue(first.time)} on line ${first.line} to be kept exact`;
+      throw this.#refusal(problem, line, 'Write all times in one unit, and within 104 days.');
+    }
+    return Number(exact);
+  }
+
+  /** The integer that `toNs` had converted to `ns` while the unit was taken to be nanoseconds. */
+  integerAt(ns: number): bigint {
+    const { whole } = this.#first!;
+    return BigInt(ns) + BigInt(whole >= 0 && whole < 1e15 ? 0 : whole);
   }
 
   /**
-   * Whether a timestamp is consistent with the assumed unit. For example, nanoseconds cannot be
-   * fractional.
+   * Throws if the times seem to have two units: some have 13 digits or more, or are Unix seconds,
+   * and the next smaller ones have at least three digits fewer.
    */
-  fits(timestamp: Timestamp): boolean {
-    return this.#allowsFractions || !isFraction(timestamp);
+  requireOneUnit(): void {
+    const isInSeconds = this.unit === 's' && this.#givenUnit === undefined;
+    const present = Object.keys(this.#magnitudes).map(Number);
+    for (const [position, upper] of present.entries()) {
+      const lower = present[position - 1] ?? upper;
+      // A test may idle for long after its start, which `--time-unit` confirms.
+      const isConfirmed = this.#givenUnit !== undefined && 10 ** lower * nsPerUnit[this.unit] < 1e12;
+      if (upper - lower >= 3 && upper >= (isInSeconds ? 9 : 12) && !isConfirmed) {
+        const [small, large] = [this.#magnitudes[lower]!, this.#magnitudes[upper]!];
+        const problem = `the time ${quoteValue(large.time)} seems to have another unit than ${quoteValue(small.time)} on line ${small.line}`;
+        const remedy =
+          'Write all times in one unit, and omit the end of a call that never returned. If they have one unit, name it with --time-unit.';
+        throw this.#refusal(problem, large.line, remedy);
+      }
+    }
   }
 
-  /** Converts a timestamp to nanoseconds since the start of the history. */
-  toNs(timestamp: Timestamp): number {
-    const elapsed =
-      typeof timestamp === 'number' && typeof this.#originInFile === 'number'
-        ? timestamp - this.#originInFile
-        : difference(timestamp, this.#originInFile);
-    return this.#nsPerUnit === 1 ? elapsed : Math.round(elapsed * this.#nsPerUnit);
+  /**
+   * Rounds a clock error up to whole ticks of the file's clock: in whole seconds, 10 and 11 may be
+   * a microsecond apart. Throws if the unit is not known.
+   */
+  inWholeTicks(errorNs: number): number {
+    const first = this.#first;
+    if (errorNs === 0 || first === null) {
+      return errorNs;
+    }
+    if (this.#knownUnit === undefined && (this.#digits === 0 || unixUnitOf(Number(first.whole)) !== 's')) {
+      const problem = `--clock-error needs the unit of the time ${quoteValue(first.time)}`;
+      throw this.#refusal(problem, first.line, 'Name it with --time-unit ns, us, ms or s.');
+    }
+    const tickNs = Math.max(1, nsPerUnit[this.unit] / 10 ** this.#digits);
+    return Math.ceil(errorNs / tickNs) * tickNs;
   }
-
-  /** Converts nanoseconds since the start of the history to a timestamp in the file's unit. */
-  fromNs(ns: number): number {
-    return Number(this.#originInFile) + ns / this.#nsPerUnit;
-  }
-}
-
-function isFraction(timestamp: Timestamp): boolean {
-  return typeof timestamp === 'number' && !Number.isInteger(timestamp);
-}
-
-/**
- * The possible units for Unix timestamps: seconds, milliseconds, microseconds and nanoseconds. A
- * unit is chosen if it puts the timestamp between the years 2017 (`from`) and 2039 (`to`). Seconds
- * are chosen only for fractional timestamps, because an integer such as 1,700,000,000 more often
- * means 1.7 seconds into a test, in nanoseconds.
- */
-const epochUnits = [
-  { from: 1.5e9, to: 2.2e9, nsPerUnit: 1e9, allowsIntegers: false },
-  { from: 1.5e12, to: 2.2e12, nsPerUnit: 1e6, allowsIntegers: true },
-  { from: 1.5e15, to: 2.2e15, nsPerUnit: 1e3, allowsIntegers: true },
-  { from: 1.5e18, to: 2.2e18, nsPerUnit: 1, allowsIntegers: true },
-] as const;
-
-function difference(a: Timestamp, b: Timestamp): number {
-  const isExact = (typeof a === 'bigint' || Number.isInteger(a)) && (typeof b === 'bigint' || Number.isInteger(b));
-  return isExact ? Number(BigInt(a) - BigInt(b)) : Number(a) - Number(b);
 }

@@ -17,7 +17,7 @@ interface Call {
 }
 
 function read(calls: readonly Call[], errorMs: number, asJson: (call: Call) => unknown = ({ value }) => value) {
-  const parser = new JsonlParser('log', { clockErrorNs: 1e6 * errorMs });
+  const parser = new JsonlParser('log', { clockErrorNs: 1e6 * errorMs, timeUnit: 'ns' });
   for (const call of calls) {
     const { start, end } = call;
     parser.line(JSON.stringify({ ...call, value: asJson(call), start: 1e6 * start, end: 1e6 * end }));

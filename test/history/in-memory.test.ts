@@ -76,7 +76,7 @@ it('a checker of one object needs `independently` for two keys', () => {
 });
 
 it('keeps the order that a parser chose for clock skew', () => {
-  const parser = new api.JsonlParser('skewed', { clockErrorNs: 100 });
+  const parser = new api.JsonlParser('skewed', { clockErrorNs: 100, timeUnit: 'ns' });
   for (const [time, record] of stale.entries()) {
     parser.line(JSON.stringify({ ...record, time }));
   }

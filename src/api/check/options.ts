@@ -27,6 +27,7 @@ import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
 import { parseJson } from '../../history/formats/json.ts';
 import type { ReadOptions } from '../../history/history-builder.ts';
+import { timeUnits } from '../../history/times.ts';
 import type { Workload } from '../../workload/workload.ts';
 
 /**
@@ -142,6 +143,16 @@ export const fileOptions = {
     type: durationType(0),
     description: 'the maximum clock skew between the machines that wrote the file, such as 10ms',
   },
+  timeUnit: {
+    name: 'timeUnit',
+    type: { ...choiceType(timeUnits), placeholder: 'unit' },
+    description: 'the unit of the times in the file: ns, us, ms or s',
+  },
+  ambiguousCells: {
+    name: 'ambiguousCells',
+    type: { ...choiceType(['text', 'parsed']), placeholder: 'reading' },
+    description: 'CSV: whether a cell such as none or 1.10 that has two readings is text or parsed',
+  },
 } as const satisfies OptionTable;
 
 export const historyOptions = {
@@ -183,7 +194,13 @@ export function checkRequestOf(values: HistoryValues): Omit<CheckerOptions, 'for
   return Object.fromEntries(given.filter(([key, value]) => value !== false || key === 'initial'));
 }
 
-export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }: HistoryValues): ReadOptions {
+export function readOptionsOf({
+  rename = [],
+  partial = false,
+  clockErrorMs = 0,
+  timeUnit,
+  ambiguousCells,
+}: HistoryValues): ReadOptions {
   const pairs = parsePairs(
     '--rename',
     rename.map((pair) => pair.replace(/\s*=\s*/, '=')),
@@ -192,6 +209,8 @@ export function readOptionsOf({ rename = [], partial = false, clockErrorMs = 0 }
     renaming: new Map(Object.entries(pairs)),
     isPartial: partial,
     clockErrorNs: 1e6 * clockErrorMs,
+    timeUnit,
+    ambiguousCells,
     keepsFileTimes: true,
   };
 }

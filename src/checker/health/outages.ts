@@ -83,7 +83,9 @@ export function disruptionTest(
     .filter(mayHaveEffect)
     .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + aftermathNs }));
   const byTime = indexFaults(faults);
-  periods.push(...outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0));
+  for (const outage of outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0)) {
+    periods.push(outage);
+  }
   for (const restart of history.filter((operation) => isEventStart(operation, 'final-restart'))) {
     const recovery = eventsOf(history, 'recovery').find(({ index }) => index > restart.index);
     periods.push({ fromNs: restart.time ?? 0, toNs: recovery?.time ?? Infinity });
@@ -245,7 +247,7 @@ export function withPauses(
       const around = servedNs.subarray(lastBefore, firstAfter + 1);
       return around.length < 2 ? [] : longestGapNs(around, period);
     });
-    return gapsNs.length === 0 ? fault : { ...fault, longestPauseNs: Math.max(...gapsNs) };
+    return gapsNs.length === 0 ? fault : { ...fault, longestPauseNs: gapsNs.reduce((a, b) => Math.max(a, b)) };
   });
 }
 

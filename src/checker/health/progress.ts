@@ -127,7 +127,10 @@ function readOnlyWindows(pause: Period, healthy: readonly HealthyWindow[], attem
   // A pause under a limit on writes begins with its last write.
   const reads = begun.slice(begun.findLastIndex(({ isWrite }) => isWrite) + 1);
   const beginNs = reads[0]?.beginNs ?? pause.endNs;
-  const endNs = Math.min(pause.endNs, Math.max(...reads.map((read) => read.endNs)));
+  const endNs = Math.min(
+    pause.endNs,
+    reads.reduce((max, read) => Math.max(max, read.endNs), -Infinity),
+  );
   return healthy.flatMap((window): SearchedWindow[] => {
     const part = { beginNs: Math.max(beginNs, window.beginNs), endNs: Math.min(endNs, window.endNs) };
     return part.beginNs < part.endNs ? [{ ...window, ...part, isReadOnly: true }] : [];

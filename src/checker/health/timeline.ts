@@ -241,7 +241,7 @@ export function timeUnderLoad(history: readonly Operation[]): Period {
 export function preserveQuorum(faults: readonly FaultRecord[]): boolean {
   const hit = affectedNodes(faults);
   const hubs = new Set(faults.flatMap((fault) => fault.hub ?? []));
-  const nodeCount = Math.max(0, ...faults.map((fault) => fault.nodeCount ?? 0));
+  const nodeCount = faults.reduce((max, fault) => Math.max(max, fault.nodeCount ?? 0), 0);
   if (!faults.every((fault) => fault.leavesQuorum)) {
     return false;
   }

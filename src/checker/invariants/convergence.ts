@@ -184,7 +184,7 @@ export class Convergence {
     }
 
     const timesNs = [...this.#byNode.values()].map((reads) => caughtUpAtNs(reads, isComplete));
-    const convergedAfterNs = Math.max(this.#startNs, ...timesNs) - this.#startNs;
+    const convergedAfterNs = timesNs.reduce((a, b) => Math.max(a, b), this.#startNs) - this.#startNs;
     const when = convergedAfterNs === 0 ? 'by the first final reads' : `after ${formatDuration(convergedAfterNs)}`;
     const readers = [...new Set(this.last.map(readerOf))];
     const limit = readers.length < this.last.length ? `, which only ${formatList(readers)} answered` : '';

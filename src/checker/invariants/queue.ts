@@ -245,7 +245,7 @@ function describeDuplicated({ value, enqueued, dequeued }: Element, index: numbe
   const objection = `it had been enqueued only ${times} and was dequeued before (operation #${earlier.at(-1)})`;
   return {
     sentence: `${repeat}, though ${objection}.`,
-    operations: sortedIndices(...enqueued.slice(0, available), ...earlier, index),
+    operations: sortedIndices(enqueued.slice(0, available), earlier, index),
     details: { element: value },
   };
 }
@@ -255,7 +255,7 @@ function describeLost({ value, enqueued, acknowledged, dequeued }: Element, miss
     uncertain === 0 ? '' : ` (${missing} are missing, and no more than ${uncertain} can have been dequeued unobserved)`;
   return {
     sentence: `Element ${displayValue(value)} ${describeAck(acknowledged.at(-1))} and was never dequeued${rest}.`,
-    operations: sortedIndices(...enqueued, ...acknowledged),
+    operations: sortedIndices(enqueued, acknowledged),
     premises: { dequeued: dequeued.length, uncertain },
     details: { element: value },
   };

@@ -328,7 +328,7 @@ function reportCycle(register: Register, cycle: readonly VersionEdge[], findings
     const conflictNote = violated.length > 1 ? ` (${formatList(violated)} cannot all hold)` : '';
     return {
       sentence: `On ${registerName(register)} ${steps.join('; ')}${nil}: no version order allows that${conflictNote}.`,
-      operations: sortedIndices(...cycle.flatMap(({ accesses }) => accesses.map(({ index }) => index))),
+      operations: sortedIndices(cycle.flatMap(({ accesses }) => accesses.map(({ index }) => index))),
       details: { key: register.key, guarantees: violated },
     };
   });

@@ -29,7 +29,7 @@ export function duplicated(element: unknown, { completion }: Success, labels: Se
   const added = attempt === undefined ? [] : [attempt.invoked, attempt.acknowledged ?? attempt.invoked];
   return {
     sentence: `${labels.repeated(displayValue(element))} (operation #${completion.index}).`,
-    operations: sortedIndices(...added, completion.index),
+    operations: sortedIndices(added, completion.index),
     details: { element },
   };
 }

@@ -1,6 +1,7 @@
 import { plural } from '../../base/format.ts';
 import { isEvent } from '../../history/events.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
+import { booleanResult } from '../boolean-results.ts';
 import { splitByKey } from '../compose.ts';
 import { AnomalyCollector, type CheckerResult, sortedIndices } from '../verdict.ts';
 import { validatedCalls } from '../vocabulary.ts';
@@ -32,7 +33,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
 
     const quantity = Number(create.invocation.value);
     const takes = filterCalls(calls, 'take').filter(isOk);
-    const sales = takes.filter(({ completion }) => completion.value === true);
+    const sales = takes.filter(booleanResult);
     if (sales.length === quantity && takes.length > quantity) {
       soldOut++;
     }
@@ -43,7 +44,7 @@ export function checkStock(history: readonly Operation[]): CheckerResult {
     if (sales.length <= quantity) {
       continue;
     }
-    const indices = sortedIndices(...sales.map(({ completion }) => completion.index));
+    const indices = sortedIndices(sales.map(({ completion }) => completion.index));
     findings.add('oversold', indices[quantity], () => ({
       sentence: `Item ${item} has ${plural(quantity, 'unit')} (operation #${create.invocation.index}), but ${sales.length} takes succeeded.`,
       operations: [create.invocation.index, ...indices.slice(0, quantity + 1)],

@@ -11,6 +11,7 @@
 import { stringify } from '../../base/stringify.ts';
 import { isRecord } from '../../base/value-checks.ts';
 import type { Operation, Pair } from '../../history/operation.ts';
+import { booleanResult } from '../boolean-results.ts';
 
 /**
  * The specification of a sequential object: its states and the effect of each operation. A history
@@ -341,31 +342,12 @@ export function createLogRead(values: readonly string[], total: number): LogActi
 }
 
 /**
- * Whether a write completed with the result `false` although it was not writing `false`. Some
- * clients report a refusal this way, so it is unclear whether the write took effect.
- */
-export function isAmbiguousWrite(invocation: Operation, completion: Operation): boolean {
-  return completion.value === false && invocation.value !== false;
-}
-
-/**
- * Whether an operation completed with `ok` but its result shows that it did nothing. Some clients
- * signal this by returning `false` or, as Redis does, 0.
- */
-export function wasRejected({ invocation, completion }: Pair): boolean {
-  if (completion?.type !== 'ok' || completion.value === invocation.value) {
-    return false;
-  }
-  return completion.value === false || completion.value === 0;
-}
-
-/**
  * Returns `cas` if the cas may have changed the value, `differs` if it found a different value, and
  * null if its result carries no information.
  */
 export function classifyCas(pair: Pair, { failedCas }: Semantics): 'cas' | 'differs' | null {
   const { completion } = pair;
-  if (wasRejected(pair)) {
+  if (booleanResult(pair) === false) {
     return 'differs';
   }
   if (completion?.type !== 'fail') {

@@ -209,7 +209,7 @@ export class Log {
       const named = [...new Set(nodes.filter((node) => node !== undefined))];
       return {
         sentence: key === undefined ? `${sentence}.` : `Key ${stringify(key)}: ${sentence}.`,
-        operations: sortedIndices(...operations),
+        operations: sortedIndices(operations),
         nodes: named.length === 0 ? undefined : named,
         details: key === undefined ? details : { key, ...details },
       };

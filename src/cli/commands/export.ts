@@ -16,6 +16,7 @@ import { ednLines, isIndependent } from '../../history/formats/edn-writer.ts';
 import { type HistoryFormat, historyFormats } from '../../history/formats/format.ts';
 import type { Operation } from '../../history/operation.ts';
 import { type HistoryFile, readHistory } from '../../history/read-file.ts';
+import type { TimeUnit } from '../../history/times.ts';
 import { formatOperation } from '../../history/writer.ts';
 import { Terminal } from '../terminal.ts';
 
@@ -23,6 +24,8 @@ interface ExportArguments extends Pick<CheckerOptions, 'nilRead' | 'failedCas'> 
   readonly format: 'edn' | 'jsonl';
   readonly from: HistoryFormat | 'auto';
   readonly rename?: string;
+  readonly timeUnit?: TimeUnit;
+  readonly ambiguousCells?: 'text' | 'parsed';
   readonly output?: string;
   readonly partial?: boolean;
 }
@@ -41,6 +44,8 @@ export function configure(command: Command): void {
         'never-happened',
       ]),
     )
+    .option('--time-unit <unit>', fileOptions.timeUnit.description)
+    .option('--ambiguous-cells <reading>', fileOptions.ambiguousCells.description)
     .option('--output <file>', 'output file (default: standard output)')
     .action(exportHistory);
 }
@@ -83,8 +88,8 @@ function identityOf(path: string): string | null {
   return stats?.isFile() ? `${stats.dev}:${stats.ino}` : null;
 }
 
-function readInput(path: string, { from, rename }: ExportArguments): HistoryFile {
-  const values = parseOptions(fileOptions, { rename });
+function readInput(path: string, { from, rename, timeUnit, ambiguousCells }: ExportArguments): HistoryFile {
+  const values = parseOptions(fileOptions, { rename, timeUnit, ambiguousCells });
   if (!isFolder(path)) {
     return readHistory(path, from, readOptionsOf(values));
   }

@@ -319,7 +319,7 @@ export function readRunHistory(folder: string): HistoryFile {
   const path = join(folder, runFiles.history);
   if (resolveFile(folder, runFiles.history) !== null) {
     const test = resolveFile(folder, runFiles.test) === null ? null : readTestRecord(folder);
-    const file = readHistory(path, 'jsonl');
+    const file = readHistory(path, 'jsonl', { timeUnit: 'ns' });
     // The folder of a shrunk history has no `ending` either, but it is always invalid.
     const isUnfinished = test !== null && test.ending === undefined && readResults(folder)?.valid !== false;
     const cut = file.cut ?? (isUnfinished ? { sentence: 'The run did not finish', isInOrder: true } : undefined);

@@ -1,7 +1,7 @@
 import { CsvError, parse } from 'csv-parse/sync';
 import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
+import { addRows, type Row } from './csv-cells.ts';
 import { findHeader } from './format.ts';
-import { parseJson } from './json.ts';
 
 /**
  * Parses a table whose header row contains the field names. The separator may be a comma, a
@@ -10,14 +10,15 @@ import { parseJson } from './json.ts';
 export class CsvParser {
   readonly history: HistoryBuilder;
   readonly #chunks: Buffer[] = [];
-  readonly #renaming: ReadOptions['renaming'];
+  readonly #options: ReadOptions;
+  readonly #rows: Row[] = [];
   #header: readonly string[] | null = null;
   /** The number of cells in each row. It exceeds the header's if all rows end with a separator. */
   #width: number | null = null;
 
   constructor(file: string, options: ReadOptions = {}) {
     this.history = new HistoryBuilder(file, { ...options, remedy });
-    this.#renaming = options.renaming;
+    this.#options = options;
   }
 
   /** Buffers a chunk until `end`, because csv-parse's synchronous API needs the whole input. */
@@ -71,6 +72,7 @@ export class CsvParser {
       }
       this.history.cutAt = { line };
     }
+    addRows(this.history, this.#rows, this.#options);
     return this.history.end();
   }
 
@@ -84,7 +86,8 @@ export class CsvParser {
       return false;
     }
     const name = this.#header[cells.length - 1] ?? '';
-    const isCertain = cells.at(-1) !== '' && /^(?:type|time|start|end)$/.test(this.#renaming?.get(name) ?? name);
+    const isCertain =
+      cells.at(-1) !== '' && /^(?:type|time|start|end)$/.test(this.#options.renaming?.get(name) ?? name);
     const isWhole = cells.length >= this.#header.length && (endsWithQuote || isCertain || name === '');
     return !isWhole || this.history.cutAt !== null;
   }
@@ -108,40 +111,13 @@ export class CsvParser {
     // Name any unnamed column that is filled, such as the index that pandas writes, so that the
     // user can refer to it in `--rename`, the flag that renames or drops fields.
     const fields = cells.flatMap((cell, index) =>
-      header[index] || cell ? [[header[index] || `column${index + 1}`, parseCell(cell)]] : [],
+      header[index] || cell ? [[header[index] || `column${index + 1}`, cell]] : [],
     );
-    this.history.add(Object.fromEntries(fields), { line });
+    this.#rows.push({ line, cells: Object.fromEntries(fields) });
   }
 }
 
 const quote = 0x22;
-
-const nullCell = /^(?:|null|nil|none|\\N)$/i;
-const canonicalNumber = /^-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?$/;
-const jsonCollectionStart = /^[[{]/;
-
-/**
- * Converts a cell to a value. An empty cell becomes null. JSON arrays and objects are parsed.
- * Numbers are parsed only in their canonical form: `7` and `1.5` become numbers, but `007` and
- * `1.50` remain strings.
- */
-function parseCell(cell: string): unknown {
-  const text = cell.trim();
-  if (nullCell.test(text)) {
-    return null;
-  }
-  if (/^(?:true|false)$/i.test(text)) {
-    return text.toLowerCase() === 'true';
-  }
-  if (!canonicalNumber.test(text) && !jsonCollectionStart.test(text)) {
-    return cell;
-  }
-  try {
-    return parseJson(text);
-  } catch {
-    return cell;
-  }
-}
 
 const remedy =
   'A CSV header row names the fields, such as process,f,key,value,result,start,end, and each row after it is a call; ' +

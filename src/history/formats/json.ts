@@ -20,11 +20,19 @@ const json = JSON as unknown as {
 export function parseJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
   // A reviver makes parsing several times slower, so it is used only where it is needed.
-  if (!hasLargeNumber(value, 0)) {
+  if (!hasLargeNumber(value, 0) && !longTime.test(text)) {
     return value;
   }
-  return json.parse(text, (_, part, { source }) => (isLarge(part) && /^-?\d+$/.test(source) ? BigInt(source) : part));
+  return json.parse(text, (key, part, { source }) => {
+    if (isLarge(part) && /^-?\d+$/.test(source)) {
+      return BigInt(source);
+    }
+    return typeof part === 'number' && part === Reflect.get(Object(value), key) && longTime.test(`"${key}":${source}`) ? source : part;
+  });
 }
+
+/** A time such as `date +%s.%N` prints. It stays text, because a number cannot hold its digits. */
+const longTime = /"(?:start|end|time)":\s*\d{10}\.\d{8,}(?![\deE])/;
 
 function isLarge(value: unknown): boolean {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;

@@ -12,7 +12,7 @@ export class TimeBars {
   readonly #positions: ReadonlyMap<number, number>;
 
   constructor(pairs: readonly Pair[]) {
-    const events = sortedIndices(...pairs.flatMap(indicesOf));
+    const events = sortedIndices(pairs.flatMap(indicesOf));
     this.#positions = new Map(events.map((index, position) => [index, position]));
   }
 

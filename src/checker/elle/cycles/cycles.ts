@@ -114,7 +114,9 @@ class CycleFinder {
   searchComponent(subgraph: Subgraph): void {
     const { targets } = this.#request;
     const cycles = this.#cyclesIn(subgraph, null);
-    this.found.push(...cycles);
+    for (const cycle of cycles) {
+      this.found.push(cycle);
+    }
 
     // Writes that no read observed have an unknown order. Try their possible orders only if no
     // relevant cycle has been found yet and the requested models depend on that order.
@@ -144,7 +146,9 @@ class CycleFinder {
     );
 
     if (attempt.outcome === 'impossible') {
-      this.found.push(...attempt.first);
+      for (const cycle of attempt.first) {
+        this.found.push(cycle);
+      }
     } else if (attempt.outcome === 'undecided') {
       for (const { kind } of attempt.first) {
         this.undecided.add(kind);

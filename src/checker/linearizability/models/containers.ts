@@ -9,6 +9,7 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
+import { returnedFalse } from '../../boolean-results.ts';
 import {
   type ActionText,
   type ContainerAction,
@@ -74,7 +75,7 @@ function parseAction(pair: Pair, semantics: Semantics): ContainerAction | null {
     const value = requireValue(invocation);
     // Some clients return `false` for an insertion if the queue is full. Such an insertion has
     // no effect.
-    if (outcome === 'ok' && completion?.value === false && invocation.value !== false) {
+    if (completion !== null && returnedFalse(invocation, completion)) {
       return null;
     }
     return { f: 'insert', value };

@@ -1,5 +1,6 @@
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
+import { returnedFalse } from '../../boolean-results.ts';
 import { returnsSum } from '../../invariants/values.ts';
 import { InvalidOpError, readResult, type Semantics, type SequentialModel } from '../model.ts';
 
@@ -19,6 +20,7 @@ export const counter: SequentialModel<bigint | null, CounterAction> = {
   semantics: { nilRead: 'absent' },
   initial: ({ initial = 0 }: Semantics) => toInteger(initial ?? 0, 'the initial value'),
   action: counterAction,
+  hasKnownResult: (invocation, completion) => invocation.f === 'read' || !returnedFalse(invocation, completion),
   // A set also has `add` and `read`, but its reads return lists.
   accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || !Array.isArray(value),
   step: (state, action) => {

@@ -1,12 +1,7 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import type { Pair } from '../../../history/operation.ts';
-import {
-  type ActionText,
-  isAmbiguousWrite,
-  type RegisterAction,
-  type Semantics,
-  type SequentialModel,
-} from '../model.ts';
+import { returnedFalse } from '../../boolean-results.ts';
+import type { ActionText, RegisterAction, Semantics, SequentialModel } from '../model.ts';
 import { casRegister } from './register.ts';
 
 /** The names that different stores use for the same operation on a key. */
@@ -32,8 +27,7 @@ export const keyValue: SequentialModel<string, RegisterAction> = {
   initial: (semantics) => casRegister.initial({ ...semantics, initial: emptyToNull(semantics.initial) }),
   action,
   // A write that returned `false` may have been refused, so its outcome counts as unknown.
-  hasKnownResult: (invocation, completion) =>
-    !isKind(invocation.f, 'write') || !isAmbiguousWrite(invocation, completion),
+  hasKnownResult: (invocation, completion) => !isKind(invocation.f, 'write') || !returnedFalse(invocation, completion),
   describe,
 };
 

@@ -1,5 +1,6 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import type { Pair } from '../../../history/operation.ts';
+import { requireClearCasResults, returnedFalse } from '../../boolean-results.ts';
 import { classifyCas, InvalidOpError, parseCas, readResult, type Semantics, type SequentialModel } from '../model.ts';
 import { isExact, type PartialText, textOf } from './partial-text.ts';
 
@@ -18,7 +19,10 @@ export const kvAppend: SequentialModel<PartialText, KeyValueAction> = {
   functions: ['get', 'put', 'append', 'cas'],
   semantics: { nilRead: 'absent' },
   initial: ({ initial = '' }: Semantics) => `=${requireString(initial ?? '', 'the initial value')}`,
+  preprocess: requireClearCasResults,
   action: keyValueAction,
+  hasKnownResult: (invocation, completion) =>
+    invocation.f === 'get' || invocation.f === 'cas' || !returnedFalse(invocation, completion),
   step,
   stateKey: (state) => state,
   actionKey: (action) => (isCas(action) ? JSON.stringify(action) : `${action.f} ${action.text}`),

@@ -1,6 +1,7 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
+import { returnedFalse } from '../../boolean-results.ts';
 import {
   createLogRead,
   type LogAction,
@@ -27,6 +28,7 @@ const exactLog: SequentialModel<PartialText, LogAction> = {
     return `=${createLogRead(values, values.length).text}`;
   },
   action: logAction,
+  hasKnownResult: (invocation, completion) => invocation.f === 'read' || !returnedFalse(invocation, completion),
   accepts: ({ f, type, value }: Operation) => f !== 'read' || type !== 'ok' || value === null || Array.isArray(value),
   step,
   stateKey: (state) => state,
@@ -72,6 +74,7 @@ const gappedLog: SequentialModel<GappedLog, LogAction> = {
   initial: () => emptyGappedLog,
   anyState: emptyGappedLog,
   action: logAction,
+  hasKnownResult: (invocation, completion) => invocation.f === 'read' || !returnedFalse(invocation, completion),
   step: (state, action) => {
     if (action.f === 'append') {
       return [{ ...state, appended: [...state.appended, action.value] }];

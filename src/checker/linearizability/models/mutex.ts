@@ -1,8 +1,9 @@
 import { addToList } from '../../../base/multimap.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
+import { booleanResult } from '../../boolean-results.ts';
 import { parseRevision } from '../../revision.ts';
-import { InvalidOpError, type Semantics, type SequentialModel, wasRejected } from '../model.ts';
+import { InvalidOpError, type Semantics, type SequentialModel } from '../model.ts';
 
 type MutexState = 'free' | 'held' | 'free or held';
 
@@ -124,6 +125,12 @@ function returnsStatus({ invocation, completion }: Pair): boolean {
     Boolean(completion.value) &&
     stringify(completion.value) !== stringify(invocation.value)
   );
+}
+
+/** Whether a call returned `false` or 0. An acquire may also return a token, which is positive. */
+function wasRejected(pair: Pair): boolean {
+  const token = pair.invocation.f === 'acquire' ? parseRevision(pair.completion?.value) : null;
+  return (token === null || token.integer === 0n) && booleanResult(pair) === false;
 }
 
 /** Whether an acquire returned `false` or 0, or failed with the code `held`. */

@@ -5,6 +5,7 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Pair } from '../../../history/operation.ts';
+import { requireClearCasResults, returnedFalse } from '../../boolean-results.ts';
 import {
   type ActionText,
   type BudgetCheck,
@@ -12,7 +13,6 @@ import {
   classifyCas,
   type Decision,
   InvalidOpError,
-  isAmbiguousWrite,
   type Problem,
   parseCas,
   type Reduction,
@@ -38,7 +38,7 @@ export const register: SequentialModel<string, RegisterAction> = {
   initial: ({ initial = null }) => stringify(initial),
   action: registerAction,
   // A write that returns `false` is ambiguous, because some clients report a refusal that way.
-  hasKnownResult: (invocation, completion) => invocation.f !== 'write' || !isAmbiguousWrite(invocation, completion),
+  hasKnownResult: (invocation, completion) => invocation.f !== 'write' || !returnedFalse(invocation, completion),
   step,
   stateKey: (state) => state,
   actionKey,
@@ -60,6 +60,7 @@ export const casRegister: SequentialModel<string, RegisterAction> = {
   name: 'cas-register',
   summary: 'a value per key: read, write, cas [from, to]',
   functions: ['read', 'write', 'cas'],
+  preprocess: requireClearCasResults,
 };
 
 /**

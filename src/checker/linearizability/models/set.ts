@@ -3,6 +3,7 @@
 import { truncateMiddle } from '../../../base/format.ts';
 import { stringify } from '../../../base/stringify.ts';
 import type { Operation, Pair } from '../../../history/operation.ts';
+import { booleanResult } from '../../boolean-results.ts';
 import {
   type ActionText,
   InvalidOpError,
@@ -67,9 +68,9 @@ function setAction(pair: Pair, semantics: Semantics): SetAction | null {
 
   const { f } = invocation;
   if (f === 'add' || f === 'remove') {
-    const result = completion?.type === 'ok' ? completion.value : null;
-    // A boolean result says whether the set changed, unless it merely echoes the element.
-    const changed = typeof result === 'boolean' && result !== invocation.value ? result : null;
+    // The result says whether the set changed. A status or a count may mean only that it ran.
+    const result = booleanResult(pair);
+    const changed = typeof completion?.value === 'boolean' ? result : null;
     return { f, element: requireValue(invocation), changed };
   }
 
