@@ -9,7 +9,7 @@ export type TimeUnit = (typeof timeUnits)[number];
 const nsPerUnit = { ns: 1, us: 1e3, ms: 1e6, s: 1e9 } as const;
 
 /** Creates the error for a problem on a line of the file. */
-type Refusal = (problem: string, line: number, remedy: string) => Error;
+type Refusal = (problem: string, line: number, remedy?: string) => Error;
 
 /** A time in its file's unit, which for ISO 8601 is the second. Both parts have the same sign. */
 interface Timestamp {
@@ -91,7 +91,8 @@ export class Timescale {
     const stamp = parseTimestamp(time);
     if (stamp === null) {
       const problem = `${field}: expected a number, or a string such as "2026-01-31T12:00:00.123456Z", found ${quoteValue(time)}`;
-      throw this.#refusal(problem, line, 'Write a time beyond 2^53 with all its digits, or in memory as a bigint.');
+      const remedy = 'Write the time with all its digits and no exponent, or in memory as a bigint.';
+      throw this.#refusal(problem, line, Number.isFinite(Number(time)) ? remedy : undefined);
     }
     const size = Number(stamp.whole);
     if (this.#first === null) {

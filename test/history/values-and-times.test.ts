@@ -96,9 +96,12 @@ describe('times', () => {
     expect(() => verdictOnStaleRead([...six(b).slice(0, 4), ...six(a).slice(4)])).toThrow(/line \d.* line \d/);
   });
 
-  it.each(['"2026-02-30T00:00:0?Z"', '"2026-01-01T25:00:0?Z"', '6.390800000000000?e17'])('%s are refused', (pattern) => {
-    expect(() => verdictOnStaleRead(six(pattern))).toThrow('line 1: start: expected a number');
-  });
+  it.each(['"2026-02-30T00:00:0?Z"', '"2026-01-01T25:00:0?Z"', '6.390800000000000?e17'])(
+    '%s are refused',
+    (pattern) => {
+      expect(() => verdictOnStaleRead(six(pattern))).toThrow('line 1: start: expected a number');
+    },
+  );
 
   it('need a known unit for a clock error, which counts in whole ticks', () => {
     const clockErrorNs = 1e7;

@@ -27,7 +27,9 @@ export function parseJson(text: string): unknown {
     if (isLarge(part) && /^-?\d+$/.test(source)) {
       return BigInt(source);
     }
-    return typeof part === 'number' && part === Reflect.get(Object(value), key) && longTime.test(`"${key}":${source}`) ? source : part;
+    return typeof part === 'number' && part === Reflect.get(Object(value), key) && longTime.test(`"${key}":${source}`)
+      ? source
+      : part;
   });
 }
 
