@@ -330,18 +330,20 @@ export class HistoryBuilder {
    * adds both.
    */
   #addCall(fields: Fields, location: FileLocation): void {
-    const { start, end, process, index } = fields;
-    const hasReturned = !isMissing(end);
+    const { start, end, index, key, value, node, error, version } = fields;
     // A call without a process gets one of its own, because it may overlap any other call.
-    const normalized = { ...fields, process: process ?? `line ${location.line}`, f: fields['f'] ?? 'txn' };
-    const invocation = toOperation({ ...normalized, type: 'invoke', error: null, version: null }, this.#count);
+    const process = fields['process'] ?? `line ${location.line}`;
+    const f = fields['f'] ?? 'txn';
+    const final = fields['final'] || fields['final?'];
+    const invocation = toOperation({ type: 'invoke', process, f, key, value, node, final }, this.#count);
     this.#setTime(invocation, start, 'start', location);
     this.#append(invocation, location, index);
 
-    const completion = toOperation({ ...normalized, ...outcomeOfCall(normalized) }, this.#count);
+    const { type, value: result } = outcomeOfCall(f, fields);
+    const completion = toOperation({ type, process, f, key, value: result, node, final, error, version }, this.#count);
     // A call that never returned has no end time, so use its start time. This does not limit when
     // the call may take effect, because an `info` call may do so at any later time.
-    this.#setTime(completion, hasReturned ? end : start, 'end', location);
+    this.#setTime(completion, end ?? start, 'end', location);
     if (completion.time! < invocation.time!) {
       throw this.parseError(
         `the call ends (${quoteValue(end)}) before it starts (${quoteValue(start)})`,
@@ -509,7 +511,7 @@ export class HistoryBuilder {
 }
 
 /** The `type` and `value` of the completion in a record that describes a whole call. */
-function outcomeOfCall({ f, type, value, result, error, end }: Fields): Fields {
+function outcomeOfCall(f: unknown, { type, value, result, error, end }: Fields): Fields {
   // The completion takes its value from `result`, if the record has that field. The exception is a
   // transaction whose `result` is null and whose `value` is already complete, because it only
   // writes or its reads are filled in.

@@ -26,10 +26,11 @@ export function addRows(history: HistoryBuilder, rows: readonly Row[], options: 
   const valueDoubts = findAmbiguities(rows, [valueColumn, resultColumn], storedCells);
 
   for (const { line, cells } of rows) {
-    const fields: Record<string, unknown> = Object.create(null);
-    for (const [name, cell] of Object.entries(cells)) {
+    const fields: Record<string, unknown> = { ...cells };
+    for (const name in cells) {
+      const cell = cells[name]!;
       const field = renamed(name);
-      const doubt = field === 'key' ? keyDoubts.get(cell) : /^(?:value|result)$/.test(field) && valueDoubts.get(cell);
+      const doubt = field === 'key' ? keyDoubts.get(cell) : (field === 'value' || field === 'result') && valueDoubts.get(cell);
       if (doubt && options.ambiguousCells === undefined) {
         throw history.parseError(`the ${name} ${quoteValue(cell)} ${doubt}`, { line }, ambiguityRemedy);
       }
@@ -48,7 +49,7 @@ export function addRows(history: HistoryBuilder, rows: readonly Row[], options: 
         throw history.parseError(problem, { line }, 'Put what a read returned into result, and leave its value empty.');
       }
     }
-    history.add({ ...fields }, { line });
+    history.add(fields, { line });
   }
 }
 
@@ -58,7 +59,7 @@ const ambiguityRemedy =
 /** The operations whose value a later read can return. */
 const storingName = /^(?:put|set|write|add|append|enqueue|broadcast)$/;
 const nullWord = /^(?:null|nil|none|undefined|#?n\/?a|<na>|na[nt]|\(null\))$/i;
-const numberCell = /^([+-]?\d+)(?:\.0*|(\.\d+))?(e[+-]?\d+)?$/i;
+const numberCell = /^[+-]?\d+(?:\.\d*)?(?:e[+-]?\d+)?$/i;
 
 /** Says, for each ambiguous cell of columns whose values are compared, what else it could mean. */
 function findAmbiguities(rows: readonly Row[], columns: readonly string[], stored: ReadonlySet<unknown>) {
@@ -121,9 +122,9 @@ function readCell(cell: string, field: string, isParsed: boolean): unknown {
 
 /** The value that a cell spells, or else the cell. */
 function parseCell(cell: string): unknown {
-  const [, whole, fraction, exponent] = numberCell.exec(cell) ?? [];
-  if (whole !== undefined) {
-    return fraction || exponent || Number.isSafeInteger(Number(whole)) ? Number(cell) : BigInt(whole);
+  if (numberCell.test(cell)) {
+    const whole = cell.length < 16 ? undefined : /^[+-]?\d+(?=\.0*$|$)/.exec(cell)?.[0];
+    return whole === undefined || Number.isSafeInteger(Number(whole)) ? Number(cell) : BigInt(whole);
   }
   if (cell === '' || cell === '\\N' || nullWord.test(cell)) {
     return null;
