@@ -1,7 +1,7 @@
 import { isRecord } from '../base/value-checks.ts';
 import type { Operation } from '../history/operation.ts';
+import { booleanResult } from './boolean-results.ts';
 import { toValue, type Value } from './elle/versions.ts';
-import { wasRejected } from './linearizability/model.ts';
 
 /** How a checker treats the start of an object. */
 export interface StartRules {
@@ -64,7 +64,7 @@ export class InitialReads {
       }
     } else if (f !== 'cas') {
       this.#access(f, key, value, operation, invocation);
-    } else if (Array.isArray(invocation.value) && !wasRejected({ invocation, completion: operation })) {
+    } else if (Array.isArray(invocation.value) && booleanResult({ invocation, completion: operation }) !== false) {
       this.#access('read', key, invocation.value[0], operation, invocation);
       this.#access('write', key, invocation.value[1], operation, invocation);
     }

@@ -30,7 +30,8 @@ export function addRows(history: HistoryBuilder, rows: readonly Row[], options: 
     for (const name in cells) {
       const cell = cells[name]!;
       const field = renamed(name);
-      const doubt = field === 'key' ? keyDoubts.get(cell) : (field === 'value' || field === 'result') && valueDoubts.get(cell);
+      const doubt =
+        field === 'key' ? keyDoubts.get(cell) : (field === 'value' || field === 'result') && valueDoubts.get(cell);
       if (doubt && options.ambiguousCells === undefined) {
         throw history.parseError(`the ${name} ${quoteValue(cell)} ${doubt}`, { line }, ambiguityRemedy);
       }
