@@ -41,6 +41,7 @@ const writeNames: ReadonlySet<unknown> = new Set(['write', 'put', 'set', 'w']);
 export class InitialReads {
   readonly #rules: StartRules;
   readonly #objects = new Map<unknown, ObjectStart>();
+  /** The calls in progress, oldest first. */
   readonly #invocations = new Map<Operation['process'], Operation>();
   #hasTransactions = false;
 
@@ -67,6 +68,9 @@ export class InitialReads {
     } else if (Array.isArray(invocation.value) && booleanResult({ invocation, completion: operation }) !== false) {
       this.#access('read', key, invocation.value[0], operation, invocation);
       this.#access('write', key, invocation.value[1], operation, invocation);
+    }
+    if (type !== 'invoke') {
+      this.#invocations.delete(process);
     }
   }
 
@@ -99,7 +103,8 @@ export class InitialReads {
       // After an update such as `add` has begun, a read no longer tells the start from its effect.
       object.isSettled = true;
     } else {
-      if (isEarly || value === 0) {
+      const oldest = this.#invocations.values().next().value ?? invocation;
+      if (oldest.index < object.closedAt || value === 0) {
         object.written.add(toValue(value));
       }
       if (type === 'ok') {

@@ -14,10 +14,12 @@ export function* ednLines(operations: Iterable<Operation>, isKeyed: boolean): Ge
 /**
  * Whether every client operation has a key. Only then may keys be written into the values as
  * `[k v]`, because a parser treats such pairs as keys and values only if all operations have them.
+ * A pair would also turn a dequeue without a result into one of nil, which means an empty queue.
  */
 export function isIndependent(operations: readonly Operation[]): boolean {
   const clientOps = operations.filter(({ process }) => process !== 'nemesis');
-  return clientOps.length > 0 && clientOps.every(({ key }) => key !== undefined);
+  const lacksResult = ({ type, f, value }: Operation) => type === 'ok' && f === 'dequeue' && value === undefined;
+  return clientOps.length > 0 && clientOps.every(({ key }) => key !== undefined) && !clientOps.some(lacksResult);
 }
 
 function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
@@ -70,7 +72,7 @@ export function formatEdn(value: unknown): string {
     return JSON.stringify(value);
   }
   if (typeof value === 'number' && !Number.isFinite(value)) {
-    return symbols.get(value) ?? '##NaN';
+    return `##${String(value).replace('Infinity', 'Inf')}`;
   }
   if (Array.isArray(value)) {
     return `[${value.map(formatEdn).join(' ')}]`;
@@ -81,11 +83,6 @@ export function formatEdn(value: unknown): string {
   const entries = Object.entries(value).map(([key, field]) => `${formatMapKey(key)} ${formatEdn(field)}`);
   return `{${entries.join(', ')}}`;
 }
-
-const symbols: ReadonlyMap<number, string> = new Map([
-  [Number.POSITIVE_INFINITY, '##Inf'],
-  [Number.NEGATIVE_INFINITY, '##-Inf'],
-]);
 
 type MicroOp = readonly [name: string, ...rest: readonly unknown[]];
 

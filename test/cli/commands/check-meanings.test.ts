@@ -101,7 +101,7 @@ it('the functions guess no meaning either', () => {
   expect(api.checkLinearizability(history(write(1), failedCas), register).valid).toBe(true);
 });
 
-it('a register is invalid only if it is so both from an empty start and from 0', () => {
+it('a register is invalid only if it is so both from an empty start and from 0', async () => {
   const value = fc.integer({ min: 0, max: 2 });
   const action = fc.oneof(
     fc.record({ f: fc.constant('write'), value }),
@@ -118,7 +118,7 @@ it('a register is invalid only if it is so both from an empty start and from 0',
       expect([verdict({ initial: null }), verdict({ initial: 0 })]).toEqual([false, false]);
     }
   });
-  fc.assert(property, { seed: testSeed(), numRuns: scaled(1000) });
+  await fc.assert(property, { seed: testSeed(), numRuns: scaled(1000) });
 });
 
 describe('export', () => {
@@ -139,6 +139,12 @@ describe('export', () => {
     ['an absent value', edn(...vanished), '--format jsonl --nil-read absent', 1],
     ["Jepsen's failure", edn(write(1), mismatch, read(1)), '--format jsonl', 0],
     ['a cas that saw another value', edn(write(1), failedCas), '--format jsonl --failed-cas value-differed', 1],
+    [
+      'a dequeue without a result',
+      jsonl(['enqueue', 1, { key: 'q' }], ['dequeue', undefined, { key: 'q' }]),
+      '--format edn',
+      0,
+    ],
     ['the nil of a run', run(...vanished), '--format edn', 1],
     ['the mismatch of a run', run(write(1), mismatch), '--format edn', 1],
   ])('keeps the meaning of %s', async (_, text, flags, status) => {

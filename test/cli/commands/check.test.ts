@@ -460,7 +460,7 @@ describe.each([
   ['register transactions', txn('w', 'x', 1), txn('r', 'x', 1), []],
   ['registers', { f: 'write', value: 1 }, { f: 'read', result: 1 }, []],
   ['sessions', { f: 'write', value: 1 }, { f: 'read', result: 1 }, ['--checker', 'sessions']],
-])('a failed write that began after a read is not its source: %s', (_, write, read, flags) => {
+])('a failed write that began after a read is not its source: %s', (name, write, read, flags) => {
   const failed = { ...write, type: 'fail' };
 
   it('an earlier attempt is cited', async () => {
@@ -468,9 +468,8 @@ describe.each([
   });
 
   it('without one, only the read is', async () => {
-    expect((await resultsOf(sequential(read, failed), ...flags, '--initial', 'null')).anomalies).toMatchObject([
-      { lines: [1] },
-    ]);
+    const start = name === 'lists' ? [] : ['--initial', 'null'];
+    expect((await resultsOf(sequential(read, failed), ...flags, ...start)).anomalies).toMatchObject([{ lines: [1] }]);
   });
 });
 
