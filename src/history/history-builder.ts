@@ -71,7 +71,7 @@ export interface ReadOptions {
   readonly acceptsCut?: boolean;
   /** The maximum clock skew between the machines that wrote the file. */
   readonly clockErrorNs?: number;
-  /** The unit of numeric times. `clockErrorNs` needs it, unless they are recognizably Unix times. */
+  /** The unit of numeric times. `clockErrorNs` needs it, except for most Unix times. */
   readonly timeUnit?: TimeUnit | undefined;
   /** How to read a CSV cell that may be text or another value. By default, it is refused. */
   readonly ambiguousCells?: 'text' | 'parsed' | undefined;

@@ -12,7 +12,10 @@ function verdictOnTable(rows: readonly string[], options: ReadOptions = {}): unk
   const parser = new CsvParser('table', options);
   const calls = rows.map((row, at) => `p${at},${row},${2 * at},${2 * at + 1}\n`);
   parser.push(`process,f,key,value,result,start,end\n${calls.join('')}`);
-  return checkHistory(parser.end().operations, { format: 'csv', initial: rows[0]!.startsWith('put') ? null : undefined }).valid;
+  return checkHistory(parser.end().operations, {
+    format: 'csv',
+    initial: rows[0]!.startsWith('put') ? null : undefined,
+  }).valid;
 }
 
 describe('cells of a table', () => {

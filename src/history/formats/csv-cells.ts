@@ -63,7 +63,7 @@ const nullWord = /^(?:null|nil|none|undefined|#?n\/?a|<na>|na[nt]|\(null\))$/i;
 const numberCell = /^[+-]?\d+(?:\.\d*)?(?:e[+-]?\d+)?$/i;
 
 /** Says, for each ambiguous cell of columns whose values are compared, what else it could mean. */
-function findAmbiguities(rows: readonly Row[], columns: readonly string[], stored: ReadonlySet<unknown>) {
+function findAmbiguities(rows: readonly Row[], columns: readonly string[], stored: Known) {
   const doubts = new Map<string, string>();
   const cellsByColumn = columns.map((name) => new Set(rows.map(({ cells }) => cells[name] ?? '')));
   /** The strings and numbers inside JSON cells, whose types are certain. */
@@ -85,20 +85,29 @@ function findAmbiguities(rows: readonly Row[], columns: readonly string[], store
   }
 
   for (const [cell, value] of scalars) {
-    const isPlain = cell === String(value) || cell === `${value}.0`;
-    const [first, second] = spellings.get(value)!;
-    if (inJson.has(cell) || (value === null && stored.has(cell))) {
-      doubts.set(cell, `may be text that a call stored, or ${value}`);
-    } else if (value !== null && second !== undefined && cell !== String(value)) {
-      doubts.set(cell, `may or may not equal ${quoteValue(cell === first ? second : first)}`);
-    } else if (value !== null && !isPlain && inJson.has(value)) {
-      doubts.set(cell, `may or may not equal ${value}`);
-    } else if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER) {
-      doubts.set(cell, 'may be text, or a number that has been rounded');
+    const doubt = describeDoubt(cell, value, spellings.get(value)!, inJson, stored);
+    if (doubt !== null) {
+      doubts.set(cell, doubt);
     }
   }
   return doubts;
 }
+
+function describeDoubt(cell: string, value: unknown, [first, second]: Known, inJson: Known, stored: Known) {
+  if (inJson.has(cell) || (value === null && stored.has(cell))) {
+    return `may be text that a call stored, or ${value}`;
+  }
+  if (value !== null && cell !== String(value) && second !== undefined) {
+    return `may or may not equal ${quoteValue(cell === first ? second : first)}`;
+  }
+  if (value !== null && cell.replace(/\.0$/, '') !== String(value) && inJson.has(value)) {
+    return `may or may not equal ${value}`;
+  }
+  const isRounded = typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return isRounded ? 'may be text, or a number that has been rounded' : null;
+}
+
+type Known = ReadonlySet<unknown>;
 
 function collectLeaves(value: unknown, leaves: Set<unknown>): void {
   if (typeof value !== 'object' || value === null) {
