@@ -7,11 +7,18 @@ import { type ChaosError, UsageError } from '../base/errors.ts';
 import type { Interrupt } from '../base/interrupt.ts';
 import type { Deadline } from '../base/ports/clock.ts';
 import { type SeekableRandom, seekableRandom } from '../base/random.ts';
+import { isTimeoutExpected } from '../checker/health/failed-requests.ts';
 import { type Cluster, keyPrefixOf, servingNodes } from '../cluster/cluster.ts';
 import { recordEvent } from '../history/events.ts';
 import type { NewOperation, Operation, RecordOperation } from '../history/operation.ts';
 import { TraitTable } from '../history/operation-traits.ts';
-import { type Client, type LoggedRequest, startingClients, TestedNode } from '../system/tested-node.ts';
+import {
+  type Client,
+  type LoggedRequest,
+  type NodeAccess,
+  startingClients,
+  TestedNode,
+} from '../system/tested-node.ts';
 import { clientBugCode, detectClientBug, WorkingOperations } from '../workload/client-bugs.ts';
 import { guardedRun } from '../workload/guarded-run.ts';
 import { typedClient } from '../workload/typed-client.ts';
@@ -275,7 +282,17 @@ export class Run {
     // simulation.
     const requestTimeoutMs = cluster.machine === null ? timeoutMs : 2 * timeoutMs;
     const requests: LoggedRequest[] = [];
-    const testedNode = new TestedNode(node, cluster, requestTimeoutMs, requests);
+    let mayHang = false;
+    const { exec }: NodeAccess = cluster;
+    const access: NodeAccess = {
+      nodes: cluster.nodes,
+      clock,
+      clientAddress: (name) => cluster.clientAddress(name),
+      reachableAddress: (name, port) => cluster.reachableAddress(name, port),
+      call: (name, request, limitMs, done, route) => cluster.call(name, request, limitMs, done, { ...route, mayHang }),
+      exec: exec?.bind(cluster),
+    };
+    const testedNode = new TestedNode(node, access, requestTimeoutMs, requests);
 
     return typedClient(workloadDefinition, {
       clock,
@@ -285,7 +302,10 @@ export class Run {
       working: this.#working,
       lostMs: () => this.machine.lostMs,
       open: () => clientFactory(testedNode, plan),
-      onOpen: (client) => this.#openedClients.set(node, client),
+      onOpen: (client, f) => {
+        this.#openedClients.set(node, client);
+        mayHang = isTimeoutExpected(f, this.options.system.expectedErrors);
+      },
       isStarting: () => startingClients.has(testedNode),
     });
   }

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/ports/clock.ts';
-import type { RequestClient } from '../base/ports/network.ts';
+import type { ApiRequest, RequestClient } from '../base/ports/network.ts';
 import type { SystemDefinition } from './definition.ts';
 import type { HookedMachine } from './machine-hooks.ts';
 
@@ -12,7 +12,7 @@ export interface SimulatedSystem extends SystemDefinition {
   readonly simulateClients: (
     machine: HookedMachine,
     clock: Clock,
-    staysConnected: () => boolean,
+    staysConnected: (request: ApiRequest) => boolean,
   ) => Promise<SimulatedClients>;
 }
 

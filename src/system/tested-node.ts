@@ -275,6 +275,8 @@ export interface Route {
   readonly isObserver?: boolean;
   /** Defaults to the node's client port. */
   readonly port?: number;
+  /** Whether the node owes no response once the request has timed out. */
+  readonly mayHang?: boolean;
 }
 
 /** The cluster functions that a `TestedNode` uses. */

@@ -16,8 +16,8 @@ export interface TypedClientDeps {
   readonly node: string;
   readonly timeoutMs: number;
   readonly open: () => object | Promise<object>;
-  /** Called with the open client before each of its operations. */
-  readonly onOpen?: (client: object) => void;
+  /** Called with the open client before each of its operations, whose name is `f`. */
+  readonly onOpen?: (client: object, f: string) => void;
   /**
    * Whether the client's program is still starting. Applies only to clients that run as separate
    * programs.
@@ -97,7 +97,7 @@ export function typedClient(workload: Workload, deps: TypedClientDeps): Client {
       });
 
       const send = async (client: ClosableClient): Promise<void> => {
-        deps.onOpen?.(client);
+        deps.onOpen?.(client, invocation.f);
         if (isSettled) {
           return;
         }

@@ -22,7 +22,11 @@ type HttpClient = Pick<typeof http, 'Agent' | 'request'>;
  * this package do not need the Node.js type definitions. `staysConnected` decides whether a call
  * that has timed out leaves its connection open.
  */
-export function httpRequestClient(clock: Clock, module: object = http, staysConnected = () => false): RequestClient {
+export function httpRequestClient(
+  clock: Clock,
+  module: object = http,
+  staysConnected = (_: ApiRequest) => false,
+): RequestClient {
   const { Agent, request: send } = module as HttpClient;
   const agent = new Agent({ keepAlive: true });
   const pendingAborts = new Set<() => void>();
@@ -55,7 +59,7 @@ interface Transport {
   readonly clock: Clock;
   readonly agent: Agent;
   readonly send: HttpClient['request'];
-  readonly staysConnected: () => boolean;
+  readonly staysConnected: (request: ApiRequest) => boolean;
 }
 
 interface OutgoingRequest {
@@ -112,7 +116,7 @@ function startCall(
   const timer = clock.setTimer(timeoutMs, () =>
     clock.soon(() => {
       if (!settled) {
-        const giveUp = hasConnected() && staysConnected() ? fail : abort;
+        const giveUp = hasConnected() && staysConnected(request) ? fail : abort;
         giveUp('timeout', `timed out after ${timeoutMs} ms`);
       }
     }),

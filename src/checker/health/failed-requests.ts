@@ -188,6 +188,11 @@ export function isExpected(failure: FailedRequest, patterns: readonly Pick<RegEx
   );
 }
 
+/** Whether the system's `expectedErrors` allow the operation `f` to time out. */
+export function isTimeoutExpected(f: string, patterns: readonly Pick<RegExp, 'source' | 'flags'>[]): boolean {
+  return patterns.some(({ source, flags }) => new RegExp(source, flags).test(`${f}: timed out`));
+}
+
 /**
  * Groups failures by message and source line, the most frequent first. `restartIndex` is the index
  * of the final restart in the history, or -1 if there was none.

@@ -12,6 +12,7 @@ import { describeRole } from './fault-coverage.ts';
 import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
+import { describeSlowness, slownessTest } from './slow-operations.ts';
 import {
   type HealthyWindow,
   healthyWindows,
@@ -64,8 +65,9 @@ type AttemptsIn = (period: Period) => Attempt[];
  *
  * Time lost to an overloaded machine is not counted, and neither are operations that were never
  * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. So it
- * is if the leader had slow links. A restarted node may take `startMs` to respond before it counts
- * as healthy. With `hasLinearizableReads`, reads are owed even while clients send no writes.
+ * is if the leader had slow links, or the operation may be slow by design. A restarted node may
+ * take `startMs` to respond before it counts as healthy. With `hasLinearizableReads`, reads are
+ * owed even while clients send no writes.
  */
 export function checkProgress(
   history: readonly Operation[],
@@ -91,8 +93,17 @@ export function checkProgress(
   const findOutages = (countedIn: AttemptsIn, load?: MachineLoad, counts = (_: Outage) => true): Outage[] =>
     searched.flatMap((window) => outagesIn(window, countedIn(window), maxOutageNs, load).find(counts) ?? []);
 
+  // Most histories have no outage, and need not be read once more.
+  let mayBeSlow: ReturnType<typeof slownessTest> | undefined;
+  const isOnlyLate = ({ f, beginNs, denied }: Outage): boolean => {
+    mayBeSlow ??= slownessTest(history);
+    const otherFailures = denied.filter(({ error }) => error !== undefined && error.code !== 'timeout');
+    return mayBeSlow(f, beginNs) && otherFailures.length < minFailures;
+  };
+  const isProven = (outage: Outage): boolean => !isOnlyLate(outage) && !hasSlowLeader(outage, history, maxOutageNs);
+
   const findings = new AnomalyCollector();
-  for (const outage of findOutages(sentIn, machine, (each) => !hasSlowLeader(each, history, maxOutageNs))) {
+  for (const outage of findOutages(sentIn, machine, isProven)) {
     findings.add('no-progress', outage.denied[0]!.invocation.index, () => toAnomaly(outage, history));
   }
   if (findings.total > 0) {
@@ -100,11 +111,14 @@ export function checkProgress(
     return { valid: false, reason, ...findings.result(), stats };
   }
 
-  // Look for outages again, first under a slowed leader, then counting the time lost to machine
-  // overload, and then also the operations that were never sent. An outage that appears only now
-  // may be the fault of the harness or its machine, so the verdict is unknown rather than false.
+  // Look for outages again, first of slow operations or under a slowed leader, then counting the
+  // time lost to machine overload, and then also the operations that were never sent. An outage
+  // that appears only now may be the fault of the harness or its machine, so the verdict is unknown
+  // rather than false.
   const excused = ([outage]: readonly Outage[], excuse: string) => outage && `${describeOutage(outage)}, but ${excuse}`;
+  const late = findOutages(sentIn, machine, isOnlyLate);
   const doubt =
+    excused(late, describeSlowness(late.map(({ f }) => f))) ??
     excused(findOutages(sentIn, machine), 'the leader had slow links, and Raft need not replace such a leader') ??
     excused(findOutages(sentIn), 'an overloaded host may be the cause') ??
     excused(findOutages(allIn), 'some operations were never sent, since no client was connected') ??

@@ -10,6 +10,7 @@ import type { HookedMachine } from '../../system/machine-hooks.ts';
 import type { Obstacles } from '../../system/obstacles.ts';
 import type { SimulatedClients } from '../../system/simulated-clients.ts';
 import { hasSimulatedClients } from '../../system/simulated-clients.ts';
+import type { Route } from '../../system/tested-node.ts';
 import { lastLines } from '../last-lines.ts';
 import { createDisconnectPolicy } from './hangs.ts';
 import { clientHost } from './sim-node.ts';
@@ -50,6 +51,11 @@ export class SimClients {
    * node, whose clients are part of the harness.
    */
   #callerClock: SimulatedClients['callerClock'] | null = null;
+  /**
+   * The requests that may hang. Their clients disconnect at the timeout, so that these requests are
+   * not mistaken for those of other operations.
+   */
+  readonly #excused = new WeakSet<ApiRequest>();
   #log = '';
 
   constructor(world: MemoryWorld) {
@@ -66,7 +72,8 @@ export class SimClients {
     }
 
     const machine = this.#createMachine(ports, context);
-    const staysConnected = createDisconnectPolicy(context.onRequestTimeout);
+    const policy = createDisconnectPolicy(context.onRequestTimeout);
+    const staysConnected = (request: ApiRequest) => !this.#excused.has(request) && policy();
     const { system, http, callerClock } = await definition.simulateClients(machine, this.#world.clock, staysConnected);
     this.#callerClock = callerClock;
     if (http !== null) {
@@ -86,8 +93,11 @@ export class SimClients {
     request: ApiRequest,
     timeoutMs: number,
     done: Callback<ApiResponse>,
-    isObserver?: boolean,
+    { isObserver, mayHang }: Route,
   ): void {
+    if (mayHang) {
+      this.#excused.add(request);
+    }
     const client = isObserver ? this.#statusClient : this.#client;
     present(client, 'the clients are not running').call(address, request, timeoutMs, this.#bindToCaller(done));
   }

@@ -236,11 +236,11 @@ export class SimCluster implements Cluster {
     request: ApiRequest,
     timeoutMs: number,
     done: Callback<ApiResponse>,
-    { port, isObserver }: Route = {},
+    { port, ...route }: Route = {},
   ): void {
     if (this.#clients.isRunning) {
       const address = port === undefined ? this.clientAddress(node) : { host: this.#hostOf(node), port };
-      this.#clients.call(address, request, timeoutMs, done, isObserver);
+      this.#clients.call(address, request, timeoutMs, done, route);
     } else {
       this.clock.setTimer(0, () => done(failure(new ChaosError('connection-refused', `${node} is not started`))));
     }

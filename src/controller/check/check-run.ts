@@ -40,6 +40,7 @@ import { mask } from '../../checker/mask.ts';
 import { checkedTraces, checkProtocol, describeStatusRules, uncheckedRules } from '../../checker/protocol.ts';
 import { type CheckerResult, type Results, toWarnings } from '../../checker/verdict.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
+import { earlyEnds } from '../../history/early-end.ts';
 import type { Caveat } from '../../history/event-values.ts';
 import { eventsOf, lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
@@ -129,7 +130,7 @@ function checkStartedRun(
       crashes: () => checkAllCrashes(history, crashOrigins),
       progress: () => shortfalls.requireLoad(checkRunProgress(spec, history, machine)),
       recovery: atEachFinalState(
-        (prefix) => unlessKilledExternally(checkSettled('recovery', prefix, machine), history),
+        (prefix) => unlessKilledExternally(unlessOnceStuck(checkSettled('recovery', prefix, machine), prefix), history),
         true,
       ),
       ...ofKind?.results,
@@ -162,6 +163,21 @@ function checkStartedRun(
       ...shortfalls.warnings(results.faults),
     ],
   };
+}
+
+/**
+ * A cluster that missed its recovery timeout between two faults may have recovered by the end of
+ * the run. That wait has no proof against it, but it rules out a pass.
+ */
+function unlessOnceStuck(recovery: CheckerResult, history: readonly Operation[]): CheckerResult {
+  const [stuck] = eventsOf(history, 'not-tried')
+    .flatMap(({ value }) => value)
+    .flatMap((caveat) => (typeof caveat !== 'string' && caveat.topic === earlyEnds.stuck ? caveat.sentence : []));
+  if (recovery.valid !== true || stuck === undefined) {
+    return recovery;
+  }
+  const reason = `${stuck}; the system served clients only later. If that is intended, raise --recovery-timeout`;
+  return { valid: 'unknown', reason, anomalies: [], stats: recovery.stats ?? {} };
 }
 
 function settled(check: SettleCheck): Checker {

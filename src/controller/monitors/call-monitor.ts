@@ -60,6 +60,9 @@ export class CallMonitor {
   readonly #traits: TraitTable;
   readonly #faults: FaultMonitor;
   readonly #pending = new Map<NewOperation['process'], PendingClientCall>();
+  readonly #servedKinds = new Set<string>();
+  /** The kinds of which a call of the load timed out before the first fault. */
+  readonly #lateKinds = new Set<string>();
   /** The time of the first response since the last fault or failure. Infinity if there is none. */
   #servedSinceNs = Infinity;
   #isBaselineOver = false;
@@ -80,6 +83,14 @@ export class CallMonitor {
     } else {
       this.#complete(operation);
     }
+  }
+
+  /**
+   * Whether a call has timed out, and its kind may be slow by design. The rule is that of
+   * `checker/health/slow-operations.ts`.
+   */
+  mayBeSlow({ f, completion }: ClientCall): boolean {
+    return completion.error?.code === 'timeout' && (!this.#servedKinds.has(f) || this.#lateKinds.has(f));
   }
 
   pendingWrites(): PendingClientCall[] {
@@ -107,6 +118,7 @@ export class CallMonitor {
     } else if (isEvent(operation, 'first-operations')) {
       // The load may never use the kinds of operation that have verified the clients.
       this.loadKinds.clear();
+      this.#lateKinds.clear();
       this.baseline.length = 0;
     }
   }
@@ -131,6 +143,11 @@ export class CallMonitor {
       observer.onCompletion(call);
     }
 
+    if (isServed(outcome)) {
+      this.#servedKinds.add(f);
+    } else if (!this.#isBaselineOver && completion.error?.code === 'timeout') {
+      this.#lateKinds.add(f);
+    }
     if (!this.#isBaselineOver && this.baseline.push(call) > maxBaselineSize) {
       this.baseline.shift();
     }

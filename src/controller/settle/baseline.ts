@@ -10,11 +10,13 @@
 //
 // The system is blamed only if it fails again after a rest, in which queues drain and rate limits
 // refill. That takes the same load if the baseline has shown a loss, and otherwise single
-// operations, which no load explains. Passing either retest leaves the verdict unknown.
+// operations, which no load explains. Passing either retest leaves the verdict unknown. Single
+// operations that time out only now and then prove nothing, because some may be slow by design.
 
 import { formatCount, plural } from '../../base/format.ts';
 import { deadlineAfter, sleep } from '../../base/ports/clock.ts';
 import { minFailures } from '../../checker/health/liveness.ts';
+import { describeSlowness } from '../../checker/health/slow-operations.ts';
 import { rulesOf } from '../kinds.ts';
 import type { Run } from '../run-state.ts';
 import { type Attempt, failuresOf, toAttempt } from './attempts.ts';
@@ -39,8 +41,12 @@ export async function doubtAboutLoad(
   lasting: readonly Attempt[],
 ): Promise<string | undefined> {
   const baseline = run.calls.baseline.map((call) => toAttempt(run, call)).filter(isDecisive);
-  const closing = all.filter(isDecisive);
-  const failures = failuresOf(lasting);
+  const closing = all.filter((attempt) => isDecisive(attempt) && !run.calls.mayBeSlow(attempt.call));
+  const failures = failuresOf(lasting).filter(({ call }) => !run.calls.mayBeSlow(call));
+  const slowness = describeSlowness(failuresOf(lasting).map(({ call }) => call.f));
+  if (failures.length < Math.min(minFailures, failuresOf(lasting).length)) {
+    return `${slowness}, or lower --rate`;
+  }
   const { mayComeFromLoad } = rulesOf(run.options.system.kind);
   if (failures.filter(({ failure }) => !mayComeFromLoad(failure)).length >= minFailures) {
     return undefined;
@@ -60,6 +66,9 @@ export async function doubtAboutLoad(
   await rest(run);
   const failingNodes = [...new Set(failures.map(({ call }) => call.node))];
   const hasLoss = showsLoss(cleanCount, closing) && (await failsUnderLoad(run, cleanCount / 2));
+  if (!hasLoss && failures.every(({ failure }) => failure.kind === 'timeout') && !isAnyKindDead(closing)) {
+    return `${slowness}, lower --rate, or start the faults later (at=)`;
+  }
   return hasLoss || (await failsOneByOne(run, failingNodes))
     ? undefined
     : `with ${plural(cleanCount, 'operation')} before any fault, it is not known whether the system can bear this load: start the faults later (at=), ${lowerLoad}`;
@@ -109,7 +118,12 @@ async function failsWithin(run: Run, count: number, send?: () => Promise<void>):
   const { recoveryTimeoutMs, opTimeoutMs } = run.options;
   const deadline = run.machine.deadline(recoveryTimeoutMs + minFailures * opTimeoutMs[1]);
   const attempts: Attempt[] = [];
-  const unsubscribe = run.calls.subscribe((call) => attempts.push(...[toAttempt(run, call)].filter(isDecisive)));
+  const unsubscribe = run.calls.subscribe((call) => {
+    const attempt = toAttempt(run, call);
+    if (isDecisive(attempt) && !run.calls.mayBeSlow(call)) {
+      attempts.push(attempt);
+    }
+  });
   const hasFailed = () => failuresOf(attempts.slice(0, count)).length >= minFailures;
   while (!hasFailed() && attempts.length < count && !deadline.isExpired() && !run.interrupt.requested) {
     await send?.();

@@ -33,11 +33,12 @@ export async function requireWorkingClients(run: Run, deadline: Deadline): Promi
     return;
   }
 
-  const reason = formatError(probes[index]!.at(-1)!);
+  const last = probes[index]!.at(-1)!;
+  const reason = formatError(last);
+  const patience = last.error?.code === 'timeout' ? ' If the operation is slow by design, raise --op-timeout.' : '';
   const message = `no operation succeeded on ${nodes[index]} before the first fault. Last error: ${reason}`;
   throw new UsageError('no-operation-succeeds', message, {
-    remedy:
-      "Check the client in the system's module. If only the leader accepts requests, throw `new NotLeader(hint)` on the other nodes.",
+    remedy: `Check the client in the system's module. If only the leader accepts requests, throw \`new NotLeader(hint)\` on the other nodes.${patience}`,
   });
 }
 

@@ -5,6 +5,7 @@ import { plural } from '../../base/format.ts';
 import { addToList } from '../../base/multimap.ts';
 import { checkSafely, splitByKey } from '../../checker/compose.ts';
 import { minFailures } from '../../checker/health/liveness.ts';
+import { describeSlowness } from '../../checker/health/slow-operations.ts';
 import { beginEvent, endEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { ConvergenceOutcome } from '../../history/settlement.ts';
@@ -35,9 +36,12 @@ export async function settleReads(run: Run): Promise<{ convergence: ConvergenceO
     }
 
     const failures = findLastingFailures(run, calls);
-    return failures.length === 0
-      ? { ...unread, isLast: true }
-      : describeFailures(failures, calls, clock.nowNs() - beginNs, 'final reads');
+    if (failures.length === 0) {
+      return { ...unread, isLast: true };
+    }
+    const failed = describeFailures(failures, calls, clock.nowNs() - beginNs, 'final reads');
+    const areOnlyLate = failures.every((call) => run.calls.mayBeSlow(call));
+    return areOnlyLate ? { ...failed, doubt: describeSlowness(failures.map(({ f }) => f)) } : failed;
   };
   const timeoutMs = run.options.recoveryTimeoutMs;
   const { outcome } = await settle(run, [{ name: 'final-reads', check: 'recovery', timeoutMs, poll }]);

@@ -118,6 +118,8 @@ export const noVerdictCodes = {
   /** All checks passed, but no fault took effect. */
   noEffect: 'no-effect',
   busyMachine: 'busy-machine',
+  /** A request timed out or hung without an excuse, which may be a bug. */
+  suspected: 'suspected',
   /** A check could not decide. */
   undecided: 'no-verdict',
   /** The user or the deadline stopped the run. It is not counted, and `--resume` repeats it. */
@@ -229,6 +231,9 @@ function noVerdictOf(results: Results, signatures: readonly Signature[]): NoVerd
   const plain = { sentence: summary, remedy: null, status: exitStatus.unknown };
   if (signatures.length > 0) {
     return { ...plain, code: noVerdictCodes.failedStart };
+  }
+  if (['errors', 'hangs'].some((name) => results.checkers[name]?.valid === 'unknown')) {
+    return { ...plain, code: noVerdictCodes.suspected };
   }
   if (faults.length > 0 && !faults.some(({ effective }) => effective) && hasPassedChecks(results)) {
     return { ...plain, code: noVerdictCodes.noEffect };

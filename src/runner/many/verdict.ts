@@ -42,15 +42,18 @@ export function wasAborted(run: RunOutcome, test?: TestCase): boolean {
 
 /** Whether a run lacks a verdict by chance, and not because an error has ended it. */
 function isBadLuck({ noVerdict }: RunOutcome): boolean {
-  const { noEffect, busyMachine, undecided } = noVerdictCodes;
-  return [noEffect, busyMachine, undecided].some((code) => code === noVerdict?.code);
+  const { noEffect, busyMachine, undecided, suspected } = noVerdictCodes;
+  return [noEffect, busyMachine, undecided, suspected].some((code) => code === noVerdict?.code);
 }
 
 /** Explains why a test has no verdict, or returns null. `runs` must leave out the excused ones. */
 export function unknownReasonOf(test: TestCase, runs: readonly RunGroup[]): string | null {
-  const aborted = runs.find((run) => wasAborted(run, test));
-  if (aborted !== undefined) {
-    return aborted.noVerdict!.sentence;
+  // Other runs cannot make up for one that may have shown a rare bug.
+  const decisive =
+    runs.find((run) => wasAborted(run, test)) ??
+    runs.find(({ noVerdict }) => noVerdict?.code === noVerdictCodes.suspected);
+  if (decisive !== undefined) {
+    return decisive.noVerdict!.sentence;
   }
   const example = runs.find(({ valid }) => valid === 'unknown')?.noVerdict?.sentence;
   const maxRatio = maxUnknownRatio[test.seedCount === undefined ? 'nightly' : test.backend];

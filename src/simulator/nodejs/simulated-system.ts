@@ -8,7 +8,7 @@
 
 import { constants } from 'node:os';
 import type { Clock } from '../../base/ports/clock.ts';
-import type { RequestClient } from '../../base/ports/network.ts';
+import type { ApiRequest, RequestClient } from '../../base/ports/network.ts';
 import { httpRequestClient } from '../../base/real/request-client.ts';
 import { defaultExportOf } from '../../base/value-checks.ts';
 import { defaultReadyTimeoutMs } from '../../system/define-system.ts';
@@ -215,7 +215,7 @@ async function startClients(
   module: SystemModule | null,
   machine: HookedMachine,
   clock: Clock,
-  staysConnected: () => boolean,
+  staysConnected: (request: ApiRequest) => boolean,
 ): Promise<SimulatedClients> {
   const { program, loadedSystem } = await loadSystemModule(machine, definition, module);
   // `addMember` runs in this copy of the module, so only this copy knows a replacement's id.
@@ -308,7 +308,11 @@ function bindMethods<Methods extends object>(methods: Methods, run: RunInProcess
 }
 
 /** Sends HTTP requests from a simulated process. */
-function createHttpClient(program: Program, clock: Clock, staysConnected: () => boolean): RequestClient {
+function createHttpClient(
+  program: Program,
+  clock: Clock,
+  staysConnected: (request: ApiRequest) => boolean,
+): RequestClient {
   const client = httpRequestClient(clock, program.builtin('http') as object, staysConnected);
   return {
     call: (...args) => void program.process.schedule(0, () => client.call(...args)),

@@ -81,7 +81,7 @@ describe('a system with unknown timeouts', () => {
 
   test('is responsible for an outage that is longer than the delays explain', () => {
     const verdict = (seconds: number) => {
-      const script = new NemesisScript().success();
+      const script = new NemesisScript().client('write', 'ok', 'n2');
       for (let second = 0; second < seconds; second++) {
         script.at(second).client('write', 'info', 'n2');
         measured(script, second, [slow(400)]);

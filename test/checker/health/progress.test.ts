@@ -68,8 +68,13 @@ describe('no-progress', () => {
     expect(checkProgress(script.history, 3000, undefined, promises).valid).toBe(valid);
   });
 
+  test('an operation that was never served in time may just be slow', () => {
+    const script = deniedFrom(new NemesisScript().success(), 0, 8, 'cas');
+    expect(checkProgress(script.history)).toMatchObject({ valid: 'unknown', anomalies: [] });
+  });
+
   test('one kind of operation does not excuse another', () => {
-    const script = new NemesisScript().start('kill-1', one);
+    const script = new NemesisScript().client('write', 'ok', 'n2').start('kill-1', one);
     for (let second = 0; second < 8; second++) {
       script.at(second).client('read', 'ok', 'n2').client('write', 'info', 'n2');
     }

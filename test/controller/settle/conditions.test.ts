@@ -112,6 +112,7 @@ function runWith(defect: Defect, seconds: number) {
       perform,
       recoveryDeadline: () => deadlineAfter(clock, 30_000),
       calls: {
+        mayBeSlow: () => false,
         subscribe: (subscriber: typeof listener) => {
           listener = subscriber;
           return () => {};

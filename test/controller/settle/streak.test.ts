@@ -16,6 +16,7 @@ const errors = {
   crash: { code: 'client-error', message: 'status 500', status: 500 },
   timeout: { code: 'timeout', message: 'timed out' },
   quota: { code: 'client-error', message: 'status 429', status: 429 },
+  busy: { code: 'client-error', message: 'status 423', status: 423 },
   declared: { code: 'client-error', message: 'status 503', status: 503 },
   conflict: { code: 'conflict', message: 'try again' },
 };
@@ -101,6 +102,7 @@ async function close(
     calls: {
       loadCount,
       loadKinds: new Set(kinds),
+      mayBeSlow: ({ f, completion }: ClientCall) => completion.error?.code === 'timeout' && !kinds.includes(f),
       longestRemissionNs: remissionSeconds * 1e9,
       baseline: [...baseline].map((result) =>
         callOf({ seconds: 0, node: 'n1', f: 'write', key: 'k0' }, result === 'x' && 'timeout'),
@@ -192,7 +194,10 @@ it.each<[string, boolean | 'unknown', Store, Setup?]>([
     (request) => request.seconds < 40 && overloaded(request),
     { baseline: clean },
   ],
-  ['fails single operations too', false, ({ nth }) => nth % 7 > 2 && 'timeout', { baseline: 'oooooooo' }],
+  ['fails single operations too', false, ({ nth }) => nth % 7 > 2 && 'busy', { baseline: 'oooooooo' }],
+  ['is late with some single operations', 'unknown', ({ nth }) => nth % 7 > 2 && 'timeout', { baseline: 'oooooooo' }],
+  ['is late with all reads', false, ({ f }) => f === 'read' && 'timeout', { baseline: 'oooooooo' }],
+  ['has never served a read in time', 'unknown', ({ f }) => f === 'read' && 'timeout', { kinds: ['write'] }],
   ['says that it gets too many requests', 'unknown', ({ nth }) => nth % 7 > 2 && 'quota', { baseline: clean }],
   ['fails single operations, as it did before', 'unknown', ({ nth }) => nth % 7 > 2 && 'timeout', { baseline: 'oxox' }],
   ['failed before, but now serves no read at all', false, ({ f }) => f === 'read' && 'timeout', { baseline: 'oxox' }],

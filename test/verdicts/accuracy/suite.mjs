@@ -200,6 +200,12 @@ const systems = [
   styled('degraded', 'bad-partition', 'log', { foundBy: 'mixed' }),
   styled('slow-reads', 'ok-hung-reads', 'register'),
   styled('slow-reads', 'bad-hung-writes', 'register'),
+  styled('slow-reads', 'bad-hung-cas', 'register'),
+  styled('degraded', 'ok-slow-cas', 'register', { accepts: { unknown: 'cas takes longer than --op-timeout' } }),
+  styled('degraded', 'ok-slow-at-times', 'register', {
+    accepts: { unknown: 'some operations take longer than --op-timeout' },
+  }),
+  styled('degraded', 'bad-stalled-cas', 'register', { foundBy: 'mixed' }),
 
   styled('worker', 'ok-backoff', 'requests'),
   styled('worker', 'bad-gives-up', 'requests', { foundBy: 'random' }),

@@ -2,6 +2,9 @@
 // timeout during the workload is an anomaly, unless it matches the system's `expectedErrors` or has
 // an *excuse*, such as a fault at that time or an overloaded host.
 //
+// A mere timeout is an anomaly only while an optional dependency is away, since the service must
+// not wait for that. At other times the operation may be slow by design, so the verdict is unknown.
+//
 // Excuses can be generous, because the recovery check finds whatever still fails after the faults.
 
 import { binarySearch } from '../../../base/binary-search.ts';
@@ -13,6 +16,7 @@ import {
   type Request,
 } from '../../../checker/health/failed-requests.ts';
 import type { MachineLoad } from '../../../checker/health/machine.ts';
+import { describeSlowness, slownessTest } from '../../../checker/health/slow-operations.ts';
 import { indexPeriods, overlap } from '../../../checker/health/timeline.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
 import { isEvent, lastEvent } from '../../../history/events.ts';
@@ -65,9 +69,13 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
   const excuseFor = createExcuser(run);
   const anomalies = new AnomalyCollector();
   const excused: Record<string, number> = {};
+  const isOnlyLate = latenessTest(run);
+  const late: FailedRequest[] = [];
   for (const failure of failures) {
     const excuse = excuseFor(failure);
-    if (excuse === null) {
+    if (excuse === null && isOnlyLate(failure)) {
+      late.push(failure);
+    } else if (excuse === null) {
       const kind = failure.kind === 'timeout' ? 'unexplained-timeout' : 'unexplained-error';
       anomalies.add(kind, failure.completion.index, () => toAnomaly(failure, run));
     } else {
@@ -77,19 +85,32 @@ export function checkErrors(run: ServiceRun): { readonly result: CheckerResult; 
 
   const stats = { errors: failures.length, excused, notChecked: underLoad.length - failures.length };
   return {
-    result: { ...verdictOf(anomalies, stats), ...anomalies.result(), stats },
+    result: { ...verdictOf(anomalies, late, stats), ...anomalies.result(), stats },
     warnings: overloadExcuse in excused ? [overloadWarning] : [],
   };
 }
 
+/** Tests whether a failure is a timeout that proves no more than that the operation was slow. */
+function latenessTest({ history, disruptions }: ServiceRun): (failure: FailedRequest) => boolean {
+  const outages = indexPeriods(disruptions.filter(({ kind }) => kind === 'optional-outage'));
+  const mayBeSlow = slownessTest(history);
+  return ({ kind, invocation, beginNs, endNs }) =>
+    kind === 'timeout' && (!outages.has(beginNs, endNs) || mayBeSlow(invocation.f, beginNs));
+}
+
 function verdictOf(
   anomalies: AnomalyCollector,
+  late: readonly FailedRequest[],
   { errors, excused, notChecked }: { errors: number; notChecked: number; excused: Record<string, number> },
-) {
+): Pick<CheckerResult, 'valid' | 'reason' | 'untested'> {
   if (anomalies.total > 0) {
     const remedy = anomalies.count('unexplained-error') > 0 ? 'set expectedErrors' : 'raise --op-timeout';
     const reason = `no fault excuses ${plural(anomalies.total, 'error')}; if that is intended, ${remedy} (or kind: 'replicated', if this is no service)`;
     return { valid: false, reason };
+  }
+  if (late.length > 0) {
+    const slowness = describeSlowness(late.map(({ invocation }) => invocation.f));
+    return { valid: 'unknown', reason: `no fault excuses ${plural(late.length, 'timeout')}, but ${slowness}` };
   }
   if (errors + notChecked === 0) {
     return { valid: true, reason: 'no request failed unexpectedly under load' };

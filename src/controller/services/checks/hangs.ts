@@ -1,8 +1,9 @@
 import { binarySearch } from '../../../base/binary-search.ts';
-import { formatDuration, formatElapsed, plural } from '../../../base/format.ts';
+import { formatDuration, formatElapsed, formatList, plural } from '../../../base/format.ts';
+import { isTimeoutExpected } from '../../../checker/health/failed-requests.ts';
 import type { Checks } from '../../../checker/health/recorded-run.ts';
 import { excusingFaults, indexPeriods, type Period, withoutPeriods } from '../../../checker/health/timeline.ts';
-import { AnomalyCollector } from '../../../checker/verdict.ts';
+import { AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
 import { type HarnessEvent, lastEvent } from '../../../history/events.ts';
 import { clientPairs, type Operation } from '../../../history/operation.ts';
 import { traitsOf } from '../../../history/operation-traits.ts';
@@ -21,8 +22,8 @@ interface Timeout extends Period {
  * Reports a `hang` for each request or cron job that a simulated service never finished. The
  * harness lists them in a `hangs` event at the end of the run. A hang is excused if it may be due
  * to a half-open connection, whose peer vanished without closing it. It is also excused if the
- * client's operation may block by design, or its timeout matches `expectedErrors`. An excused hang
- * that may be a bug causes a warning.
+ * client's operation may block by design, or its timeout matches `expectedErrors`. If it may as
+ * well belong to an operation that must not hang, the verdict is unknown.
  */
 export function checkHangs(history: readonly Operation[], expectedErrors: ExpectedErrors): Checks {
   const event = lastEvent(history, 'hangs');
@@ -60,11 +61,8 @@ export function checkHangs(history: readonly Operation[], expectedErrors: Expect
   const excused = hangs.length - found.total;
   const note = excused === 0 ? '' : `, besides ${excused} that expected timeouts may explain`;
   const reason = `${plural(found.total, 'request or job', 'requests or jobs')} never ended${note}; if the nodes are replicas that may drop requests, set kind: 'replicated'`;
-  const ambiguous = found.total > 0 ? [] : hangs.flatMap((hang) => ambiguousHangWarnings(hang, unexpected));
-  return {
-    results: { hangs: found.total === 0 ? null : { valid: false, reason, ...found.result() } },
-    warnings: [...new Set([...halfOpenWarnings(event), ...ambiguous])],
-  };
+  const result = found.total > 0 ? { valid: false, reason, ...found.result() } : doubtAbout(hangs, unexpected);
+  return { results: { hangs: result }, warnings: [...new Set(halfOpenWarnings(event))] };
 }
 
 /**
@@ -113,15 +111,11 @@ function splitTimeouts(history: readonly Operation[], expectedErrors: ExpectedEr
 
   const traits = traitsOf(history);
   const isExpected = ({ invocation }: Timeout) =>
-    traits.mayBlock(invocation) || isTimeoutExpected(invocation, expectedErrors);
+    traits.mayBlock(invocation) || isTimeoutExpected(invocation.f, expectedErrors);
   return {
     expected: indexTimeouts(timeouts.filter(isExpected)),
     unexpected: indexTimeouts(timeouts.filter((timeout) => !isExpected(timeout))),
   };
-}
-
-function isTimeoutExpected({ f }: Operation, expectedErrors: ExpectedErrors): boolean {
-  return expectedErrors.some(({ source, flags }) => new RegExp(source, flags).test(`${f}: timed out`));
 }
 
 type Timeouts = ReturnType<typeof indexTimeouts>;
@@ -150,13 +144,14 @@ function halfOpenWarnings({ value }: HarnessEvent<'hangs'>): string[] {
 }
 
 /**
- * Warns if a hang was excused by an expected timeout, although it may belong to another operation
- * that must not hang. The history does not say which of the two sent the request.
+ * Returns an unknown verdict if a hang that an expected timeout has excused may belong to another
+ * operation, and otherwise null. The history does not say which of the two sent the request.
  */
-function ambiguousHangWarnings(hang: Hang, unexpected: Timeouts): string[] {
-  const pending = unexpected.sendersOf(hang);
-  return pending.map(
-    ({ invocation: { f } }) =>
-      `${f} may hang: a request never ended, but it may also belong to an operation whose timeouts are in expectedErrors. To check, run without that operation`,
-  );
+function doubtAbout(hangs: readonly Hang[], unexpected: Timeouts): CheckerResult | null {
+  const names = new Set(hangs.flatMap((hang) => unexpected.sendersOf(hang)).map(({ invocation }) => invocation.f));
+  if (names.size === 0) {
+    return null;
+  }
+  const reason = `${formatList([...names].sort())} may hang: a request never ended, but it may also belong to an operation whose timeouts are in expectedErrors. To check, run without that operation, or without that entry`;
+  return { valid: 'unknown', reason, anomalies: [] };
 }

@@ -87,8 +87,6 @@ describe('an error of a service', () => {
   it.each<[string, string, readonly Call[]]>([
     ['a 500', 'error', [request(5, status(500))]],
     ['a reset', 'error', [request(5, reset)]],
-    ['a timeout among quick responses', 'timeout', [request(5, timeout, 2)]],
-    ['long after an overload', 'timeout', [request(2, undefined, 1), request(60), request(61, timeout, 2)]],
     ['before the fault', 'error', [request(5, status(503)), fault(down('db'), 6, 7)]],
     ['long after the fault', 'error', [fault(down('db'), 2, 3), ...errorsFrom(40, 1)]],
     ['long after a slow disk', 'error', [fault({ kind: 'slow-disk', nodes: ['n1'] }, 2, 3), ...errorsFrom(40, 1)]],
@@ -97,6 +95,15 @@ describe('an error of a service', () => {
     ['while the cache is cut off', 'timeout', [cacheCutOff, request(9, timeout, 2)]],
     ['a quick 500 on a busy machine', 'error', [busy, request(5, status(500))]],
   ])('is an anomaly: %s', (_, kind, calls) => expect(check(calls).kinds).toEqual([`unexplained-${kind}`]));
+
+  it.each<[string, readonly Call[]]>([
+    ['among quick responses', [request(5, timeout, 2)]],
+    ['long after an overload', [request(2, undefined, 1), request(60), request(61, timeout, 2)]],
+    ['long after a fault', [fault(paused, 2, 3), request(61, timeout, 2)]],
+    ['without the cache, as it did with it', [request(1.1, timeout, 0.5), cacheCutOff, request(9, timeout, 2)]],
+  ])('leaves the verdict unknown if it is a timeout %s', (_, calls) => {
+    expect(check(calls).results['errors']).toMatchObject({ valid: 'unknown', anomalies: [] });
+  });
 
   it.each<[string, readonly Call[]]>([
     ['a 4xx', [request(5, status(429))]],
@@ -120,7 +127,7 @@ describe('an error of a service', () => {
     ['a wait for a lock', [request(2, undefined, 0.01, 'acquire'), request(5, timeout, 2, 'acquire')]],
     ['as the cache leaves', [cacheDown, request(4, status(500))]],
     ['while the database is down too', [fault(down('cache', 'db'), 2, 20), request(9, status(500))]],
-  ])('is explained: %s', (_, calls) => expect(check(calls).kinds).toEqual([]));
+  ])('is explained: %s', (_, calls) => expect(check(calls).results['errors']?.valid).toBe(true));
 
   it.each([
     ['a deadlock', 1, { database: { sqlState: '40P01', message: 'Verklemmung' } }, ['unexplained-error']],

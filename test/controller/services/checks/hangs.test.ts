@@ -31,26 +31,26 @@ function check(arrivalsS: readonly number[], ...steps: Step[][]) {
   const history = [...steps.flat(), end]
     .sort((a, b) => a.time! - b.time!)
     .map((operation, index) => ({ ...operation, index }));
-  const { results, warnings } = checkHangs(history, expectedErrors);
-  return { reported: results['hangs']?.anomalies.length ?? 0, warnings };
+  const { results } = checkHangs(history, expectedErrors);
+  return { reported: results['hangs']?.anomalies.length ?? 0, valid: results['hangs']?.valid ?? true };
 }
 
 it('reports a hang that began before any expected timeout', () => {
-  expect(check([5.5], timeout('read', 5), timeout('export', 8))).toEqual({ reported: 1, warnings: [] });
+  expect(check([5.5], timeout('read', 5), timeout('export', 8))).toEqual({ reported: 1, valid: false });
 });
 
 it('accepts a hang during an operation whose timeout is expected', () => {
-  expect(check([5.5], timeout('read', 1), timeout('export', 5))).toEqual({ reported: 0, warnings: [] });
+  expect(check([5.5], timeout('read', 1), timeout('export', 5))).toEqual({ reported: 0, valid: true });
 });
 
 it('reports a hang during another operation if no fault can have delayed the expected one', () => {
-  expect(check([5.5], timeout('export', 1), timeout('read', 5))).toEqual({ reported: 1, warnings: [] });
+  expect(check([5.5], timeout('export', 1), timeout('read', 5))).toEqual({ reported: 1, valid: false });
 });
 
-it('warns if a delayed request may belong to either operation', () => {
+it('gives no verdict if a delayed request may belong to either operation', () => {
   expect(check([5.5], pause, timeout('export', 1), timeout('read', 5))).toEqual({
     reported: 0,
-    warnings: [expect.stringContaining('read may hang')],
+    valid: 'unknown',
   });
 });
 

@@ -69,7 +69,14 @@ const fails = {
 };
 
 /** The methods whose requests are never answered if they waited out a pause, by style. */
-const hanging = { 'ok-hung-reads': ['read'], 'bad-hung-writes': ['write', 'cas'] };
+const hanging = { 'ok-hung-reads': ['read'], 'bad-hung-writes': ['write', 'cas'], 'bad-hung-cas': ['cas'] };
+
+/** Whether a request takes three seconds, with or without a fault, by style. */
+const isSlow = {
+  'ok-slow-cas': (name) => name === 'cas',
+  'ok-slow-read': (name) => name === 'read',
+  'ok-slow-at-times': () => Math.random() < 0.1,
+};
 
 let isLocked = false;
 
@@ -134,6 +141,12 @@ async function handle(name, args) {
     takeToken();
   }
   if (hanging[style]?.includes(name) && (hasJustResumed() || performance.now() - (faultMs ?? -Infinity) < 5)) {
+    await new Promise(() => {});
+  }
+  if (isSlow[style]?.(name)) {
+    await sleep(3000);
+  }
+  if (style === 'bad-stalled-cas' && name === 'cas' && faultMs !== null) {
     await new Promise(() => {});
   }
   if (style === 'ok-conflicts') {
