@@ -13,6 +13,11 @@ const {
 
 export default defineSystem({
   ...others,
-  image: { kubernetes: process.env['ETCD_NAMESPACE'] ?? 'shop', pods: ['etcd-0', 'etcd-1', 'etcd-2'] },
+  // The pods of etcd.yaml exist only for this test, so their data may be lost.
+  image: {
+    kubernetes: process.env['ETCD_NAMESPACE'] ?? 'shop',
+    pods: ['etcd-0', 'etcd-1', 'etcd-2'],
+    disposable: true,
+  },
   survives: ['partition', 'pause', 'kill', 'delete-pod'],
 });

@@ -39,7 +39,9 @@ export function generateSystemSource(
 export default defineSystem({
   name: ${quote(systemName)},
   kind: ${quote(kind)},
-  image: { compose: ${quote(name)}, services: ${nodeList} },
+  // Faults may destroy the data of these services, including their volumes and host folders. Runs
+  // are refused until you set \`disposable: true\`.
+  image: { compose: ${quote(name)}, services: ${nodeList}, disposable: false },
 ${dependenciesField(dependencies)}
   // The port inside the containers${portCaveat}.
   port: ${port ?? 8080},

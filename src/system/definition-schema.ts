@@ -50,12 +50,18 @@ export const expectedImage =
 
 const imageFiles = dictionary(nonEmptyString, 'an object', stringMatching(/^\//, 'an absolute path in the image'));
 const imageSetup = { files: v.optional(imageFiles), run: v.optional(stringArray) };
+const disposable = v.optional(v.boolean('true or false'));
 
 /** The fields of each kind of image. The first of these keys that an image has decides its kind. */
 const imageKinds = {
-  compose: { compose: nonEmptyString, services: distinctNames },
-  kubernetes: { kubernetes: nonEmptyString, pods: distinctNames, containerName: v.optional(nonEmptyString) },
-  container: { container: aFunction },
+  compose: { compose: nonEmptyString, services: distinctNames, disposable },
+  kubernetes: {
+    kubernetes: nonEmptyString,
+    pods: distinctNames,
+    containerName: v.optional(nonEmptyString),
+    disposable,
+  },
+  container: { container: aFunction, disposable },
   dockerfile: {
     dockerfile: nonEmptyString,
     context: v.optional(v.union([aString, anyObject()], 'a folder, or an object that maps paths to sources')),

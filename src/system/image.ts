@@ -40,7 +40,7 @@ export type ImageSource =
     }
   /**
    * Containers already started by docker-compose. Each listed service becomes a node with the same
-   * name. After the run, all faults are healed, but data is not restored. So that old data does not
+   * name. A run needs `disposable`. So that old data does not
    * interfere, each run uses fresh keys. If a workload has no keys, its client can use `cluster.id`
    * to keep the runs' data apart.
    *
@@ -52,22 +52,31 @@ export type ImageSource =
    * `raft-chaos.override.yml`, which the first run with such a nemesis writes. Only data in volumes
    * survives the restart. A service that Compose scales to several containers gets no disk faults.
    */
-  | { readonly compose: string; readonly services: readonly string[] }
+  | ({ readonly compose: string; readonly services: readonly string[] } & DataConsent)
   /**
    * Pods that already run in the Kubernetes namespace `kubernetes`. Each becomes a node with the
-   * same name, as for docker-compose. A run must name the kubectl context, with `--kubernetes
-   * CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill, by default the one
-   * that kubectl chooses.
+   * same name, as for docker-compose. A run needs `disposable`, and must name the kubectl context,
+   * with `--kubernetes CONTEXT/NAMESPACE`. `containerName` selects the container to pause and kill,
+   * by default the one that kubectl chooses.
    *
    * Pods with `hostNetwork`, `hostPID`, `shareProcessNamespace` or IPv6 addresses are rejected.
    * `keepFiles` can keep only files from volumes that are mounted at or below `/data`.
    */
-  | { readonly kubernetes: string; readonly pods: readonly string[]; readonly containerName?: string }
+  | ({ readonly kubernetes: string; readonly pods: readonly string[]; readonly containerName?: string } & DataConsent)
   /**
    * A container from `testcontainers` or one of its modules. The harness uses the container's
-   * image, command, environment and files.
+   * image, command, environment and files. A writable bind mount needs `disposable`.
    */
-  | { readonly container: (node: NodeDescriptor, cluster: ClusterInfo) => GenericContainer };
+  | ({ readonly container: (node: NodeDescriptor, cluster: ClusterInfo) => GenericContainer } & DataConsent);
+
+/** The user's consent to faults on data that the harness has not created. */
+export interface DataConsent {
+  /**
+   * Set it to `true` only if the nodes' data may be lost, including their volumes and host folders.
+   * Clients write to that data, faults may destroy it, and nothing restores it.
+   */
+  readonly disposable?: boolean;
+}
 
 /** The files and commands that complete an image after its packages are installed. */
 export interface ImageSetup {
@@ -105,9 +114,11 @@ export function isKubernetesPods(image: ImageFields['image']): image is Kubernet
  */
 export function existingNodesOf({ image }: ImageFields) {
   if (isComposeProject(image)) {
-    return { kind: 'services', group: image.compose, names: image.services };
+    return { kind: 'services', group: image.compose, names: image.services, isDisposable: image.disposable === true };
   }
-  return isKubernetesPods(image) ? { kind: 'pods', group: image.kubernetes, names: image.pods } : null;
+  return isKubernetesPods(image)
+    ? { kind: 'pods', group: image.kubernetes, names: image.pods, isDisposable: image.disposable === true }
+    : null;
 }
 
 /**

@@ -14,7 +14,7 @@ export default defineSystem({
   // The image of the nodes. Any image works without changes. Alternatives:
   //   image: 'quay.io/coreos/etcd:v3.5.17'
   //   image: { dockerfile: './Dockerfile' }
-  //   image: { compose: 'shop', services: ['db1', 'db2', 'db3'] }   a running docker-compose project
+  //   image: { compose: 'shop', services: ['db1', 'db2'], disposable: true }   a running project
   image: { packages: ['etcd-server'] },
 
   // The command to run in each container. Nodes can reach each other by name or address. Their data

@@ -31,7 +31,7 @@ const startRun = (args: string, system = example) =>
 
 function systemWith(pods: readonly string[]): string {
   const path = join(namespace.folder, 'system.ts');
-  const image = JSON.stringify({ kubernetes: namespace.name, pods });
+  const image = JSON.stringify({ kubernetes: namespace.name, pods, disposable: true });
   writeFileSync(path, `import etcd from '${resolve(example)}';\nexport default { ...etcd, image: ${image} };`);
   return path;
 }

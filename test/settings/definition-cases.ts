@@ -93,7 +93,7 @@ export const definitionCases: Readonly<Record<keyof SystemDefinition, Case>> = {
     },
     docker: async ({ probe }) => {
       expect(output(await expectVerdict(probe(shellImage), true), 'n1')).toContain('from-image');
-      const compose = `program: undefined, image: { compose: 'compose.yml', services: ['a', 'b'] }`;
+      const compose = `program: undefined, image: { compose: 'compose.yml', services: ['a', 'b'], disposable: true }`;
       await expectUsageError(probe(`${compose}, environment: () => ({})`), 'environment would have no effect');
       await expectUsageError(probe(`${compose}, nodes: 3`), 'nodes of');
     },

@@ -61,7 +61,7 @@ export function configure(command: Command): void {
     terminal.print(
       compose === undefined
         ? `system.ts defines ${starters[kind].example} as an example. Test it with \`raft-chaos run\`, then adapt it to your system.`
-        : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, start the project, then test it with \`raft-chaos run\`.`,
+        : `system.ts defines the services of ${compose}. Adapt the two requests in \`clients\`, set \`disposable: true\` if the project's data may be lost, start the project, then test it with \`raft-chaos run\`.`,
     );
     if (options.kind === undefined) {
       terminal.print(otherKindHints[kind]);

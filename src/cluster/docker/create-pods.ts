@@ -10,8 +10,9 @@ import type Docker from 'dockerode';
 import tar from 'tar-stream';
 import type { GenericContainer } from 'testcontainers';
 import { present } from '../../base/assert.ts';
-import { ChaosError } from '../../base/errors.ts';
+import { ChaosError, UsageError } from '../../base/errors.ts';
 import { stubCertificate } from '../../base/real/stub-certificate.ts';
+import { recordOf } from '../../base/value-checks.ts';
 import type { ClusterInfo, NodeDescriptor } from '../../system/cluster-info.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { workersOf } from '../../system/dependencies.ts';
@@ -133,6 +134,7 @@ async function createPod(context: PodContext, planned: NodeDescriptor): Promise<
   let descriptor = planned;
   const addContainer = async (suffix: string, options: Pick<NodeOptions, 'until' | 'dataFrom'> = {}) => {
     const container = await podContainer(engine.docker, definitionOf(plan, descriptor, image.source, image.built));
+    requireDisposableMounts(node, container, image.source);
     // A program on the Raft library gets the probe preloaded through `NODE_OPTIONS`. The image's
     // variables are needed so that its own `NODE_OPTIONS` can be kept.
     const inherited = program.raftLibrary === undefined ? [] : await inheritedVariables(engine, container);
@@ -243,6 +245,17 @@ function definitionOf(
     return image.container(node, plan);
   }
   return present(builtImage, 'every node must have an image').reference;
+}
+
+/** Throws a UsageError if faults could reach a host folder or a volume that the user may need. */
+function requireDisposableMounts(node: string, container: PodContainer, image: ImageSource | undefined): void {
+  const [mount] = container.writableMounts;
+  if (mount !== undefined && recordOf(image)['disposable'] !== true) {
+    throw new UsageError('not-disposable', `a run may destroy the data in ${mount}, which ${node} mounts`, {
+      remedy:
+        "Mount it with `mode: 'ro'`, or copy it into the container. If its data may be lost, set `disposable: true` beside `container`.",
+    });
+  }
 }
 
 /** Returns a container that is not yet created, from a user's definition or an image's name. */

@@ -69,6 +69,16 @@ export class PodContainer extends GenericContainer {
     return this.createOpts;
   }
 
+  /** The host folders, volumes and containers whose files this container can change. */
+  get writableMounts(): string[] {
+    const { Binds = [], VolumesFrom = [], Mounts = [] } = this.hostConfig;
+    // These have the form `SOURCE:TARGET:OPTIONS` or `CONTAINER:OPTIONS`. A source may
+    // begin with a drive, such as `C:\`.
+    const binds = [...Binds, ...VolumesFrom].filter((bind) => !bind.split(':').at(-1)!.split(',').includes('ro'));
+    const mounts = Mounts.filter(({ Source, ReadOnly }) => Source && !ReadOnly);
+    return [...binds.map((bind) => bind.replace(/:[^\\].*/, '')), ...mounts.map(({ Source }) => Source)];
+  }
+
   withCreateOptions(options: Docker.ContainerCreateOptions): this {
     Object.assign(this.createOpts, options);
     return this;

@@ -1,7 +1,8 @@
 // Validates the faults that erase or damage a node's data. They are refused in any configuration in
-// which even a correct system could fail the test.
+// which even a correct system could fail the test, and wherever the user may still need the data.
 
 import { UsageError } from '../../base/errors.ts';
+import { formatList } from '../../base/format.ts';
 import { capabilitiesOf } from '../../cluster/capabilities.ts';
 import { allowsOneTarget } from '../../nemesis/faults/membership.ts';
 import type { NemesisSpec } from '../../nemesis/nemesis.ts';
@@ -9,6 +10,21 @@ import { damagesFiles, formatNemesis } from '../../nemesis/spec.ts';
 import type { SystemDefinition } from '../../system/definition.ts';
 import { existingNodesOf } from '../../system/image.ts';
 import type { RunSpec } from './run-spec.ts';
+
+/**
+ * Throws a UsageError if the run would use nodes that the harness has not created, without the
+ * user's word that their data may be lost. A run without faults writes to them too.
+ */
+export function requireDisposableData(spec: RunSpec, system: SystemDefinition): void {
+  const existing = existingNodesOf(system);
+  if (existing !== null && !existing.isDisposable && capabilitiesOf(spec).runsProcesses) {
+    const message = `a run may destroy the data of ${formatList(existing.names)} in ${existing.group}, including their volumes and host folders`;
+    throw new UsageError('not-disposable', message, {
+      remedy:
+        "If that data may be lost, set `disposable: true` in the system's `image`. Otherwise test a copy. Nothing was changed.",
+    });
+  }
+}
 
 /** Throws a UsageError if damage to files or a change of members does not fit the run. */
 export function validateDataFault(nemesis: NemesisSpec, spec: RunSpec, system: SystemDefinition): void {

@@ -21,7 +21,7 @@ import { type Definitions, systemOf, workloadOf } from './definitions.ts';
 import { validateKubernetes } from './kubernetes.ts';
 import { maxClients } from './run-options.ts';
 import { machinesOf, maxLoadMs, type RunSpec } from './run-spec.ts';
-import { validateDataFault } from './validate-data-faults.ts';
+import { requireDisposableData, validateDataFault } from './validate-data-faults.ts';
 
 /**
  * Throws a UsageError if the parts of a spec conflict, or if the code that it refers to is missing
@@ -56,6 +56,7 @@ export function validateSpec(spec: RunSpec, definitions: Definitions): void {
   const maxLatencyUs = latencyUs && { link: latencyUs.link[1], sync: latencyUs.sync[1] };
   const conditions = { backend, opTimeoutMs: spec.opTimeoutMs[0], recoveryTimeoutMs, maxLatencyUs };
   system.tuning?.validate?.(spec.system.options, { ...conditions, workload: workload.name, nemeses: spec.nemeses });
+  requireDisposableData(spec, system);
 }
 
 export function validateNemeses(spec: RunSpec, definitions: Definitions): void {

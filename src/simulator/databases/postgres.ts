@@ -74,6 +74,7 @@ const commandSchema = objectOf<MigrationCommand>({
   command: nonEmptyString,
   cwd: v.optional(nonEmptyString),
   environment: v.optional(stringsByName),
+  allowHostNetwork: v.optional(v.boolean('true or false')),
 });
 
 const port = 5432;

@@ -56,7 +56,7 @@ it('generates a system definition from a Compose file', async () => {
     expect(system).toMatchObject({
       name: 'shop',
       kind: 'service',
-      image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'] },
+      image: { compose: 'shop', services: ['orders-1', 'orders-2', 'orders-3', 'db'], disposable: false },
       dependencies: { db: { survives: ['kill'] } },
       port: 3000,
     });
@@ -76,7 +76,11 @@ it.each([
     'api: { environment: ["MAIL=smtp://me:pw@mail:25"] }, mail: { build: . }',
     "dependencies: {\n    'mail': {},\n  }",
   ],
-  ['nothing, if all are databases', 'a: { image: redis }, b: { image: redis }', "['a', 'b'] },\n\n  // The port"],
+  [
+    'nothing, if all are databases',
+    'a: { image: redis }, b: { image: redis }',
+    "['a', 'b'], disposable: false },\n\n  // The port",
+  ],
 ])('without depends_on, detects a dependency by %s', (_by, services, written) => {
   expect(generateSystemSource('compose.yaml', `services: { ${services} }`, {}, 'service')).toContain(written);
 });

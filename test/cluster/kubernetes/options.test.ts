@@ -27,6 +27,14 @@ it.each([
   });
 });
 
+it('refuses pods whose data is not declared disposable', async () => {
+  const { module, definition } = await loadSystem('examples/kubernetes/etcd.ts');
+  const system = { module, definition: { ...definition, image: { kubernetes: 'shop', pods: ['a', 'b', 'c'] } } };
+  expect(() => resolveSpec({ backend: 'docker', kubernetes: 'test/shop', system }, 1)).toThrow(
+    expect.objectContaining({ code: 'not-disposable' }),
+  );
+});
+
 it('accepts a context with slashes', () => {
   const context = 'arn:aws:eks:eu-west-1:1:cluster/staging';
   expect(new Kubectl(`${context}/shop`)).toMatchObject({ context, namespace: 'shop' });

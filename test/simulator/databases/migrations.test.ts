@@ -1,13 +1,24 @@
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { dumpMigrated } from '../../../src/simulator/databases/postgres/migration-command.ts';
 import { readMigrations } from '../../../src/simulator/databases/postgres/migration-folder.ts';
 import { postgres } from '../../../src/simulator/databases/postgres.ts';
 import { codeCacheFolder } from '../../../src/simulator/nodejs/code-cache.ts';
 import { defineSystem } from '../../../src/system/define-system.ts';
+import type { PrepareRequest } from '../../../src/system/definition.ts';
 import { skippedPreparations } from '../../../src/system/dependencies.ts';
 import { run, withDirectory } from '../../cli/command-line.ts';
 import { needsPostgres } from '../../support/needs.ts';
@@ -129,7 +140,10 @@ const migrate = `const client = new (require('pg').Client)({ host: process.env.D
 withServer('reuses the result of a command until the project changes', { tags: 'slow', timeout: 180_000 }, () =>
   withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://production/shop"' }, async (folder) => {
     const history = async (): Promise<string> => {
-      const { status, stderr } = await runService(folder, "migrations: { command: 'node migrate.cjs' }");
+      const { status, stderr } = await runService(
+        folder,
+        "migrations: { command: 'node migrate.cjs', allowHostNetwork: true }",
+      );
       expect(status, stderr).toBe(0);
       return readFileSync(join(folder, 'runs/latest/history.jsonl'), 'utf8');
     };
@@ -151,7 +165,7 @@ withServer(
   { tags: 'slow', timeout: 240_000 },
   () =>
     withProject({ 'migrate.cjs': migrate, '.env': 'DIRECT_URL="postgres://replayed/shop"' }, async (folder) => {
-      await runService(folder, "migrations: { command: 'node migrate.cjs' }");
+      await runService(folder, "migrations: { command: 'node migrate.cjs', allowHostNetwork: true }");
       const original = realpathSync(join(folder, 'runs/latest'));
       const { project } = JSON.parse(readFileSync(join(original, 'test.json'), 'utf8')).cluster.dumps.db;
       const cache = codeCacheFolder()!;
@@ -182,7 +196,10 @@ withServer.each(hasNamespaces ? ['node', 'NODE_OPTIONS= node'] : ['node'])(
     const { port } = real.address() as AddressInfo;
     const script = `new (require('pg').Client)({ host: '127.0.0.1', port: ${port} }).connect();`;
     await withProject({ 'migrate.cjs': script }, async (folder) => {
-      const { stderr } = await runService(folder, `migrations: { command: '${tool} migrate.cjs' }`);
+      const { stderr } = await runService(
+        folder,
+        `migrations: { command: '${tool} migrate.cjs', allowHostNetwork: true }`,
+      );
       real.close();
       expect(connections).toBe(0);
       expect(stderr).toContain(`127.0.0.1:${port}`);
@@ -191,8 +208,8 @@ withServer.each(hasNamespaces ? ['node', 'NODE_OPTIONS= node'] : ['node'])(
 );
 
 withServer.each([
-  [`{ command: 'echo broken >&2; exit 3' }`, /status 3.*broken/s],
-  [`{ command: 'sleep 500 &' }`, /without\s+connecting/],
+  [`{ command: 'echo broken >&2; exit 3', allowHostNetwork: true }`, /status 3.*broken/s],
+  [`{ command: 'sleep 500 &', allowHostNetwork: true }`, /without\s+connecting/],
   [`{ comand: 'true' }`, /did you mean migrations.command/],
   [`'m'`, /1.sql:\s+syntax/],
 ])('gives no verdict if the migrations fail: %s', { tags: 'slow', timeout: 120_000 }, (migrations, message) =>
@@ -203,3 +220,16 @@ withServer.each([
     });
   }),
 );
+
+it('does not start a command that cannot get a network of its own', () =>
+  withDirectory(async (folder) => {
+    // Without a PATH, `unshare` is not found.
+    vi.stubEnv('PATH', folder);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const request = { folder, name: 'db', environment: {} } as PrepareRequest;
+    const content = { database: 'shop', user: 'app', sql: '' };
+    await expect(dumpMigrated({ command: ': > started' }, request, content, null)).rejects.toMatchObject({
+      remedy: expect.stringContaining('allowHostNetwork'),
+    });
+    expect(existsSync(join(folder, 'started'))).toBe(false);
+  }));

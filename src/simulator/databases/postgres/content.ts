@@ -39,6 +39,12 @@ export interface MigrationCommand {
   /** Its working directory, relative to the system's module. */
   readonly cwd?: string;
   /**
+   * Lets the command run where it cannot get a network of its own, as on macOS or in most
+   * containers. It can then reach every database that this machine can, so make sure that it takes
+   * its address from the variables that the harness sets.
+   */
+  readonly allowHostNetwork?: boolean;
+  /**
    * Environment variables for the command, which override the system's `environment`.
    *
    * The harness points `DATABASE_URL`, `PGHOST` and `PGPORT` at the temporary server, and likewise

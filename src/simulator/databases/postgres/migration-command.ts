@@ -41,10 +41,10 @@ import { ancestorFolders } from '../../../system/program.ts';
 import { codeCacheFolder } from '../../nodejs/code-cache.ts';
 import { type InitialContent, type Migration, type MigrationCommand, migrationError } from './content.ts';
 import { PostgresInstance } from './installed/instance.ts';
-import { inPrivateNetwork } from './private-network.ts';
+import { hasPrivateNetworks, inPrivateNetwork } from './private-network.ts';
 
 /** A migration command, and the database that it runs against. */
-interface Job extends Required<MigrationCommand> {
+interface Job extends Required<Omit<MigrationCommand, 'allowHostNetwork'>> {
   /** The name of the database dependency, which programs use as its host name. */
   readonly host: string;
   readonly content: InitialContent;
@@ -61,7 +61,7 @@ const timeoutMs = 600_000;
  * UsageError if the command fails.
  */
 export async function dumpMigrated(
-  { command, cwd = '.', environment }: MigrationCommand,
+  { command, cwd = '.', environment, allowHostNetwork = false }: MigrationCommand,
   request: PrepareRequest,
   content: InitialContent,
   image: string | null,
@@ -96,6 +96,13 @@ export async function dumpMigrated(
       return toMigration(cached, readFileSync(cached, 'utf8'));
     }
 
+    if (!allowHostNetwork && !hasPrivateNetworks()) {
+      throw migrationError(
+        command,
+        'it could reach a real database, because this machine cannot give it a network of its own',
+        'Allow Linux namespaces, with `unshare` and `ip`, or name a folder of SQL files. If the command connects only to `DATABASE_URL` or `PGHOST`, set `allowHostNetwork: true` beside it.',
+      );
+    }
     const dump = await PostgresInstance.dump(content, image, (address) => runCommand(job, address));
     // The project is hashed again, because the command may have written files into it, such as
     // build output. The next lookup will hash those files too.

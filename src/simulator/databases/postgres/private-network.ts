@@ -21,6 +21,16 @@ for (const each of [Number(port), 5432]) net.createServer({ noDelay: true }, for
 fs.closeSync(1);
 fs.openSync('/dev/null', 'w');`;
 
+// Ordinary users need a user namespace. Root gets none, because it would lose its access to other
+// users' files there.
+const userFlags = process.getuid?.() === 0 ? [] : ['--map-root-user'];
+const shell = [...userFlags, '--net', '--mount', '/bin/sh', '-c'];
+
+/** Whether this machine lets a script have a network of its own. */
+export function hasPrivateNetworks(): boolean {
+  return spawnSync('unshare', [...shell, setUp]).status === 0;
+}
+
 /**
  * Returns the program and arguments that run a shell script in a private network, where connections
  * to the loopback `port` are forwarded to `socketPath`. The caller must kill the script's process
@@ -28,11 +38,7 @@ fs.openSync('/dev/null', 'w');`;
  * the caller must listen on `port` too.
  */
 export function inPrivateNetwork(script: string, socketPath: string, port: number): [string, string[]] {
-  // Ordinary users need a user namespace. Root gets none, because it would lose its access to other
-  // users' files there.
-  const userFlags = process.getuid?.() === 0 ? [] : ['--map-root-user'];
-  const shell = [...userFlags, '--net', '--mount', '/bin/sh', '-c'];
-  if (spawnSync('unshare', [...shell, setUp]).status !== 0) {
+  if (!hasPrivateNetworks()) {
     return ['/bin/sh', ['-c', script]];
   }
 
