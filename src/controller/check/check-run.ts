@@ -176,7 +176,7 @@ function unlessOnceStuck(recovery: CheckerResult, history: readonly Operation[])
   if (recovery.valid !== true || stuck === undefined) {
     return recovery;
   }
-  const reason = `${stuck}; the system served clients only later. If that is intended, raise --recovery-timeout`;
+  const reason = `${stuck}, although the system served clients by the end. If it needs more time, raise --recovery-timeout`;
   return { valid: 'unknown', reason, anomalies: [], stats: recovery.stats ?? {} };
 }
 
