@@ -28,7 +28,7 @@ it.each([
   ['bad-early-exit', ['dropped-request'], 'cut off'],
   ['bad-pool-first', ['dropped-request'], 'the pool is closed'],
   ['bad-no-exit', ['shutdown-timeout'], '1 timer'],
-  ['bad-errors', ['unexplained-error', 'unexplained-timeout'], /TypeError: no such user \(at \S*deployed.js:16\)/],
+  ['bad-errors', ['unexplained-error'], /TypeError: no such user \(at \S*deployed.js:16\)/],
 ])('a deployment of %s finds %j', async (style, expected, text) => {
   const { kinds, summary, warnings } = await resultsOf('deployed', style, 'deployment');
   expect(kinds).toEqual(expected);

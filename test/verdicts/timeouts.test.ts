@@ -56,3 +56,8 @@ it.each([
   const { valid } = await simulate(style, pause, 'expectedErrors: [/^read: timed out/]');
   expect(valid === true).toBe(passes);
 });
+
+it('does not pass the recovery of a system that misses its timeout between two faults', async () => {
+  const { checkers } = await simulate('bad-late', '--nemesis pause --scenario standard --rate 5 --final-restart none');
+  expect(checkers.recovery).toMatchObject({ valid: 'unknown', reason: expect.stringContaining('faults ended early') });
+});

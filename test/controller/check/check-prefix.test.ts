@@ -7,8 +7,9 @@ import { beginEvent, endEvent, recordEvent } from '../../../src/history/events.t
 import { NemesisScript } from '../../checker/nemesis-script.ts';
 import { specForChecks } from '../../support/prefixes.ts';
 
-/** Adds 30 s in which all operations time out. */
+/** Adds a success, and then 30 s in which all operations time out. */
 function addOutage(script: NemesisScript): NemesisScript {
+  script.at(0).client('generate', 'ok', 'n2');
   for (let second = 0; second <= 30; second++) {
     script.at(second).client('generate', 'info', 'n2');
   }

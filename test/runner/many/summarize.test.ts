@@ -63,6 +63,11 @@ describe('the outcome of a run', () => {
     expect(noVerdict?.code).toBe(code);
   });
 
+  it.each(['errors', 'hangs'])('is suspect if the check %s has no verdict', (name) => {
+    const checkers = { [name]: { valid: 'unknown', reason: '', anomalies: [] } } as const;
+    expect(outcome({ valid: 'unknown', checkers }).noVerdict?.code).toBe('suspected');
+  });
+
   it('names the targets of faults, and the faults that the user asked for in vain', () => {
     const given = { ...test.options.given, nemeses: [{ name: 'clock', options: {} }] };
     const nemeses = [{ name: 'partition', options: { nodes: 'db' } }];
@@ -118,6 +123,10 @@ describe('faults without an effect', () => {
 });
 
 describe('consecutive seeds', () => {
+  it('do not make up for one run with an unexplained timeout or hang', () => {
+    expect(seedsOf([...recordsOf('a', 99), recordOf('a', undecided('suspected'))]).valid).toBe('unknown');
+  });
+
   it.each([
     [98, ['set', 'bank'], true],
     [8, ['set', 'set'], 'unknown'],

@@ -11,15 +11,16 @@ async function simulate(request: Partial<TestRequest>, workload = sessions) {
   return results;
 }
 
-it.each(['open-session', 'send'])('finds no progress if %s always hangs', async (f) => {
+it.each(['open-session', 'send'])('gives no verdict if %s always hangs', async (f) => {
   const operations = { ...sessions.operations, [f]: () => new Promise<never>(() => undefined) };
-  const { valid, anomalies } = await simulate(
+  const { valid, checkers } = await simulate(
     { nemeses: ['partition'], timeLimitMs: 15_000 },
     { ...sessions, operations },
   );
 
-  expect(valid).toBe(false);
-  expect(anomalies[0]).toMatchObject({ kind: 'no-progress', details: { f } });
+  // An operation that was never served in time may just be slow.
+  expect(valid).toBe('unknown');
+  expect(checkers['progress']?.reason).toContain(`${f} may just take longer`);
 });
 
 it('does not blame the system when sessions that were requested during an outage evict each other', async () => {

@@ -59,6 +59,7 @@ const methods = {
 /** Whether a request fails after a fault, by style. */
 const fails = {
   'ok-backoff': (name) => name === 'cas' && performance.now() - faultMs < 20_000,
+  'bad-late': () => performance.now() - faultMs < 45_000,
   'bad-nine-in-ten': () => Math.random() < 0.9,
   'bad-one-in-ten': () => Math.random() < 0.1,
   'bad-flapping': () => (performance.now() - faultMs) % 4000 > 3500,
