@@ -120,3 +120,10 @@ it('sorts more calls of one process than fit on the stack', { tags: 'integration
   const operations = validateHistory([{ process: 1, type: 'invoke', f: 'read', time: 5 }, ...writes]);
   expect(sortedIndices(operations.map(({ index }) => index))).toHaveLength(300_001);
 });
+
+it('keeps the digits of a long fractional time in any unit', () => {
+  const parser = new JsonlParser('file');
+  parser.push('{"f":"write","value":1,"start":1700000000000.000100,"end":1700000000000.000101}\n');
+  parser.push('{"f":"read","result":null,"start":1700000000000.000102,"end":1700000000000.000103}\n');
+  expect(checkHistory(parser.end().operations, { format: 'jsonl' }).valid).toBe(false);
+});

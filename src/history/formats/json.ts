@@ -33,8 +33,8 @@ export function parseJson(text: string): unknown {
   });
 }
 
-/** A time such as `date +%s.%N` prints. It stays text, because a number cannot hold its digits. */
-const longTime = /"(?:start|end|time)":\s*\d{10}\.\d{8,}(?![\deE])/;
+/** A time of 18 digits or more, as `date +%s.%N` prints. It stays text, lest it be rounded. */
+const longTime = /"(?:start|end|time)":\s*(?=[\d.]{19})[1-9]\d*\.\d+(?![\deE])/;
 
 function isLarge(value: unknown): boolean {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
