@@ -64,12 +64,17 @@ type ShrinkValues = WithDefaults<typeof shrinkOptions>;
  */
 export async function shrinkPath(path: string, options: ShrinkOptions, context: Context): Promise<ShrinkResult> {
   const values = withDefaults(shrinkOptions, parseOptions(shrinkOptions, options));
-  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+  const stats = statSync(path, { throwIfNoEntry: false });
+  if (path === '-' || stats?.isFIFO()) {
+    throw new UsageError('no-history', 'shrink cannot read a pipe, because it writes its result next to its input', {
+      remedy: 'Save the history to a file, and pass that.',
+    });
+  }
   const original = resolveSymlinks(path);
   if (/\.html?$/i.test(path)) {
     return { original, ...(await shrinkReport(original, values, context)) };
   }
-  if (isFile) {
+  if (stats?.isFile()) {
     return { original, ...(await shrinkFile(original, values, context)) };
   }
   return { original, ...(await shrinkFolder(original, values, context)) };

@@ -108,3 +108,9 @@ describe('a simulated run', { tags: 'slow' }, () => {
     });
   });
 });
+
+it('says why it does not read the standard input', async () => {
+  const { status, stderr } = await runInProcess(['shrink', '-']);
+  expect(status).toBe(254);
+  expect(stderr).toContain('cannot read a pipe');
+});
