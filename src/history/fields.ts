@@ -87,15 +87,8 @@ export const missingNameMessage = 'f: expected the name of the operation, found 
 /**
  * Builds an operation from the fields read from a file. The caller sets the time. If a completion
  * has no `f`, the result has an empty `f`.
- *
- * If `fields` already has exactly the shape of an `Operation`, it is returned as is, because
- * copying it would cost as much as parsing it.
  */
 export function toOperation(fields: Fields, index: number): DraftOperation {
-  if (fields['index'] === index && isNativeOperation(fields)) {
-    return fields as unknown as DraftOperation;
-  }
-
   const { type, process, f, key, value, error, node, version } = fields;
   const defaultName = type === 'invoke' ? 'txn' : '';
   const operation: DraftOperation = {

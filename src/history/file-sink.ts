@@ -1,4 +1,4 @@
-import { closeSync, openSync, writeSync } from 'node:fs';
+import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { type ChaosError, writeError } from '../base/errors.ts';
 import type { HistorySink } from './writer.ts';
 
@@ -12,9 +12,7 @@ const maxBatchLength = 1 << 16;
 export class FileSink implements HistorySink {
   readonly #path: string;
   readonly #fd: number;
-  #batch: string[] = [];
-  #batchLength = 0;
-  #scheduled: NodeJS.Immediate | null = null;
+  #batch = '';
   #failure: ChaosError | null = null;
   #closed = false;
 
@@ -28,18 +26,15 @@ export class FileSink implements HistorySink {
   }
 
   append(text: string): void {
+    if (this.#batch === '') {
+      setImmediate(() => this.#flush());
+    }
+    this.#batch += text;
+    if (this.#batch.length >= maxBatchLength) {
+      this.#flush();
+    }
     if (this.#failure !== null) {
       throw this.#failure;
-    }
-    this.#batch.push(text);
-    this.#batchLength += text.length;
-    if (this.#batchLength >= maxBatchLength) {
-      this.#flush();
-      if (this.#failure !== null) {
-        throw this.#failure;
-      }
-    } else {
-      this.#scheduled ??= setImmediate(() => this.#flush());
     }
   }
 
@@ -61,22 +56,13 @@ export class FileSink implements HistorySink {
    * caller to catch them at the end of an event loop turn.
    */
   #flush(): void {
-    if (this.#scheduled !== null) {
-      clearImmediate(this.#scheduled);
-    }
-    this.#scheduled = null;
-    if (this.#failure !== null) {
-      return;
-    }
-    const bytes = new TextEncoder().encode(this.#batch.join(''));
-    this.#batch = [];
-    this.#batchLength = 0;
     try {
-      for (let written = 0; written < bytes.length;) {
-        written += writeSync(this.#fd, bytes, written);
+      if (this.#failure === null && this.#batch !== '') {
+        writeFileSync(this.#fd, this.#batch);
       }
     } catch (thrown) {
       this.#failure = writeError(thrown, this.#path);
     }
+    this.#batch = '';
   }
 }

@@ -22,18 +22,13 @@ import { quoteValue } from './formats/values.ts';
 import { OrderCheck } from './in-order.ts';
 import { mayHaveKeys, splitIndependentKeys } from './independent.ts';
 import { translateSeek } from './kafka.ts';
+import { type FileLocation, LocatedError } from './located-error.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 import { Renamer, type Renaming } from './renaming.ts';
-import { type HistoryEntry, OrderError, sortByTime } from './time-order.ts';
+import { type HistoryEntry, sortByTime } from './time-order.ts';
 import { Timescale, type TimeUnit } from './times.ts';
 import { findUnknownFields, isAnnotation } from './unknown-fields.ts';
-
-/** A location in a file. Lines and columns are one-based. */
-export interface FileLocation {
-  readonly line: number;
-  readonly column?: number;
-}
 
 /**
  * The result returned at the end of a history file: the operations not already streamed, plus
@@ -106,12 +101,9 @@ export class HistoryBuilder {
   /** Where the file is cut, if it is. The reader sets this before it calls `end`. */
   cutAt: FileLocation | null = null;
 
-  readonly #acceptsCut: boolean;
+  readonly #options: BuilderOptions;
   readonly #renamer: Renamer;
-  readonly #isPartial: boolean;
   readonly #clockErrorNs: number;
-  readonly #keepsFileTimes: boolean;
-  readonly #allowsAnnotations: boolean;
   readonly #ignoredFields = new Set<string>();
   /**
    * The original types of completions whose invocations precede the start of the file. Such
@@ -121,7 +113,6 @@ export class HistoryBuilder {
   readonly #orphanTypes = new Map<DraftOperation, DraftOperation['type']>();
   readonly #invokedProcesses = new Set<unknown>();
   readonly #file: string;
-  readonly #remedy: string;
 
   readonly #orderCheck = new OrderCheck();
   /** The operations that have not been drained. `#count` includes the drained ones. */
@@ -148,16 +139,12 @@ export class HistoryBuilder {
 
   constructor(file: string, options: BuilderOptions) {
     this.#file = file;
-    this.#remedy = options.remedy;
+    this.#options = options;
     this.#renamer = new Renamer(options.renaming);
-    this.#isPartial = options.isPartial ?? false;
-    this.#acceptsCut = options.acceptsCut ?? this.#isPartial;
     this.#clockErrorNs = options.clockErrorNs ?? 0;
     this.#timescale = new Timescale(options.timeUnit, (problem, line, remedy) =>
       this.parseError(problem, { line }, remedy),
     );
-    this.#keepsFileTimes = options.keepsFileTimes ?? false;
-    this.#allowsAnnotations = options.allowsAnnotations ?? false;
   }
 
   /** Adds the next operation from the file. */
@@ -169,9 +156,8 @@ export class HistoryBuilder {
     // `translateSeek` converts the way in which Jepsen's Kafka workload rewinds a consumer.
     const normalized = translateSeek(this.#renamer.apply(fields));
     // As an optimization, a native record is neither searched for unknown fields nor copied.
-    const isNative =
-      normalized['index'] === this.#count && !isRecord(normalized['value']) && isNativeOperation(normalized);
-    if (!isNative) {
+    const isNative = normalized['index'] === this.#count && isNativeOperation(normalized);
+    if (!isNative || isRecord(normalized['value'])) {
       this.#rejectUnknownFields(normalized, location);
     }
     const problem = validateFields(normalized);
@@ -208,7 +194,7 @@ export class HistoryBuilder {
    */
   end(): ParsedHistory {
     const error = this.cutAt && this.parseError('the file seems to be cut off here', this.cutAt);
-    if (error !== null && !this.#acceptsCut) {
+    if (error !== null && !(this.#options.acceptsCut ?? this.#options.isPartial)) {
       throw error;
     }
     const warnings = error === null ? [] : [error.message];
@@ -235,15 +221,24 @@ export class HistoryBuilder {
   }
 
   /** Creates an error that includes the file location. */
-  parseError(found: string, { line, column }: FileLocation, remedy = this.#remedy): UsageError {
+  parseError(found: string, { line, column }: FileLocation, remedy = this.#options.remedy): UsageError {
     const where = column === undefined ? `line ${line}` : `line ${line}, column ${column}`;
     return new UsageError('bad-history', `${this.#file}, ${where}: ${found}`, { remedy });
+  }
+
+  /** Returns the result of `read`, and turns its LocatedError into a `parseError`. */
+  withFileName<T>(read: () => T): T {
+    try {
+      return read();
+    } catch (thrown) {
+      throw thrown instanceof LocatedError ? this.parseError(thrown.message, thrown.location, thrown.remedy) : thrown;
+    }
   }
 
   #rejectUnknownFields(fields: Fields, location: FileLocation): void {
     const refused: string[] = [];
     for (const name of findUnknownFields(fields)) {
-      if (this.#allowsAnnotations && isAnnotation(name, fields, { hasInvocations: this.#hasInvocations })) {
+      if (this.#options.allowsAnnotations && isAnnotation(name, fields, { hasInvocations: this.#hasInvocations })) {
         this.#ignoredFields.add(name);
       } else {
         refused.push(name);
@@ -299,11 +294,8 @@ export class HistoryBuilder {
   /** Adds a record that is a single invocation or completion, as opposed to a whole call. */
   #addEvent(operation: DraftOperation, fields: Fields, location: FileLocation): void {
     const { process, index } = fields;
-    if (!isMissing(process) && process !== 'nemesis') {
-      this.#hasProcessField = true;
-    }
-
-    if (this.#isPartial) {
+    this.#hasProcessField ||= !isMissing(process) && process !== 'nemesis';
+    if (this.#options.isPartial) {
       this.#demoteIfOrphan(operation);
     }
 
@@ -365,17 +357,13 @@ export class HistoryBuilder {
     // Records of whole calls always need sorting at the end, even if their times are in order. A
     // call that starts exactly when another ends counts as overlapping it, so its invocation must
     // move before the other's completion.
-    if (this.#isInOrder) {
-      this.#markUnordered();
-    }
+    this.#markUnordered();
   }
 
   #append(operation: DraftOperation, { line }: FileLocation, fileIndex: unknown): void {
     const index = this.#count++;
     if (operation.type !== 'info' && operation.process !== 'nemesis') {
-      if (operation.type === 'invoke') {
-        this.#hasInvocations = true;
-      }
+      this.#hasInvocations ||= operation.type === 'invoke';
       this.#mayHaveKeys ??= mayHaveKeys(operation);
     }
 
@@ -401,7 +389,7 @@ export class HistoryBuilder {
     }
     const { isUsed, unit } = this.#timescale;
     operation.time = this.#timescale.toNs(time, field, line);
-    if (this.#keepsFileTimes) {
+    if (this.#options.keepsFileTimes) {
       operation.fileTime = typeof time === 'number' ? time : String(time);
     }
     if (!isUsed || unit === this.#timescale.unit) {
@@ -451,24 +439,14 @@ export class HistoryBuilder {
     const hasCompletions = entries.some(({ operation: { process, type } }) => process !== 'nemesis' && type !== 'info');
     const hasOnlyCompletions = hasCompletions && !this.#hasInvocations;
     if (!hasOnlyCompletions) {
-      this.#renumber(this.#sortByTime(entries));
+      const errorNs = this.#timescale.inWholeTicks(this.#clockErrorNs);
+      this.#renumber(this.withFileName(() => sortByTime(entries, errorNs)));
       return [];
     }
     this.#renumber(this.#orderCompletions(entries));
     return [
       `${this.#file}: there are no invocations, so the real-time order of calls is unknown. Check transactions with a model that does not need it, such as --consistency-models serializable`,
     ];
-  }
-
-  #sortByTime(entries: readonly HistoryEntry[]): readonly HistoryEntry[] {
-    try {
-      return sortByTime(entries, this.#timescale.inWholeTicks(this.#clockErrorNs));
-    } catch (thrown) {
-      if (thrown instanceof OrderError) {
-        throw this.parseError(thrown.message, thrown, thrown.remedy);
-      }
-      throw thrown;
-    }
   }
 
   /**

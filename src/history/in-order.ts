@@ -67,13 +67,9 @@ export class OrderCheck {
     this.#calls++;
     this.#pendingCount++;
 
-    if (this.#pendingCount > 1) {
-      this.#overlaps = true;
-    }
+    this.#overlaps ||= this.#pendingCount > 1;
     const last = this.#lastCompletion;
-    if (last !== null && time !== undefined && last.time === time && last.process !== process) {
-      this.#hasTiedCalls = true;
-    }
+    this.#hasTiedCalls ||= last !== null && time !== undefined && last.time === time && last.process !== process;
     return wasIdle;
   }
 
@@ -86,9 +82,7 @@ export class OrderCheck {
         return false;
       }
       // An empty `f` means that the line has no such field. The default is a transaction.
-      if (operation.f === '') {
-        operation.f = 'txn';
-      }
+      operation.f ||= 'txn';
       return true;
     }
 

@@ -5,6 +5,7 @@
 // For example, if A's write runs from 1 to 2 and B's read from 2 to 3, the result is: A invokes,
 // B invokes, A completes, B completes. The calls overlap, so the read may miss the write.
 
+import { LocatedError } from './located-error.ts';
 import type { Operation } from './operation.ts';
 import { type DraftOperation, matchCompletion } from './pairing.ts';
 
@@ -16,18 +17,6 @@ export interface HistoryEntry {
   readonly index: number | undefined;
   /** For a completion, the matching invocation, if the file records both in one object. */
   readonly invocation?: HistoryEntry | undefined;
-}
-
-/** An operation ordering error, with a line number and a remedy. */
-export class OrderError extends Error {
-  readonly line: number;
-  readonly remedy: string;
-
-  constructor(line: number, message: string, remedy: string) {
-    super(message);
-    this.line = line;
-    this.remedy = remedy;
-  }
 }
 
 /**
@@ -43,7 +32,7 @@ export class OrderError extends Error {
  * process, the two calls overlap, and the second is moved to a new process with a name such as
  * `3#2`.
  *
- * `clockErrorNs` is the maximum clock skew between machines. Throws an OrderError if the operations
+ * `clockErrorNs` is the maximum clock skew between machines. Throws a LocatedError if the operations
  * cannot be ordered.
  */
 export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
@@ -80,14 +69,19 @@ interface Event {
 type CallEvents = Event[];
 
 function toEvents(entries: readonly HistoryEntry[]): Event[] {
-  const isTimed = entries.some((entry) => isTimedClient(entry));
+  const isTimed = entries.some(({ operation }) => operation.process !== 'nemesis' && operation.time !== undefined);
   const ordered = isTimed ? entries : sortByIndex(entries);
   const invocations = new Map<HistoryEntry, Event>();
   let time = 0;
   return ordered.map((entry, position) => {
     const { operation, line, invocation } = entry;
     if (isTimed && operation.time === undefined && operation.process !== 'nemesis') {
-      throw missingTimeError(line);
+      const remedy = 'Give each operation a time, or write the lines in chronological order.';
+      throw new LocatedError(
+        'this operation has no time, and the lines are not in chronological order',
+        { line },
+        remedy,
+      );
     }
     // A nemesis operation without a time takes that of the line before it.
     time = operation.time ?? time;
@@ -105,10 +99,6 @@ function toEvents(entries: readonly HistoryEntry[]): Event[] {
     }
     return event;
   });
-}
-
-function isTimedClient({ operation }: HistoryEntry): boolean {
-  return operation.process !== 'nemesis' && operation.time !== undefined;
 }
 
 function isClientEvent({ entry }: Event): boolean {
@@ -202,7 +192,12 @@ function pairEvents(events: readonly Event[]): CallEvents[] {
         completion = completions.next().value;
       } else {
         // A call is pending, and only invocations are left at this timestamp.
-        throw overlapError(open!.entry, invocation!.entry);
+        const { line, operation } = invocation!.entry;
+        throw new LocatedError(
+          `process ${operation.process} invokes "${operation.f}" while its "${open!.entry.operation.f}" of line ${open!.entry.line} is still pending`,
+          { line },
+          'Write a completion for each invocation (info if there was no response). Use a separate process for each concurrent call, or write each call as one object with start and end.',
+        );
       }
     }
   }
@@ -221,18 +216,18 @@ function linkCompletion(open: Event | null, completion: Event): void {
       return;
     }
     const name = operation.f === '' ? 'an operation' : `"${operation.f}"`;
-    throw new OrderError(
-      line,
+    throw new LocatedError(
       `process ${operation.process} completes ${name} (${operation.type}), but has no pending invocation`,
+      { line },
       'Write an invocation for each completion, with the same process. If the start of the history is missing, use --partial.',
     );
   }
 
   const mismatch = matchCompletion(open.entry.operation, operation);
   if (mismatch !== null) {
-    throw new OrderError(
-      line,
+    throw new LocatedError(
       `the completion does not match what process ${operation.process} invoked on line ${open.entry.line}: ${mismatch}`,
+      { line },
       'A completion must have the same f, key and micro-operations as its invocation. Use a separate process for each concurrent call.',
     );
   }
@@ -288,7 +283,8 @@ function withClockError(events: readonly Event[], errorNs: number): readonly Eve
       continue;
     }
     if (operation.time === undefined) {
-      throw skewWithoutTimesError(line);
+      const remedy = 'Give each operation a time, or omit --clock-error.';
+      throw new LocatedError('this operation has no time, which --clock-error requires', { line }, remedy);
     }
     const node = operation.node ?? event.invocation?.entry.operation.node ?? completionNodes.get(event);
     operation.recorded = { position, process: operation.process, node };
@@ -323,29 +319,4 @@ function splitOverlappingCalls(events: readonly Event[]): void {
       operation.process = `${operation.process}#${begin.lane + 1}`;
     }
   }
-}
-
-function overlapError(open: HistoryEntry, next: HistoryEntry): OrderError {
-  const { process, f } = next.operation;
-  return new OrderError(
-    next.line,
-    `process ${process} invokes "${f}" while its "${open.operation.f}" of line ${open.line} is still pending`,
-    'Write a completion for each invocation (info if there was no response). Use a separate process for each concurrent call, or write each call as one object with start and end.',
-  );
-}
-
-function missingTimeError(line: number): OrderError {
-  return new OrderError(
-    line,
-    'this operation has no time, and the lines are not in chronological order',
-    'Give each operation a time, or write the lines in chronological order.',
-  );
-}
-
-function skewWithoutTimesError(line: number): OrderError {
-  return new OrderError(
-    line,
-    'this operation has no time, which --clock-error requires',
-    'Give each operation a time, or omit --clock-error.',
-  );
 }

@@ -23,10 +23,10 @@ import {
 } from '../../base/options.ts';
 import type { CheckerOptions } from '../../controller/check/checker-options.ts';
 import { parseEdn } from '../../history/formats/edn.ts';
-import { EdnError } from '../../history/formats/edn-values.ts';
 import { historyFormats } from '../../history/formats/format.ts';
 import { parseJson } from '../../history/formats/json.ts';
 import type { ReadOptions } from '../../history/history-builder.ts';
+import { LocatedError } from '../../history/located-error.ts';
 import { timeUnits } from '../../history/times.ts';
 import type { Workload } from '../../workload/workload.ts';
 
@@ -48,7 +48,7 @@ function parseValue(text: string): unknown {
     try {
       return parse(text);
     } catch (thrown) {
-      if (!(thrown instanceof SyntaxError || thrown instanceof EdnError)) {
+      if (!(thrown instanceof SyntaxError || thrown instanceof LocatedError)) {
         throw thrown;
       }
     }

@@ -1,6 +1,5 @@
 import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
 import { EdnReader } from './edn.ts';
-import { EdnError } from './edn-values.ts';
 
 /**
  * Parses a Jepsen history: a vector or list of operations, or a sequence of top-level operations.
@@ -19,7 +18,7 @@ export class EdnHistoryParser {
 
   /** Parses the next chunk of text. Chunk boundaries may fall anywhere. */
   push(text: string): void {
-    this.#withLocation(() => this.#reader.push(text));
+    this.history.withFileName(() => this.#reader.push(text));
   }
 
   /**
@@ -27,16 +26,8 @@ export class EdnHistoryParser {
    * last chunk.
    */
   end(): ParsedHistory {
-    this.history.cutAt = this.#withLocation(() => this.#reader.end()) ?? this.history.cutAt;
+    this.history.cutAt = this.history.withFileName(() => this.#reader.end()) ?? this.history.cutAt;
     return this.history.end();
-  }
-
-  #withLocation<T>(read: () => T): T {
-    try {
-      return read();
-    } catch (thrown) {
-      throw thrown instanceof EdnError ? this.history.parseError(thrown.message, thrown.location) : thrown;
-    }
   }
 }
 

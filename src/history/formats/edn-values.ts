@@ -1,6 +1,8 @@
 // Turns the tokens that edn.ts finds into JavaScript values: numbers, names, strings and maps.
 
 import { stringify } from '../../base/stringify.ts';
+import { isRecord } from '../../base/value-checks.ts';
+import { type FileLocation, LocatedError } from '../located-error.ts';
 import { parseJson } from './json.ts';
 
 /**
@@ -10,23 +12,6 @@ import { parseJson } from './json.ts';
  */
 export type EdnValue =
   null | boolean | number | bigint | string | readonly EdnValue[] | { readonly [key: string]: EdnValue };
-
-/** A location in the source text. Lines and columns are one-based. */
-export interface EdnLocation {
-  readonly line: number;
-  readonly column: number;
-}
-
-/** A syntax error and its location. */
-export class EdnError extends Error {
-  override readonly name = 'EdnError';
-  readonly location: EdnLocation;
-
-  constructor(message: string, location: EdnLocation) {
-    super(message);
-    this.location = location;
-  }
-}
 
 const characters: ReadonlyMap<string, string> = new Map([
   ['newline', '\n'],
@@ -60,9 +45,9 @@ const literals: ReadonlyMap<string, EdnValue> = new Map<string, EdnValue>([
 ]);
 
 /** The value of a token that is neither a string nor a character. */
-export function parseToken(token: string, location: EdnLocation): EdnValue {
-  const code = token.charCodeAt(0);
-  const isDigit = code >= zero && code <= nine;
+export function parseToken(token: string, location: FileLocation): EdnValue {
+  const first = token[0]!;
+  const isDigit = first >= '0' && first <= '9';
   // The common case: an integer of up to 15 digits is always exact as a number.
   if (isDigit && /^\d{1,15}$/.test(token)) {
     return Number(token);
@@ -72,10 +57,10 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
   }
 
   // A keyword, `:name` or `::name`.
-  if (code === colon) {
+  if (first === ':') {
     const name = token.slice(token.startsWith('::') ? 2 : 1);
     if (name === '') {
-      throw new EdnError(`expected a name after ${token}`, location);
+      throw new LocatedError(`expected a name after ${token}`, location);
     }
     return intern(name);
   }
@@ -84,17 +69,13 @@ export function parseToken(token: string, location: EdnLocation): EdnValue {
 }
 
 /** The value of a bare JSON token, which must be a number, `true`, `false` or `null`. */
-export function parseJsonToken(token: string, location: EdnLocation): EdnValue {
+export function parseJsonToken(token: string, location: FileLocation): EdnValue {
   try {
     return parseJson(token) as EdnValue;
   } catch {
-    throw new EdnError(`not JSON: ${token.slice(0, 40)}`, location);
+    throw new LocatedError(`not JSON: ${token.slice(0, 40)}`, location);
   }
 }
-
-const zero = 0x30;
-const nine = 0x39;
-const colon = 0x3a;
 
 /** Interns a name. This saves memory, because a file repeats a few names many times. */
 function intern(name: string): string {
@@ -117,21 +98,15 @@ const maxCopiedSliceLength = 12;
 
 /** Copies a string so that it does not retain the file chunk it was sliced from. */
 export function copyString(text: string): string {
-  return text.length <= maxCopiedSliceLength ? text : decoder.decode(encoder.encode(text));
+  return text.length <= maxCopiedSliceLength ? text : Buffer.from(text).toString();
 }
-
-const encoder = new TextEncoder();
-const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /**
  * The value of a tagged form, `#tag form`. The tag is dropped. Jepsen's tests of independent keys
  * wrap a key and its value in a `Tuple` or `MapEntry` record, which becomes `[key, value]`.
  */
 export function taggedValue(tag: string, form: EdnValue): EdnValue {
-  if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || typeof form !== 'object' || form === null) {
-    return form;
-  }
-  if (Array.isArray(form)) {
+  if (!/(?:^|\.)(?:Tuple|MapEntry)$/.test(tag) || !isRecord(form)) {
     return form;
   }
   // The fields of such a record have several spellings.
@@ -141,7 +116,7 @@ export function taggedValue(tag: string, form: EdnValue): EdnValue {
   return name === undefined ? form : [name, entryValue ?? null];
 }
 
-function parseNumber(token: string, location: EdnLocation): EdnValue {
+function parseNumber(token: string, location: FileLocation): EdnValue {
   // An integer, in decimal or hexadecimal. Clojure marks a big one with N, and an exact one with M.
   const [, sign, digits] = /^([+-]?)(\d+|0[xX][0-9a-fA-F]+)(?:N|(?:\.0*)?M)?$/.exec(token) ?? [];
   if (digits !== undefined) {
@@ -159,7 +134,7 @@ function parseNumber(token: string, location: EdnLocation): EdnValue {
   if (/^[+-]?\d+\/\d+$/.test(token)) {
     return token;
   }
-  throw new EdnError(`not a number: ${token.slice(0, 40)}`, location);
+  throw new LocatedError(`not a number: ${token.slice(0, 40)}`, location);
 }
 
 const escapes: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', b: '\b', f: '\f' };
@@ -193,9 +168,9 @@ export function withNamespace(items: readonly EdnValue[], namespace: string): Ed
 }
 
 /** Builds a map from alternating keys and values. */
-export function buildMap(items: readonly EdnValue[], location: EdnLocation): EdnValue {
+export function buildMap(items: readonly EdnValue[], location: FileLocation): EdnValue {
   if (items.length % 2 === 1) {
-    throw new EdnError('the last key of a map has no value', location);
+    throw new LocatedError('the last key of a map has no value', location);
   }
   const map: Record<string, EdnValue> = {};
   for (let index = 0; index < items.length; index += 2) {
@@ -203,7 +178,7 @@ export function buildMap(items: readonly EdnValue[], location: EdnLocation): Edn
     const key = typeof name === 'string' ? name : stringify(name);
     const value = items[index + 1]!;
     if (map[key] !== undefined && Object.hasOwn(map, key)) {
-      throw new EdnError(`duplicate map key ${key.slice(0, 40)}`, location);
+      throw new LocatedError(`duplicate map key ${key.slice(0, 40)}`, location);
     }
     // Plain assignment to `__proto__` would change the map's prototype.
     if (key === '__proto__') {

@@ -24,39 +24,21 @@ export function isIndependent(operations: readonly Operation[]): boolean {
 
 function formatEdnOperation(operation: Operation, isKeyed: boolean): string {
   const { index, time, type, process, f, key, value, error, node, version, final } = operation;
-  const fields = [`:index ${index}`];
-  if (time !== undefined) {
-    fields.push(`:time ${time}`);
-  }
-  fields.push(
+  const isPair = isKeyed && key !== undefined;
+  const fields = [
+    `:index ${index}`,
+    time !== undefined && `:time ${time}`,
     `:type :${type}`,
     `:process ${process === 'nemesis' ? ':nemesis' : formatEdn(process)}`,
     `:f ${formatKeyword(f)}`,
-  );
-
-  if (isKeyed && key !== undefined) {
-    fields.push(`:value [${formatEdn(key)} ${formatValue(value)}]`);
-  } else {
-    if (key !== undefined) {
-      fields.push(`:key ${formatEdn(key)}`);
-    }
-    if (value !== undefined) {
-      fields.push(`:value ${formatValue(value)}`);
-    }
-  }
-
-  if (error !== undefined) {
-    fields.push(`:error ${formatError(error)}`);
-  }
-  if (node !== undefined) {
-    fields.push(`:node ${formatEdn(node)}`);
-  }
-  if (version !== undefined) {
-    fields.push(`:version ${formatEdn(version)}`);
-  }
-  if (final !== undefined) {
-    fields.push(':final? true');
-  }
+    isPair && `:value [${formatEdn(key)} ${formatValue(value)}]`,
+    !isPair && key !== undefined && `:key ${formatEdn(key)}`,
+    !isPair && value !== undefined && `:value ${formatValue(value)}`,
+    error !== undefined && `:error ${formatError(error)}`,
+    node !== undefined && `:node ${formatEdn(node)}`,
+    version !== undefined && `:version ${formatEdn(version)}`,
+    final !== undefined && ':final? true',
+  ].filter((field) => field !== false);
   return `{${fields.join(', ')}}`;
 }
 

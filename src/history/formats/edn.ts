@@ -5,12 +5,11 @@
 // A chunk may end in the middle of a token. The `#read...` methods then return false and leave the
 // offset at the token's start, so that it is read again with the next chunk.
 
+import { type FileLocation, LocatedError } from '../located-error.ts';
 import {
   buildMap,
   buildSet,
   copyString,
-  EdnError,
-  type EdnLocation,
   type EdnValue,
   parseCharacter,
   parseJsonToken,
@@ -22,21 +21,23 @@ import {
 } from './edn-values.ts';
 import { maxNestingDepth } from './json.ts';
 
-/** Parses a string that contains exactly one form. Throws an EdnError on invalid input. */
+/** Parses a string that contains exactly one form. Throws a LocatedError on invalid input. */
 export function parseEdn(text: string): EdnValue {
   const forms: EdnValue[] = [];
   const reader = new EdnReader((form) => forms.push(form), 'whole forms');
   reader.push(`${text}\n`);
   const open = reader.end();
   if (open !== null) {
-    throw new EdnError('unexpected end of input', open);
+    throw new LocatedError('unexpected end of input', open);
   }
   const [form] = forms;
   if (forms.length !== 1 || form === undefined) {
-    throw new EdnError(`expected one form, found ${forms.length}`, { line: 1, column: 1 });
+    throw new LocatedError(`expected one form, found ${forms.length}`, { line: 1, column: 1 });
   }
   return form;
 }
+
+type Location = Required<FileLocation>;
 
 type Frame = {
   /**
@@ -45,7 +46,7 @@ type Frame = {
    * elements are emitted one at a time instead of being collected.
    */
   readonly kind: 'list' | 'vector' | 'map' | 'set' | 'spread list' | 'spread vector' | 'skip' | 'tag';
-  readonly location: EdnLocation;
+  readonly location: Location;
   readonly items: EdnValue[];
   /** The tag name. Set only when `kind` is `tag`. */
   readonly tag?: string;
@@ -72,12 +73,12 @@ const maxTokenLength = 1 << 12;
  * Also parses JSON, which has different separator rules and fewer value types.
  */
 export class EdnReader {
-  readonly #emit: (form: EdnValue, location: EdnLocation) => void;
+  readonly #emit: (form: EdnValue, location: Location) => void;
   readonly #emitsElements: boolean;
   readonly #isJson: boolean;
-  readonly #stack: Frame[] = [];
+  #stack: Frame[] = [];
   /** The location of the outermost map in the record that is being read. */
-  #record: EdnLocation | null = null;
+  #record: Location | null = null;
   /** Whether a later line inside `#record` may have been meant as the next record. */
   #mayHideRecords = false;
   #text = '';
@@ -92,7 +93,7 @@ export class EdnReader {
   #previous: 'opening' | 'value' | 'separator' = 'opening';
 
   constructor(
-    emit: (form: EdnValue, location: EdnLocation) => void,
+    emit: (form: EdnValue, location: Location) => void,
     mode: 'elements' | 'whole forms',
     language: 'edn' | 'json' = 'edn',
   ) {
@@ -102,7 +103,7 @@ export class EdnReader {
   }
 
   /**
-   * Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws an EdnError on
+   * Parses the next chunk of text. Chunk boundaries may fall anywhere. Throws a LocatedError on
    * invalid input.
    */
   push(text: string): void {
@@ -113,10 +114,10 @@ export class EdnReader {
   }
 
   /**
-   * Returns the location of the unfinished last form, or null if there is none. Throws an EdnError
+   * Returns the location of the unfinished last form, or null if there is none. Throws a LocatedError
    * if other records seem to follow that form. Call this after the last chunk.
    */
-  end(): EdnLocation | null {
+  end(): Location | null {
     // The end of the text ends a comment or a top-level token. Any other token may be unfinished.
     const next = this.#text[this.#offset];
     if (next === ';' || (this.#stack.length === 0 && next !== '#' && next !== '"')) {
@@ -124,10 +125,10 @@ export class EdnReader {
     }
     const open = this.#stack.find(({ kind }) => !kind.startsWith('spread'))?.location;
     if (/\n\s*\S/.test(this.#text.slice(this.#offset))) {
-      throw new EdnError('this string is never closed', this.#location());
+      throw new LocatedError('this string is never closed', this.#location());
     }
     if (open !== undefined && this.#mayHideRecords) {
-      throw new EdnError('this operation is never closed: a bracket or a quote is missing', open);
+      throw new LocatedError('this operation is never closed: a bracket or a quote is missing', open);
     }
     return open ?? (this.#stack.length > 0 || this.#offset < this.#text.length ? this.#location() : null);
   }
@@ -144,40 +145,24 @@ export class EdnReader {
       return true;
     }
 
-    switch (character) {
+    // JSON has only strings, vectors and maps. Anything else is a token that it refuses.
+    switch (this.#isJson && !'"[]{}'.includes(character) ? 'token' : character) {
       case '"':
         return this.#readString(location, '"');
       case '[':
+        return this.#open('vector', location);
       case '{':
-        this.#offset++;
-        this.#open(character === '[' ? 'vector' : 'map', location);
-        return true;
+        return this.#open('map', location);
+      case '(':
+        return this.#open('list', location);
       case ']':
       case '}':
-        this.#offset++;
-        this.#close(character, location);
-        return true;
-      default:
-        return this.#isJson ? this.#readToken(location) : this.#readEdnSyntax(character, location);
-    }
-  }
-
-  #readEdnSyntax(character: string, location: EdnLocation): boolean {
-    switch (character) {
+      case ')':
+        return this.#close(character, location);
       case ';':
         return this.#skipComment();
-      case '(':
-        this.#offset++;
-        this.#open('list', location);
-        return true;
-      case ')':
-        this.#offset++;
-        this.#close(character, location);
-        return true;
       case '^':
-        this.#offset++;
-        this.#pushFrame({ kind: 'skip', location, items: [] });
-        return true;
+        return this.#open('skip', location);
       case '\\':
         return this.#readCharacter(location);
       case '#':
@@ -192,7 +177,7 @@ export class EdnReader {
    * an error. Ignoring commas, as EDN does, would read `[1,,2]` as `[1,2]`, although the writer may
    * have meant `[1,null,2]`.
    */
-  #readSeparator(character: string, location: EdnLocation): boolean {
+  #readSeparator(character: string, location: Location): boolean {
     const isSeparator = character === ',' || character === ':';
     const isClosing = character === ']' || character === '}';
     const frame = this.#stack.at(-1);
@@ -200,10 +185,10 @@ export class EdnReader {
       const isAfterKey = frame.kind === 'map' && frame.items.length % 2 === 1;
       const separator = isAfterKey ? ':' : ',';
       if (character !== separator && !isClosing) {
-        throw new EdnError(`expected "${separator}", found ${character}`, location);
+        throw new LocatedError(`expected "${separator}", found ${character}`, location);
       }
     } else if (isSeparator || (isClosing && this.#previous === 'separator')) {
-      throw new EdnError(`expected a value, found ${character}`, location);
+      throw new LocatedError(`expected a value, found ${character}`, location);
     }
 
     if (!isSeparator) {
@@ -214,7 +199,7 @@ export class EdnReader {
     return true;
   }
 
-  #location(): EdnLocation {
+  #location(): Location {
     return { line: this.#line, column: this.#offset - this.#lineStart + 1 };
   }
 
@@ -228,7 +213,7 @@ export class EdnReader {
         return;
       } else if (code < space && (code < tab || code > carriageReturn)) {
         // After a power loss, NUL bytes may stand where operations were.
-        throw new EdnError(`unexpected control character (code ${code})`, this.#location());
+        throw new LocatedError(`unexpected control character (code ${code})`, this.#location());
       }
     }
   }
@@ -245,11 +230,14 @@ export class EdnReader {
   }
 
   /** Reads a string, or a regular expression (`#"..."`), which keeps its backslashes. */
-  #readString(location: EdnLocation, opening: '"' | '#"'): boolean {
+  #readString(location: Location, opening: '"' | '#"'): boolean {
     const start = this.#offset + opening.length;
     const end = endOfString(this.#text, start);
     if (end > start + maxStringLength) {
-      throw new EdnError(`string exceeds ${maxStringLength} characters; its closing quote may be missing`, location);
+      throw new LocatedError(
+        `string exceeds ${maxStringLength} characters; its closing quote may be missing`,
+        location,
+      );
     }
     if (end === this.#text.length) {
       return false;
@@ -259,7 +247,7 @@ export class EdnReader {
     const raw = this.#text.slice(start, end);
     for (let lineBreak = raw.indexOf('\n'); lineBreak >= 0; lineBreak = raw.indexOf('\n', lineBreak + 1)) {
       if (this.#isJson) {
-        throw new EdnError('this string is not closed on its line', location);
+        throw new LocatedError('this string is not closed on its line', location);
       }
       this.#advanceLine(start + lineBreak);
       this.#mayHideRecords = true;
@@ -269,7 +257,7 @@ export class EdnReader {
     return true;
   }
 
-  #readCharacter(location: EdnLocation): boolean {
+  #readCharacter(location: Location): boolean {
     // The character after the backslash is part of the token even if it is normally a delimiter, as
     // in `\(`.
     const end = this.#tokenEnd(this.#offset + 2);
@@ -283,16 +271,12 @@ export class EdnReader {
   }
 
   /** Reads what begins with `#`: a set, a discarded form, a regular expression or a tag. */
-  #readDispatch(location: EdnLocation): boolean {
+  #readDispatch(location: Location): boolean {
     switch (this.#text[this.#offset + 1]) {
       case '{':
-        this.#offset += 2;
-        this.#open('set', location);
-        return true;
+        return this.#open('set', location, 2);
       case '_':
-        this.#offset += 2;
-        this.#pushFrame({ kind: 'skip', location, items: [] });
-        return true;
+        return this.#open('skip', location, 2);
       case '"':
         return this.#readString(location, '#"');
       default:
@@ -300,14 +284,14 @@ export class EdnReader {
     }
   }
 
-  #readTag(location: EdnLocation): boolean {
+  #readTag(location: Location): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
     if (end >= this.#text.length) {
       return false;
     }
     const tag = this.#text.slice(this.#offset + 1, end);
     if (tag === '') {
-      throw new EdnError(`expected a tag after #, found ${this.#text[end]}`, location);
+      throw new LocatedError(`expected a tag after #, found ${this.#text[end]}`, location);
     }
     this.#offset = end;
     // `##Inf`, `##-Inf` and `##NaN` look like tags, but are numbers. `#'a/b` is the name of a var.
@@ -320,7 +304,7 @@ export class EdnReader {
     return true;
   }
 
-  #readToken(location: EdnLocation): boolean {
+  #readToken(location: Location): boolean {
     const end = this.#tokenEnd(this.#offset + 1);
     if (end >= this.#text.length) {
       return false;
@@ -333,66 +317,70 @@ export class EdnReader {
 
   #tokenEnd(from: number): number {
     let end = from;
-    while (end < this.#text.length && !isTerminator(this.#text.charCodeAt(end))) {
+    while (end < this.#text.length && terminators[this.#text.charCodeAt(end)] !== 1) {
       end++;
     }
     if (end - from > maxTokenLength) {
-      throw new EdnError(`expected a value, found a token of more than ${maxTokenLength} characters`, this.#location());
+      throw new LocatedError(
+        `expected a value, found a token of more than ${maxTokenLength} characters`,
+        this.#location(),
+      );
     }
     return end;
   }
 
-  #open(kind: 'list' | 'vector' | 'map' | 'set', location: EdnLocation): void {
+  /** Consumes the `length` characters that begin a collection or a prefix. */
+  #open(kind: 'list' | 'vector' | 'map' | 'set' | 'skip', location: Location, length = 1): true {
+    this.#offset += length;
     this.#previous = 'opening';
-    const isOutermost = this.#stack.every((frame) => frame.kind === 'tag');
-    const isSpread = this.#emitsElements && isOutermost && (kind === 'list' || kind === 'vector');
     if (kind === 'map') {
       this.#noteMap(location);
     }
-    if (!isSpread) {
+    const isSequence = kind === 'list' || kind === 'vector';
+    if (isSequence && this.#emitsElements && this.#stack.every((frame) => frame.kind === 'tag')) {
+      // Drop any tags on the top-level collection, because only its elements are emitted.
+      this.#stack = [{ kind: `spread ${kind}`, location, items: [] }];
+    } else {
       this.#pushFrame({ kind, location, items: [] });
-      return;
     }
-
-    // Drop any tags on the top-level collection, because only its elements are emitted.
-    this.#stack.length = 0;
-    this.#stack.push({ kind: `spread ${kind}`, location, items: [] });
+    return true;
   }
 
   /** A map on a later line that is indented no further than its record may be the next record. */
-  #noteMap(location: EdnLocation): void {
+  #noteMap(location: Location): void {
     this.#record ??= location;
     this.#mayHideRecords ||= location.line > this.#record.line && location.column <= this.#record.column;
   }
 
   #pushFrame(frame: Frame): void {
     if (this.#stack.length > maxNestingDepth) {
-      throw new EdnError(`nested more than ${maxNestingDepth} deep`, frame.location);
+      throw new LocatedError(`nested more than ${maxNestingDepth} deep`, frame.location);
     }
     this.#stack.push(frame);
   }
 
-  #close(character: string, location: EdnLocation): void {
+  #close(character: string, location: Location): true {
+    this.#offset++;
     const frame = this.#stack.pop();
     if (frame === undefined) {
-      throw new EdnError(`unmatched ${character}`, location);
+      throw new LocatedError(`unmatched ${character}`, location);
     }
     if (!kindsByCloser[character]?.includes(frame.kind)) {
       const expected = frame.kind === 'skip' || frame.kind === 'tag' ? 'a form' : `the end of the ${frame.kind}`;
       const { line, column } = frame.location;
-      throw new EdnError(
+      throw new LocatedError(
         `expected ${expected} that begins at line ${line}, column ${column}, found ${character}`,
         location,
       );
     }
-    if (frame.kind === 'spread list' || frame.kind === 'spread vector') {
-      return;
+    if (frame.kind !== 'spread list' && frame.kind !== 'spread vector') {
+      this.#deliver(buildCollection(frame, this.#stack.at(-1)?.tag), frame.location);
     }
-    this.#deliver(buildCollection(frame, this.#stack.at(-1)?.tag), frame.location);
+    return true;
   }
 
   /** Adds a complete form to its enclosing collection, or emits it if it is at the top level. */
-  #deliver(value: EdnValue, location: EdnLocation): void {
+  #deliver(value: EdnValue, location: Location): void {
     this.#previous = 'value';
     let form = value;
     let start = location;
@@ -450,8 +438,4 @@ const byteOrderMark = 0xfeff;
 const terminators = new Uint8Array(128).fill(1, 0, space + 1);
 for (const character of '()[]{}";,') {
   terminators[character.charCodeAt(0)] = 1;
-}
-
-function isTerminator(code: number): boolean {
-  return terminators[code] === 1;
 }

@@ -1,6 +1,7 @@
-import { type FileLocation, HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
+import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
+import { type FileLocation, LocatedError } from '../located-error.ts';
 import { parseEdn } from './edn.ts';
-import { EdnError, type EdnValue } from './edn-values.ts';
+import type { EdnValue } from './edn-values.ts';
 import { LineParser } from './line-parser.ts';
 
 /** Ends the logger's prefix of an operation. */
@@ -78,7 +79,7 @@ export class JepsenLinesParser extends LineParser {
     try {
       return parseEdn(text);
     } catch (thrown) {
-      if (!(thrown instanceof EdnError)) {
+      if (!(thrown instanceof LocatedError)) {
         throw thrown;
       }
       throw this.history.parseError(`expected a value, found ${text.slice(0, 60)}: ${thrown.message}`, location);

@@ -1,4 +1,5 @@
-import { type FileLocation, HistoryBuilder, type ReadOptions } from '../history-builder.ts';
+import { HistoryBuilder, type ReadOptions } from '../history-builder.ts';
+import type { FileLocation } from '../located-error.ts';
 import { parseJson } from './json.ts';
 import { LineParser } from './line-parser.ts';
 

@@ -1,4 +1,5 @@
-import type { FileLocation, HistoryBuilder, ParsedHistory } from '../history-builder.ts';
+import type { HistoryBuilder, ParsedHistory } from '../history-builder.ts';
+import type { FileLocation } from '../located-error.ts';
 
 /**
  * The maximum length of a line, in characters. Without it, a file in the wrong format that has no

@@ -1,7 +1,8 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EdnReader, parseEdn } from '../../../src/history/formats/edn.ts';
-import { EdnError, type EdnValue } from '../../../src/history/formats/edn-values.ts';
+import type { EdnValue } from '../../../src/history/formats/edn-values.ts';
+import { LocatedError } from '../../../src/history/located-error.ts';
 
 /** Parses all forms of a string, fed in chunks of the given size. */
 function forms(text: string, pieceLength = Number.POSITIVE_INFINITY, what: 'elements' | 'whole forms' = 'whole forms') {
@@ -159,9 +160,9 @@ describe('syntax errors and their locations', () => {
       parseEdn(text);
       expect.unreachable();
     } catch (thrown) {
-      expect(thrown).toBeInstanceOf(EdnError);
-      expect((thrown as EdnError).message).toContain(message);
-      expect((thrown as EdnError).location).toEqual({ line, column });
+      expect(thrown).toBeInstanceOf(LocatedError);
+      expect((thrown as LocatedError).message).toContain(message);
+      expect((thrown as LocatedError).location).toEqual({ line, column });
     }
   });
 });
