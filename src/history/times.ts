@@ -52,6 +52,12 @@ function parseTimestamp(time: unknown): Timestamp | null {
   }
 }
 
+/** Negative if `a` is earlier than `b`, 0 if they are equal, and NaN if either is not a time. */
+export function compareTimes(a: unknown, b: unknown): number {
+  const [x, y] = [parseTimestamp(a), parseTimestamp(b)];
+  return x && y ? Number(BigInt(x.whole) - BigInt(y.whole)) || x.fraction - y.fraction : Number.NaN;
+}
+
 /** The unit in which a number is a Unix time between 2017 and 2039, if there is one. */
 function unixUnitOf(whole: number): TimeUnit | undefined {
   return timeUnits.find((unit) => whole * nsPerUnit[unit] >= 1.5e18 && whole * nsPerUnit[unit] < 2.2e18);

@@ -1,5 +1,6 @@
 import { CsvError, parse } from 'csv-parse/sync';
 import { HistoryBuilder, type ParsedHistory, type ReadOptions } from '../history-builder.ts';
+import { compareTimes } from '../times.ts';
 import { addRows, type Row } from './csv-cells.ts';
 import { findHeader } from './format.ts';
 
@@ -79,17 +80,30 @@ export class CsvParser {
   /**
    * Whether a last row without a line break could be the beginning of a longer one. Spreadsheets
    * write such rows, so one with all its cells is taken as whole if it ends with a quote, a type or
-   * a time. A shortened type is refused, as is an end that precedes its start.
+   * a time whose further digits could not change the order. A shortened type is refused.
    */
   #mayBeUnfinished(cells: readonly string[], endsWithQuote: boolean): boolean {
     if (this.#header === null || cells.every((cell) => cell === '')) {
       return false;
     }
     const name = this.#header[cells.length - 1] ?? '';
-    const isCertain =
-      cells.at(-1) !== '' && /^(?:type|time|start|end)$/.test(this.#options.renaming?.get(name) ?? name);
+    const isCertain = cells.at(-1) !== '' && this.#isCertain(name, cells.at(-1)!);
     const isWhole = cells.length >= this.#header.length && (endsWithQuote || isCertain || name === '');
     return !isWhole || this.history.cutAt !== null;
+  }
+
+  /** More digits make a time later, which changes nothing if it already follows the other calls. */
+  #isCertain(name: string, cell: string): boolean {
+    const fieldOf = (column: string): string => this.#options.renaming?.get(column) ?? column;
+    const field = fieldOf(name);
+    if (!/^(?:time|start|end)$/.test(field)) {
+      return field === 'type';
+    }
+    const opposite = this.#header!.find((column) => fieldOf(column) === { start: 'end', end: 'start' }[field]) ?? name;
+    // Calls that only touch are concurrent, so a start must be strictly later.
+    const mayPass = (other: unknown): boolean =>
+      field === 'start' ? compareTimes(cell, other) <= 0 : compareTimes(cell, other) < 0;
+    return /\d(?:Z|[+-]\d\d:\d\d)$/i.test(cell) || !this.#rows.some(({ cells }) => mayPass(cells[opposite]));
   }
 
   #addRow(cells: readonly string[], line: number): void {

@@ -104,6 +104,9 @@ describe('a file that is cut', () => {
     ['in an array', layouts['a JSON array']!(staleRead.slice(0, 2)).replace(']', ',')],
     ['in a character', Buffer.from(`${layouts['EDN lines']!(staleRead.slice(0, 2))}é`).subarray(0, -1)],
     ['perhaps, in a number', layouts['history.txt']!(staleRead).trimEnd()],
+    ['perhaps, in the fraction of an end', 'f,value,start,end\nread,,1.25,1.3\nwrite,1,1.1,1.2'],
+    ['perhaps, in a whole end', 'f,value,start,end\nread,,50,60\nwrite,1,1,10'],
+    ['perhaps, in a start', 'f,value,end,start\nwrite,1,20,10\nread,,40,3'],
     ['perhaps, in a result', 'f,start,end,value\nwrite,1,2,12\nread,3,4,1'],
     [
       'before a read that may find a lost element',
