@@ -74,16 +74,8 @@ function isSameMicroOp(invoked: readonly unknown[], completed: readonly unknown[
 const readNames: readonly unknown[] = ['r', 'read'];
 const microOpNames: ReadonlySet<unknown> = new Set([...readNames, 'w', 'write', 'append']);
 
-function isTransaction(value: unknown): value is readonly (readonly unknown[])[] {
-  if (!Array.isArray(value) || value.length === 0) {
-    return false;
-  }
-  for (const microOp of value) {
-    if (!Array.isArray(microOp) || !microOpNames.has(microOp[0])) {
-      return false;
-    }
-  }
-  return true;
+export function isTransaction(value: unknown): value is readonly (readonly unknown[])[] {
+  return Array.isArray(value) && value.length > 0 && value.every((op) => Array.isArray(op) && microOpNames.has(op[0]));
 }
 
 function isEqual(a: unknown, b: unknown): boolean {

@@ -153,16 +153,10 @@ class FilePass {
 }
 
 function createParser(format: HistoryFormat, path: string, head: string, options: ReadOptions): Parser {
-  if (format === 'jsonl') {
-    return new JsonlParser(path, options);
-  }
-  if (format === 'json') {
-    return new JsonHistoryParser(path, options);
-  }
-  if (format === 'csv') {
-    return new CsvParser(path, options);
-  }
-  return format === 'edn' || isEdn(head) ? new EdnHistoryParser(path, options) : new JepsenLinesParser(path, options);
+  // Jepsen's tools write EDN or text under the same names.
+  const jepsen = isEdn(head) ? EdnHistoryParser : JepsenLinesParser;
+  const parsers = { jsonl: JsonlParser, json: JsonHistoryParser, csv: CsvParser, edn: EdnHistoryParser };
+  return new { ...parsers, txt: jepsen, porcupine: jepsen }[format](path, options);
 }
 
 /** Passes the file to a parser, and pauses after each chunk. */

@@ -32,8 +32,8 @@ export interface HistoryEntry {
  * process, the two calls overlap, and the second is moved to a new process with a name such as
  * `3#2`.
  *
- * `clockErrorNs` is the maximum clock skew between machines. Throws a LocatedError if the operations
- * cannot be ordered.
+ * `clockErrorNs` is the maximum clock skew between machines. Throws a LocatedError if the
+ * operations cannot be ordered.
  */
 export function sortByTime(entries: readonly HistoryEntry[], clockErrorNs = 0): readonly HistoryEntry[] {
   const events = toEvents(entries).sort((a, b) => a.timestamp - b.timestamp);

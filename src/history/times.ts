@@ -30,6 +30,10 @@ function parseTimestamp(time: unknown): Timestamp | null {
     return Math.abs(time) < 2 ** 53 ? parseTimestamp(Math.abs(time) < 1e-6 ? time.toFixed(9) : String(time)) : null;
   }
   const text = typeof time === 'string' ? time.trim() : '';
+  // Python and spreadsheets write the first instants of a test as `9.5e-05`.
+  if (/^\d(?:\.\d+)?e-\d+$/i.test(text)) {
+    return parseTimestamp(Number(text));
+  }
   const [, integer, decimals = ''] = /^(-?\d+)(?:\.(\d+))?$/.exec(text) ?? [];
   if (integer !== undefined) {
     const whole = integer.length < 16 ? Number(integer) : BigInt(integer);

@@ -104,8 +104,11 @@ export async function runInProcess(
   const { runCommandLine } = await import('../../src/cli/program.ts');
   const output = { stdout: '', stderr: '' };
   const spies = (['stdout', 'stderr'] as const).map((name) =>
-    vi.spyOn(process[name], 'write').mockImplementation((text) => {
+    vi.spyOn(process[name], 'write').mockImplementation((text, done: unknown) => {
       output[name] += text;
+      if (typeof done === 'function') {
+        done();
+      }
       return true;
     }),
   );

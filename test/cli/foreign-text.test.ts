@@ -37,7 +37,7 @@ it('leaves no command for a runner, and keeps the meaning of JSON', async () => 
 });
 
 it('prints a command on one line, from which a shell gets the same words', async () => {
-  const words = await fc.sample(hostileText, 200);
+  const words = await fc.sample(hostileText, { numRuns: 200 });
   const command = escapeForLog(escapeQuotedWords(`printf '%s\\0' ${words.map(shellQuote).join(' ')}`));
   expect(command).not.toContain('\n');
   expect(execFileSync('bash', ['-c', command], { encoding: 'utf8' }).split('\0').slice(0, -1)).toEqual(words);
@@ -47,7 +47,7 @@ it.each([[[]], [['--json']]])('prints no command from a history with %j', (flags
   withDirectory(async (directory) => {
     const process = `a\n::error::forged ##[error]${'x'.repeat(70)} ::warning::forged`;
     writeFiles(directory, { 'h.jsonl': JSON.stringify({ process, f: 'get', key: 'x', result: 7, start: 0, end: 1 }) });
-    const { stdout, stderr } = await runInProcess(['check', join(directory, 'h.jsonl'), ...flags]);
+    const { stdout, stderr } = await runInProcess(['check', join(directory, 'h.jsonl'), '--initial', 'null', ...flags]);
     expect(stdout).toContain('forged');
     expect(stdout + stderr).not.toMatch(runnerCommand);
   }),

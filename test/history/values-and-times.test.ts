@@ -127,3 +127,9 @@ it('keeps the digits of a long fractional time in any unit', () => {
   parser.push('{"f":"read","result":null,"start":1700000000000.000102,"end":1700000000000.000103}\n');
   expect(checkHistory(parser.end().operations, { format: 'jsonl' }).valid).toBe(false);
 });
+
+it('reads the small times that Python writes with an exponent', () => {
+  const parser = new CsvParser('table');
+  parser.push('f,value,start,end\nwrite,1,9.5e-05,9.6E-05\nwrite,2,0.0001,0.5\n');
+  expect(parser.end().operations.map(({ time }) => time)).toEqual([95_000, 96_000, 100_000, 500_000_000]);
+});

@@ -32,7 +32,7 @@ function noteAssignments(matches: Iterable<RegExpExecArray>): void {
 }
 
 /** Whether a file is named like `.env`, `.env.local` or `production.env`. */
-export function isEnvFile(path: string): boolean {
+function isEnvFile(path: string): boolean {
   return /(?:^|[/\\])\.env(?:\.[^/\\]*)?$|\.env$/.test(path);
 }
 

@@ -1,7 +1,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
+import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { convertHistory } from '../../api/check/conversion.ts';
 import { checkerOptions, fileOptions, isFolder, readOptionsOf, rejectOptions } from '../../api/check/options.ts';
@@ -108,10 +107,12 @@ async function write(lines: Iterable<string>, output: string | undefined): Promi
     if (output !== undefined) {
       writeOutput(output, toChunks(lines));
     } else {
-      const chunks = Readable.from(toChunks(lines));
-      // A terminal would interpret control characters. Both export formats allow them to be
-      // escaped.
-      await pipeline(process.stdout.isTTY ? chunks.map(escapeControlLines) : chunks, process.stdout, { end: false });
+      const print = promisify<string, void>(process.stdout.write.bind(process.stdout));
+      for (const chunk of toChunks(lines)) {
+        // A terminal would interpret control characters. Both export formats allow them to be
+        // escaped.
+        await print(process.stdout.isTTY ? escapeControlLines(chunk) : chunk);
+      }
     }
   } catch (thrown) {
     if (thrown instanceof UsageError) {

@@ -1,4 +1,5 @@
 import type { Operation } from '../operation.ts';
+import { isTransaction } from '../pairing.ts';
 
 /**
  * Writes a history for Jepsen's tools, one map per line. If `isKeyed` is true (see
@@ -66,27 +67,9 @@ export function formatEdn(value: unknown): string {
   return `{${entries.join(', ')}}`;
 }
 
-type MicroOp = readonly [name: string, ...rest: readonly unknown[]];
-
-/**
- * The names of the read and write operations within a transaction. Elle expects them as keywords.
- */
-const microOpNames: ReadonlySet<unknown> = new Set(['r', 'w', 'append']);
-
-function isTransaction(value: unknown): value is readonly MicroOp[] {
-  return (
-    Array.isArray(value) &&
-    value.length > 0 &&
-    value.every((microOp) => Array.isArray(microOp) && microOpNames.has(microOp[0]))
-  );
-}
-
-/** Such as `[[:append "x" 1] [:r "y" nil]]`. */
-function formatMicroOps(microOps: readonly MicroOp[]): string {
-  const vectors = microOps.map(([name, ...args]) => {
-    const parts = [`:${name}`, ...args.map(formatEdn)];
-    return `[${parts.join(' ')}]`;
-  });
+/** Such as `[[:append "x" 1] [:r "y" nil]]`. Elle expects the names as keywords. */
+function formatMicroOps(microOps: readonly (readonly unknown[])[]): string {
+  const vectors = microOps.map(([name, ...args]) => `[${[`:${name}`, ...args.map(formatEdn)].join(' ')}]`);
   return `[${vectors.join(' ')}]`;
 }
 

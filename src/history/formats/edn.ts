@@ -114,8 +114,8 @@ export class EdnReader {
   }
 
   /**
-   * Returns the location of the unfinished last form, or null if there is none. Throws a LocatedError
-   * if other records seem to follow that form. Call this after the last chunk.
+   * Returns the location of the unfinished last form, or null if there is none. Throws a
+   * LocatedError if other records seem to follow that form. Call this after the last chunk.
    */
   end(): Location | null {
     // The end of the text ends a comment or a top-level token. Any other token may be unfinished.
