@@ -20,6 +20,7 @@ import {
   maxPaddingBytes,
   type NodeSettings,
   type NodeTiming,
+  nodeTimeouts,
 } from './program/settings.ts';
 
 /** The built-in node's options, which users set with `--option`. */
@@ -156,7 +157,7 @@ const minElectionSpreadMs = 5;
  * cluster. Such a run would raise false alarms.
  */
 export function validateRaftOptions(options: SystemOptions, run: RunConditions): void {
-  const { timing, application, bug } = raftSettings(options);
+  const { timing, application, bug, streamDelayMs } = raftSettings(options);
 
   if (application === 'deliveries' && bug !== null && plantedBug(bug).target === 'snapshots') {
     throw badOption(
@@ -167,6 +168,14 @@ export function validateRaftOptions(options: SystemOptions, run: RunConditions):
   const name = stateMachineOption(options);
   if (application === 'deliveries' && name !== undefined) {
     throw badOption(`${name} requires a state machine, which application=deliveries lacks`, 'Omit one of them.');
+  }
+  // A read of the store may wait for one pause, and then pause itself.
+  const { requestMs } = nodeTimeouts(timing);
+  if (application === 'store' && requestMs <= 2 * streamDelayMs) {
+    throw badOption(
+      `stream-delay=${streamDelayMs}ms with request-timeout=${requestMs}ms: reads of application=store could time out without any fault`,
+      'Use a request-timeout of more than twice the stream-delay.',
+    );
   }
   validateTiming(timing);
   validateRunConditions(timing, run);

@@ -63,15 +63,18 @@ export function randomNodeOptions(random: Random, run: SwarmRunInfo): SystemOpti
 /**
  * Overrides the node's request timeout where the default would hide bugs:
  * - Short partitions and pauses end long before the default timeout. Half of these runs get a short
- *   timeout, so that some requests time out during a fault.
+ *   timeout, so that some requests time out during a fault. A run whose application is slow on
+ *   purpose does not, because its requests would also time out without a fault.
  * - A run with a fault at a fixed time (`at`) gets a long timeout, so that requests are still
  *   waiting when the cluster recovers.
  */
 function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions {
   const { nemeses, options } = run;
-  const [minElectionMs] = raftSettings(options).timing.electionTimeoutMs;
+  const { timing, applyDelayMs, streamDelayMs } = raftSettings(options);
+  const [minElectionMs] = timing.electionTimeoutMs;
+  const isSlow = applyDelayMs > 0 || streamDelayMs > 0;
   const silences = nemeses.filter(({ name }) => name === 'partition' || name === 'pause');
-  if (run.hasShortFaults && silences.length > 0 && random.integer(1, 2) === 1) {
+  if (run.hasShortFaults && silences.length > 0 && !isSlow && random.integer(1, 2) === 1) {
     return { 'request-timeout': `${2 * minElectionMs}ms` };
   }
   return nemeses.some((nemesis) => 'at' in nemesis.options) ? { 'request-timeout': `${30 * minElectionMs}ms` } : {};
@@ -85,7 +88,7 @@ function randomRequestTimeout(random: Random, run: SwarmRunInfo): SystemOptions 
  */
 function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   const { nemeses, options } = run;
-  const { application: given, applyDelayMs } = raftSettings(options);
+  const { application: given, applyDelayMs, streamDelayMs } = raftSettings(options);
   // Keep an application that the scenario or the user has chosen, because `randomLimits` must know
   // which application will really run.
   if (given !== raftOptions.application.default) {
@@ -94,7 +97,7 @@ function randomApplication(random: Random, run: SwarmRunInfo): ApplicationKind {
   const needsStateMachine = stateMachineOption(options) !== undefined;
   // A `store` would turn one slow node into a slow cluster.
   const candidates = weightedApplications.filter((application) =>
-    application === 'store' ? applyDelayMs === 0 : application !== 'deliveries' || !needsStateMachine,
+    application === 'store' ? applyDelayMs + streamDelayMs === 0 : application !== 'deliveries' || !needsStateMachine,
   );
   const stressesDisk = run.hasShortFaults || nemeses.some(({ name }) => name === 'disk');
   return stressesDisk && random.integer(1, 2) === 1 ? 'disk' : random.pick(candidates);
