@@ -43,13 +43,19 @@ export function realDisk(root: string): Disk {
   };
 }
 
-/** Opens a file twice: once for ordinary calls, and once with O_DSYNC for `writeDurably`. */
+/**
+ * On Linux, opens a file twice: once for ordinary calls, and once with O_DSYNC for `writeDurably`.
+ * On macOS that flag does not flush the drive's cache. Only F_FULLFSYNC does, which Node.js issues
+ * for `fdatasync`.
+ */
 function openFile(file: string, done: Callback<DiskFile>): void {
   const { O_RDWR, O_CREAT, O_WRONLY, O_DSYNC } = fs.constants;
   const failed = (error: Error): void => done(failure(asChaosError(error, `open ${file}`)));
   fs.open(file, O_RDWR | O_CREAT, 0o600, (error, descriptor) => {
     if (error !== null) {
       failed(error);
+    } else if (process.platform !== 'linux') {
+      done(success(createDiskFile(file, descriptor)));
     } else {
       fs.open(file, O_WRONLY | O_DSYNC, (durableError, durable) => {
         if (durableError === null) {
@@ -105,7 +111,7 @@ function syncDirectory(directory: string, done: Callback<void>): void {
  * file.
  *
  * Writes through `durable`, a second descriptor for the same file, are durable when the call
- * returns. A read-only file has no second descriptor.
+ * returns. Without one, a durable write is followed by a sync.
  */
 function createDiskFile(file: string, descriptor: number, durable = descriptor): DiskFile {
   let pendingCalls = 0;
@@ -133,7 +139,11 @@ function createDiskFile(file: string, descriptor: number, durable = descriptor):
       run('read', done, (finish) => readAll(descriptor, position, new Uint8Array(length), finish)),
     write: (position, bytes, done) => run('write', done, (finish) => writeAll(descriptor, position, bytes, finish)),
     writeDurably: (position, bytes, done) =>
-      run('write durably', done, (finish) => writeAll(durable, position, bytes, finish)),
+      run('write durably', done, (finish) =>
+        writeAll(durable, position, bytes, (error) =>
+          error == null && durable === descriptor ? fs.fdatasync(descriptor, finish) : finish(error),
+        ),
+      ),
     truncate: (length, done) => run('truncate', done, (finish) => fs.ftruncate(descriptor, length, finish)),
     fdatasync: (done) => run('fdatasync', done, (finish) => fs.fdatasync(descriptor, finish)),
     close: (done) => {
