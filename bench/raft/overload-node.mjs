@@ -14,7 +14,7 @@ const methods = {
   async: { apply: () => sleep(applyMs) },
   batch: { applyBatch: ({ length }) => sleep(length * applyMs, new Array(length).fill(null)) },
 };
-const stateMachine = { ...methods[kind], snapshot: () => payload, restore: () => {} };
+const stateMachine = { ...methods[kind], snapshot: () => payload, restore: (snapshot) => snapshot.bytes() };
 const raft = new Raft({ ...config, stateMachine });
 
 function outcomeOf(error) {

@@ -21,7 +21,7 @@ const raft = new Raft({
   stateMachine: {
     apply: () => void Atomics.wait(neverNotified, 0, 0, applyMs),
     snapshot: () => new Uint8Array(1),
-    restore: () => {},
+    restore: (snapshot) => snapshot.bytes(),
   },
   onNotice: (_message, { code }) => notices.add(code),
   onFailure: (error) => {

@@ -880,6 +880,13 @@ export const mistakes = [
     },
   },
   {
+    name: 'foreign-store-trusted',
+    what: "a node on a new directory trusts a store that names no log, and serves another cluster's data",
+    file: 'stored-position-check',
+    from: 'logId === null && position > 0',
+    to: 'false',
+  },
+  {
     name: 'first-chunk-torn',
     what: "a snapshot's first chunk is copied only after the lock is released, so later messages can change it",
     file: 'driver/guarded-state-machine',

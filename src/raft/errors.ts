@@ -119,7 +119,7 @@ export function exclusionError(exclusion: ExclusionReason, definite: boolean): R
  * Creates the error for an application database that contains messages the cluster does not have.
  */
 export function databaseMismatchError(detail: string): RaftError {
-  const summary = "the application's database belongs to another cluster, or to an earlier state of this one";
+  const summary = "the application's database may belong to another cluster, or to an earlier state of this one";
   return new RaftError('cluster-mismatch', `${summary}: ${detail}`, true, {
     remedy:
       "Keep this database, which may have the only copy of its messages. Check that `path` is the node's original directory. If you mean to go back to the cluster's state, move the database aside and restart.",

@@ -9,6 +9,7 @@ import { setMaxListeners } from 'node:events';
 import { bindContext } from '../base/bind-context.ts';
 import { type Clock, nowMs } from '../base/ports/clock.ts';
 import { type Awaitable, andThen, isPromiseLike } from './awaitable.ts';
+import { type Captured, capture, capturedValue } from './captured-result.ts';
 import { decodePlainData } from './codec/plain-data.ts';
 import { setDeadline } from './deadline.ts';
 import { Deliveries } from './deliveries.ts';
@@ -25,7 +26,7 @@ import type { CallContext, StateMachine, StoredPosition } from './state-machine.
 /** The result of applying a message on the node that broadcast it. */
 export interface AppliedMessage<Result> {
   readonly position: number;
-  /** The value returned by the local state machine's `apply` method. */
+  /** A copy of the value returned by the local state machine's `apply` method. */
   readonly result: Result;
 }
 
@@ -45,9 +46,11 @@ export class LocalApplication<Result> implements Application {
   readonly lock: StateLock;
   /** Called when the position has advanced. Skipped and restored messages are not `applied`. */
   onProgress: (applied: number) => void = () => {};
+  /** Returns the ID of the cluster's log, or null while this node does not know it. */
+  readLogId: () => number | null = () => null;
   readonly #batchSize = new BatchSize();
   readonly #stopping = new AbortController();
-  readonly #context: CallContext = { signal: this.#stopping.signal };
+  readonly #context: CallContext;
   /** The user's listeners must not run in the context of the request that stops the node. */
   readonly #abort = bindContext((error: RaftError) => this.#stopping.abort(error));
   readonly #clock: Clock;
@@ -66,9 +69,16 @@ export class LocalApplication<Result> implements Application {
    * caller learns its position, so it is not yet known which results will be needed. Every result
    * is therefore kept, back to the start of the oldest call that is still waiting.
    */
-  readonly #results = new Map<number, Result>();
+  readonly #results = new Map<number, Captured<Result>>();
 
   constructor(clock: Clock, stateMachine: StateMachine<Result> | null) {
+    const readLogId = () => this.readLogId();
+    this.#context = {
+      signal: this.#stopping.signal,
+      get logId() {
+        return readLogId();
+      },
+    };
     // Any number of queries may listen at the same time.
     setMaxListeners(Number.POSITIVE_INFINITY, this.#context.signal);
     this.#clock = clock;
@@ -158,7 +168,7 @@ export class LocalApplication<Result> implements Application {
       this.sessionResults.add(position, result);
     }
     if (this.#calls.size > 0) {
-      this.#results.set(position, result);
+      this.#results.set(position, capture(result));
     }
   }
 
@@ -261,9 +271,14 @@ export class LocalApplication<Result> implements Application {
     const onQueued = (cancel: () => void): void => {
       withdraw = cancel;
     };
-    const result = this.lock.run('read', () => query(this.position, this.#context), onQueued);
+    const run = (): Awaitable<Captured<Value>> => {
+      const value = query(this.position, this.#context);
+      // The `then` of a query builder need not return a promise.
+      return isPromiseLike(value) ? Promise.resolve(value).then(capture) : capture(value);
+    };
+    const result = this.lock.run('read', run, onQueued);
     if (!isPromiseLike(result)) {
-      return result;
+      return capturedValue<Value>(result, queryResultError);
     }
 
     const deadline = this.#clock.promise<void>((resolve) => {
@@ -277,7 +292,9 @@ export class LocalApplication<Result> implements Application {
       const holders = this.lock.holders.join(', ') || 'read';
       throw new RaftError('timeout', `the read timed out while the state machine was busy with: ${holders}`, true);
     };
-    return Promise.race([result, deadline.then(timeOut)]);
+    return Promise.race([result, deadline.then(timeOut)]).then((value) =>
+      capturedValue<Value>(value, queryResultError),
+    );
   }
 
   requireMachine(action: string, remedy: string): GuardedStateMachine<Result> {
@@ -327,7 +344,8 @@ export class LocalApplication<Result> implements Application {
       return decodePlainData(encoded) as Result;
     }
     if (this.#results.has(position)) {
-      return this.#results.get(position) as Result;
+      const captured = this.#results.get(position) as Captured<Result>;
+      return capturedValue<Result>(captured, (reason) => unknownResultError(position, reason));
     }
     throw unknownResultError(position, "this node got it from a snapshot or from the state machine's storage");
   }
@@ -353,6 +371,12 @@ export class LocalApplication<Result> implements Application {
     this.deliveries.end(error);
     this.#waiters.check();
   }
+}
+
+function queryResultError(reason: string): RaftError {
+  return new RaftError('bad-config', `the result of the query is unknown: ${reason}`, true, {
+    remedy: 'Return plain data from the query, such as the fields that you need.',
+  });
 }
 
 export function unknownResultError(position: number, reason: string, cause?: unknown): RaftError {

@@ -131,6 +131,7 @@ export class LocalMember {
     this.#settings = settings;
     this.#directory = environment.resolvePath(settings.path);
     this.#application = application;
+    application.readLogId = () => this.#transport?.logId ?? null;
     this.#stopWaiters = new Waiters(clock);
     this.#metrics = new MetricsCollector(clock);
     this.#snapshotWaiters = new Waiters(clock);
@@ -213,6 +214,7 @@ export class LocalMember {
       directory: this.#directory,
       ports: this.#ports,
       application: positionCheck.guard(this.#application),
+      onFirstStart: () => positionCheck.onFirstStart(),
       createEvents: (boot) => this.#driverEvents(this.#ports.trace?.(boot)),
     });
     this.#driver = driver;

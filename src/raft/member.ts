@@ -113,6 +113,8 @@ interface MemberWiring {
   readonly directory: string;
   readonly ports: RaftPorts;
   readonly application: Application;
+  /** May throw to refuse a directory that has never been started. */
+  readonly onFirstStart: () => void;
   /** Called once the boot count has been read from the directory. */
   readonly createEvents: (boot: number) => DriverEvents;
 }
@@ -123,7 +125,7 @@ interface MemberWiring {
  */
 export async function assembleMember(
   config: ResolvedRaftConfig,
-  { directory, ports, application, createEvents }: MemberWiring,
+  { directory, ports, application, onFirstStart, createEvents }: MemberWiring,
 ) {
   const { self: id, clusterId, timing, compaction } = config;
   const { clock, disk, network, step } = ports;
@@ -132,7 +134,12 @@ export async function assembleMember(
   const allLimits = { ...defaultLimits, ...ports.limits };
   const { segmentBytes, catchUpBytes, maxUnappliedBytes, fixedIntervalEntries, ...limits } = allLimits;
   const snapshotChunkBytes = Math.ceil(limits.chunkBytes / 2);
-  const storage = new FileStorage(clock, disk, directory, { segmentBytes, catchUpBytes, snapshotChunkBytes });
+  const storage = new FileStorage(clock, disk, directory, {
+    segmentBytes,
+    catchUpBytes,
+    snapshotChunkBytes,
+    onFirstStart,
+  });
   // Mix the time into the random source for the directory ID, so the ID is unique even if every
   // start uses the same seed.
   const directoryRandom = ports.ids ?? random.fork(`directory of ${id} made at ${clock.wallMs()} ${clock.nowNs()}`);

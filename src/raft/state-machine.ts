@@ -14,15 +14,18 @@ export interface StateMachine<Result = unknown> {
    * Applies a message. Called once per message, in order. If the message was broadcast on this
    * node, the result is returned to the caller of `Raft.apply` or `Session.apply`. The result of a
    * session's message is kept for retries, so it must be plain data: primitives, arrays, plain
-   * objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`. Any other result is not copied, so it
-   * must not be a part of the state that later messages change.
+   * objects, `Uint8Array`, `Buffer`, `Map`, `Set` and `Date`.
+   *
+   * Plain data is copied, so it may be a part of the state. Outside a session, an instance of
+   * another class is returned itself, and the call rejects with `result-unknown` if its public
+   * fields have changed in the meantime.
    */
   apply?(message: DeliveredMessage, context: CallContext): Awaitable<Result>;
   /**
    * Like `apply`, but gets from 1 to 1,000 of the messages that are waiting, so that a store can
    * commit them in one transaction. Returns one result for each. Nodes split the log into different
    * batches, so a message must see the effects of those before it, and must not change their
-   * results.
+   * results, which are copied only when the batch returns.
    */
   applyBatch?(messages: readonly DeliveredMessage[], context: CallContext): Awaitable<readonly Result[]>;
   /**
@@ -35,17 +38,21 @@ export interface StateMachine<Result = unknown> {
   /**
    * Replaces the state with a snapshot taken after the message at `position`. The snapshot may come
    * from any node. A store may restore in place, in many transactions, and must sync the new state
-   * before it returns. It must leave its stored position alone: see `setStoredPosition`.
+   * before it returns. It must leave its stored position alone: see `setStoredPosition`. The node
+   * stops with `state-machine-failed` if this returns before it has read all of the snapshot.
    */
   restore(snapshot: SnapshotReader, position: number, context: CallContext): Awaitable<unknown>;
   /**
    * For a state machine with its own on-disk storage, returns the position of the last stored
-   * message, 0 if the store is new, or null if `setStoredPosition` has set that. After a start,
-   * messages and snapshots up to that position are skipped. The node stops with `cluster-mismatch`
-   * if the cluster has fewer messages or a different log. Until that is checked, the state is not
-   * touched, and reads and broadcasts wait.
+   * message with its `logId`. The position is 0 if the store is new, and null if
+   * `setStoredPosition` has set that. After a start, messages and snapshots up to that position are
+   * skipped. The node stops with `cluster-mismatch` if the cluster has fewer messages or a
+   * different log. Until that is checked, the state is not touched, and reads and broadcasts wait.
+   *
+   * A store without a `logId` belongs to the node's directory. It must be empty at the first start
+   * of that directory, or `start` rejects with `cluster-mismatch`.
    */
-  storedPosition?(context: CallContext): Awaitable<number | StoredPosition | null>;
+  storedPosition?(context: CallContext): Awaitable<number | StoredPosition | { readonly position: null } | null>;
   /**
    * Durably sets what `storedPosition` returns, and is required with it. The node sets null before
    * each `restore`, and the snapshot's position after it. So null marks an incomplete store, which
@@ -70,6 +77,11 @@ export interface StateMachine<Result = unknown> {
 export interface CallContext {
   /** Aborted when the node stops. `Raft.stop` waits for the call, which may then reject. */
   readonly signal: AbortSignal;
+  /**
+   * The random ID of the cluster's log, or null while the node does not know it. A store saves it
+   * with each position, and returns it from `storedPosition`.
+   */
+  readonly logId: number | null;
 }
 
 /**
@@ -87,8 +99,8 @@ export interface SnapshotReader extends AsyncIterable<Uint8Array> {
 export interface StoredPosition {
   readonly position: number;
   /**
-   * The `logId` that `status` reported when the message was stored, or null if unknown. It lets the
-   * node reliably detect a position that belongs to a different cluster.
+   * The `logId` of the call that stored the position, or null if unknown. It lets the node detect a
+   * store that belongs to a different cluster.
    */
   readonly logId: number | null;
 }

@@ -16,6 +16,8 @@ import type { StoredPosition } from './state-machine.ts';
  * - The position is confirmed once this node has committed that many messages. It is wrong if a
  *   linearizable read finds that the cluster has fewer. Deliveries need not wait for this check,
  *   because the messages up to the stored position are not applied again.
+ * - A database without a `logId` is trusted only beside a directory that has been started before.
+ *   That directory's first start found it empty, so its messages came from there.
  */
 export class StoredPositionCheck {
   readonly #stored: StoredPosition;
@@ -36,6 +38,14 @@ export class StoredPositionCheck {
 
   get hasPassed(): boolean {
     return this.#isLogChecked && this.#committedPosition >= this.#stored.position;
+  }
+
+  /** Call before a directory records its first start. Throws `cluster-mismatch`. */
+  onFirstStart(): void {
+    const { logId, position } = this.#stored;
+    if (logId === null && position > 0) {
+      throw databaseMismatchError(`it has ${position} messages and no \`logId\`, but the node's directory is new`);
+    }
   }
 
   /**

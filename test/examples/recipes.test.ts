@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
@@ -13,9 +14,9 @@ class Recipes {
   #peers = '';
   readonly #processes = new Map<string, ChildProcess>();
 
-  static async create(): Promise<Recipes> {
+  static async create(count = 3): Promise<Recipes> {
     const recipes = new Recipes();
-    recipes.#peers = (await freeAddresses(3)).join();
+    recipes.#peers = (await freeAddresses(count)).join();
     return recipes;
   }
 
@@ -33,6 +34,11 @@ class Recipes {
       await once(child, 'exit');
     }
     this.#processes.delete(node);
+  }
+
+  /** Deletes the directory of a node that does not run, and leaves its database. */
+  removeDirectory(node: string): void {
+    rmSync(join(this.#folder, 'data', node), { recursive: true });
   }
 
   /** Waits until `count` lines match, and returns their capture groups. */
@@ -177,6 +183,25 @@ describe('the recipe for', { tags: 'slow' }, () => {
     await recipes.kill('n1');
     recipes.start('kv.mjs', 'n1', address.split(':')[1]!);
     await expect.poll(get).toBe(1);
+  });
+
+  it.each(['kv.mjs', 'sqlite.mjs'])('%s refuses the database of another cluster by its log ID', async (program) => {
+    recipes = await Recipes.create(1);
+    const [address = ''] = await freeAddresses(1);
+    const port = address.split(':')[1]!;
+    recipes.start(program, 'n1', port);
+    if (program === 'kv.mjs') {
+      const put = () => fetch(`http://${address}/put`, { method: 'POST', body: '{"key":"a","value":1}' });
+      await expect.poll(() => put().then((reply) => reply.json())).toBe(true);
+    } else {
+      await recipes.waitForLines(/visits$/, 1);
+    }
+    await recipes.kill('n1');
+    recipes.removeDirectory('n1');
+    recipes.start(program, 'n1', port);
+    expect(await recipes.waitForLines(/another cluster.*: (.*)/, 1)).toContainEqual([
+      expect.stringContaining('differs'),
+    ]);
   });
 
   it('SQLite applies each change exactly once, even after a kill or a snapshot install', async () => {

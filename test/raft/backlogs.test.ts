@@ -4,12 +4,12 @@
 
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
-import { Raft, type RaftConfig } from '../../src/raft/index.ts';
+import { Raft, type RaftConfig, type SnapshotReader } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { bytes, recorder } from './rafts.ts';
+import { bytes, readAll, recorder } from './rafts.ts';
 
 const compaction = { snapshotEvery: 10, keptEntries: 2 };
-const idleMachine = { apply: () => {}, snapshot: () => bytes('state'), restore: () => {} };
+const idleMachine = { apply: () => {}, snapshot: () => bytes('state'), restore: readAll };
 
 function scene(count: number) {
   const world = memoryWorld(1);
@@ -57,7 +57,8 @@ describe.each([false, true])('a new voter (force: %s)', (force) => {
     simulate(2, async ({ start, wait }) => {
       const n1 = await start('n1', { peers: { n1: 'n1:7000' }, compaction, stateMachine: idleMachine });
       await write(n1, 30);
-      const restore = async () => {
+      const restore = async (snapshot: SnapshotReader) => {
+        await readAll(snapshot);
         await wait(5000);
         if (ending === 'fails') {
           throw new Error('no space for the database');
@@ -116,7 +117,8 @@ it('a node ends its own snapshot before it restores one', () =>
         calls.push('end');
       }
     }
-    const stateMachine = { apply: () => {}, snapshot, restore: async () => void calls.push('restore') };
+    const restore = (reader: SnapshotReader) => Promise.all([calls.push('restore'), readAll(reader)]);
+    const stateMachine = { apply: () => {}, snapshot, restore };
     const [n1, , n3] = await startThree({ compaction, stateMachine }, { compaction, stateMachine: idleMachine });
     await write(n1, 12);
     await n3.read();
@@ -155,7 +157,7 @@ const stalledMachine = {
     yield bytes('row');
     yield await new Promise<Uint8Array>(() => {});
   },
-  restore: async () => {},
+  restore: readAll,
 };
 
 it.each([

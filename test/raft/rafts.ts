@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { onTestFinished, TestRunner } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
-import type { StoredPosition } from '../../src/raft/state-machine.ts';
+import type { SnapshotReader, StoredPosition } from '../../src/raft/state-machine.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { tierOf } from '../support/tiers.ts';
 
@@ -112,6 +112,11 @@ export async function received(raft: Raft, count: number): Promise<string[]> {
     }
   }
   return texts;
+}
+
+/** The `restore` of a state machine that has no use for its snapshot. */
+export function readAll(snapshot: SnapshotReader): Promise<unknown> {
+  return snapshot.bytes();
 }
 
 /** A state machine that records its messages and can be made to fail. */

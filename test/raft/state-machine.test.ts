@@ -448,7 +448,7 @@ describe('a restore in place', () => {
       });
       outcomes.push(outcome);
     }
-    expect(outcomes).toEqual([range(1, 12), ...Array(4).fill('state-machine-failed'), range(1, 12)]);
+    expect(outcomes).toEqual([range(1, 12), ...Array(4).fill('state-machine-failed'), 'cluster-mismatch']);
   });
 
   it('is not needed by a store that is at the position of the snapshot', () =>
@@ -473,7 +473,8 @@ describe('a restore in place', () => {
     simulate(3, async ({ start, startAhead, wait, failures }) => {
       await startAhead(() => store());
       const database = newDatabase();
-      const restore = () => Object.assign(database, { position });
+      const restore: StateMachine['restore'] = (snapshot) =>
+        snapshot.bytes().then(() => Object.assign(database, { position }));
       await start('n3', { stateMachine: { ...store(database), restore } });
       await wait(3000);
       expect(failures).toMatchObject([{ code: 'state-machine-failed', message: expect.stringContaining('null') }]);
@@ -494,15 +495,40 @@ describe('a restore in place', () => {
       expect(length).toBe(200_000);
     }));
 
+  const twoChunks = { ...idle, snapshot: () => new Uint8Array(100_000) };
+
+  async function readChunks(snapshot: AsyncIterable<Uint8Array>, count: number): Promise<void> {
+    let left = count;
+    for await (const _ of snapshot) {
+      if (--left === 0) {
+        break;
+      }
+    }
+  }
+
+  it.each<[string, StateMachine, StateMachine['restore']]>([
+    ['stop after the last chunk', twoChunks, (snapshot) => readChunks(snapshot, 2)],
+    ['ignore an empty snapshot', idle, () => {}],
+  ])('may %s', (_, machine, restore) =>
+    simulate(3, async ({ start, startAhead }) => {
+      await startAhead(() => machine);
+      expect(await (await start('n3', { stateMachine: { ...machine, restore } })).read()).toBe(12);
+    }),
+  );
+
   it.each<[string, StateMachine['restore']]>([
     ['returned before it had read', (snapshot) => void codeOf(snapshot.text())],
     ['returned before it had read', (snapshot) => void codeOf(buffer(snapshot))],
+    ['returned before it had read', () => {}],
+    ['returned before it had read', (snapshot) => readChunks(snapshot, 1)],
     ['can be read only once', (snapshot) => snapshot.text().then(() => snapshot.bytes())],
-  ])('stops its node with "%s"', (message, restore) =>
+  ])('stops its node with "%s", and leaves the store incomplete', (message, restore) =>
     simulate(3, async ({ start, startAhead, wait, failures }) => {
-      await startAhead(() => idle);
-      await start('n3', { stateMachine: { ...idle, restore } });
+      await startAhead(() => twoChunks);
+      const database = newDatabase();
+      await start('n3', { stateMachine: { ...store(database), restore } });
       await wait(3000);
+      expect(database.position).toBeNull();
       expect(failures).toMatchObject([{ code: 'state-machine-failed', message: expect.stringContaining(message) }]);
     }),
   );

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { bytes } from './rafts.ts';
+import { bytes, readAll } from './rafts.ts';
 
-const idle: StateMachine = { apply: () => {}, snapshot: () => bytes('x'), restore: () => {} };
+const idle: StateMachine = { apply: () => {}, snapshot: () => bytes('x'), restore: readAll };
 
 class Cluster {
   readonly world = memoryWorld(1);

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { sleep } from '../../src/base/ports/clock.ts';
 import type { ChaosError, Raft, RaftConfig, StateMachine, StoredPosition } from '../../src/raft/index.ts';
+import { recoverCluster } from '../../src/raft/recovery.ts';
 import { at, type Nodes, scenario } from './nodes.ts';
 import { bytes, configs, eventually, node, recorder, started, storedAt } from './rafts.ts';
 
@@ -18,7 +19,7 @@ function database(stored: number | StoredPosition) {
       uses.push('snapshot');
       return (async function* () {})();
     },
-    restore: async (_, position) => void uses.push(`restore ${position}`),
+    restore: (snapshot, position) => Promise.all([uses.push(`restore ${position}`), snapshot.bytes()]),
   };
   return { uses, failures, config: { stateMachine, onFailure: ({ code }: ChaosError) => void failures.push(code) } };
 }
@@ -57,6 +58,9 @@ describe.each(mismatches)('a database %s', (_, stored) => {
     more: Partial<RaftConfig>,
     add = async () => {},
   ) {
+    // A directory's first start would refuse a position without a log ID at once.
+    await nodes.start('n3', peers, { ...more, stateMachine: recorder().machine });
+    await nodes.stop('n3');
     for (const start of [1, 2, 3]) {
       const { uses, failures, config } = database(stored);
       const outcomes = calls(await nodes.start('n3', peers, { ...more, ...config }), `backup ${start}`, uses);
@@ -112,6 +116,81 @@ describe.each(mismatches)('a database %s', (_, stored) => {
       }
     });
   }
+});
+
+describe('after a restore from a backup', () => {
+  type Rows = { rows: string[]; position: number | null; logId: number | null };
+  const newRows = (): Rows => ({ rows: [], position: 0, logId: null });
+
+  function machineOf(store: Rows, hasLogId: boolean): StateMachine {
+    return {
+      storedPosition: () => (hasLogId && store.position !== null ? (store as StoredPosition) : store.position),
+      setStoredPosition: (position, { logId }) => Object.assign(store, { position, logId }),
+      apply: ({ payload, position }, { logId }) => {
+        store.rows.push(new TextDecoder().decode(payload));
+        Object.assign(store, { position, logId });
+      },
+      snapshot: () => bytes(JSON.stringify(store.rows)),
+      restore: async (snapshot) => Object.assign(store, { rows: JSON.parse(await snapshot.text()) }),
+    };
+  }
+
+  /** The old cluster has a and BAD. Its backup, with only a, is recovered on n1. */
+  async function recoverBackup(nodes: Nodes, hasLogId: boolean) {
+    const oldStore = newRows();
+    const old = await nodes.start('n1', at('n1'), { path: 'old', stateMachine: machineOf(oldStore, hasLogId) });
+    await old.apply(bytes('a'));
+    await old.backup('backup');
+    await old.apply(bytes('BAD'));
+    await nodes.stop('n1');
+    const host = nodes.world.host('n1');
+    await recoverCluster({ from: 'backup', path: 'data', self: 'n1', address: at('n1')['n1']! }, host.start());
+    host.crash();
+    return oldStore;
+  }
+
+  const codeOf = ({ code, cause }: ChaosError) => (cause as ChaosError | undefined)?.code ?? code;
+
+  for (const hasLogId of [false, true]) {
+    scenario(`a joining node refuses its old database ${hasLogId ? 'with' : 'without'} a log ID`, async (nodes) => {
+      const oldStore = await recoverBackup(nodes, hasLogId);
+      const n1 = await nodes.start('n1', at('n1'), { stateMachine: machineOf(newRows(), hasLogId) });
+      await n1.apply(bytes('b'));
+      await n1.snapshot();
+      const read = async (self: string, store: Rows) => {
+        const config = { join: true, stateMachine: machineOf(store, hasLogId), onFailure: () => {} };
+        try {
+          const raft = await nodes.start(self, at('n1', self), config);
+          await n1.addMember(self, at(self)[self]!, { role: 'learner' });
+          return await raft.read(() => store.rows.join());
+        } catch (error) {
+          return codeOf(error as ChaosError);
+        } finally {
+          await nodes.stop(self);
+        }
+      };
+
+      expect([await read('n2', oldStore), await read('n2', oldStore)]).toEqual(Array(2).fill('cluster-mismatch'));
+      expect(oldStore).toMatchObject({ rows: ['a', 'BAD'], position: 2 });
+      const newStore = newRows();
+      expect([await read('n2', newStore), await read('n2', newStore)]).toEqual(['a,b', 'a,b']);
+      // Only a log ID lets a database move to a new directory, or shows that it was swapped.
+      expect(await read('n3', newStore)).toBe(hasLogId ? 'a,b' : 'cluster-mismatch');
+      if (hasLogId) {
+        expect(await read('n2', oldStore)).toBe('cluster-mismatch');
+      }
+    });
+  }
+
+  scenario('the first node refuses a database without a log ID, also if it is not ahead', async (nodes) => {
+    await recoverBackup(nodes, false);
+    const stateMachine = machineOf({ rows: ['BAD'], position: 1, logId: null }, false);
+    await expect(nodes.start('n1', at('n1'), { stateMachine })).rejects.toMatchObject({ code: 'cluster-mismatch' });
+    await nodes.stop('n1');
+    const store = newRows();
+    const n1 = await nodes.start('n1', at('n1'), { stateMachine: machineOf(store, false) });
+    expect(await n1.read(() => store.rows)).toEqual(['a']);
+  });
 });
 
 describe('a matching database', () => {

@@ -11,10 +11,10 @@ import { Raft, type RaftConfig, type StateMachine } from '../../src/raft/index.t
 import { LocalApplication } from '../../src/raft/local-application.ts';
 import { SessionResults } from '../../src/raft/session-results.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
-import { bytes } from './rafts.ts';
+import { bytes, readAll } from './rafts.ts';
 
 const payload = bytes('x');
-const noState = { snapshot: () => payload, restore: () => {} };
+const noState = { snapshot: () => payload, restore: readAll };
 const idle = { ...noState, apply: () => {} };
 
 const times = <T>(count: number, make: (index: number) => T) =>
@@ -144,7 +144,7 @@ describe('the context of `AsyncLocalStorage`', () => {
               yield chunk;
             }
           },
-          restore: () => slowly('restore', null),
+          restore: (snapshot) => readAll(snapshot).then(() => slowly('restore', null)),
           storedResult: () => slowly('storedResult', null),
           setStoredPosition: (position) => {
             storedPosition = position;

@@ -100,20 +100,10 @@ async function backupsApplication(context: ApplicationContext): Promise<NodeAppl
 async function diskApplication(context: ApplicationContext): Promise<NodeApplication> {
   const { clock, observer } = context.ports;
   const stored = await StoredState.open(storageOptions(context));
-  let node: Raft<ChangeResult> | null = null;
-  // The log's ID is stored with the data, so that the library can detect another cluster's data.
-  const readLogId = (): number | null => {
-    const logId = node?.status().logId ?? null;
-    observer?.application.onLogId(logId);
-    return logId;
-  };
-
+  const { requestMs } = nodeTimeouts(context.settings.timing);
   return {
-    stateMachine: createStreamedMachine(context, stored, readLogId),
-    started: (raft) => {
-      node = raft;
-      return sessionAccess(raft, observer?.application, clock, nodeTimeouts(context.settings.timing).requestMs);
-    },
+    stateMachine: createStreamedMachine(context, stored),
+    started: (raft) => sessionAccess(raft, observer?.application, clock, requestMs),
     stopped: () => stored.close(),
   };
 }
@@ -206,15 +196,19 @@ const maxPageBytes = 50_000;
 function createStreamedMachine(
   { settings, machine, state, ports }: ApplicationContext,
   stored: StoredState,
-  readLogId: () => number | null,
 ): StateMachine<ChangeResult> {
   const random = seededRandom(settings.seed).fork(`pages of ${settings.node}`);
   const pause = streamPauses(settings, ports.clock);
+  // The log's ID is stored with the data, so that the library can detect another cluster's data.
+  const setLogId = (logId: number | null): void => {
+    ports.observer?.application.onLogId(logId);
+    stored.logId = logId;
+  };
   return {
-    apply: (message) => {
+    apply: (message, { logId }) => {
       stored.throwIfFailed();
       const result = machine.apply(message);
-      stored.logId ??= readLogId();
+      setLogId(logId);
       stored.add(message);
       return result;
     },
@@ -242,7 +236,10 @@ function createStreamedMachine(
     },
     storedPosition: () => (stored.position === null ? null : { position: stored.position, logId: stored.logId }),
     // This stores the restored state and its position at once.
-    setStoredPosition: (position) => stored.replace(position),
+    setStoredPosition: (position, { logId }) => {
+      setLogId(logId);
+      return stored.replace(position);
+    },
     storedResult: (position) => stored.loadedResults.get(position),
   };
 }

@@ -206,8 +206,9 @@ export function observeStateMachine<Result>(
     ...(storedPosition && {
       storedPosition: (context) =>
         andThen(storedPosition(context), (stored) => {
-          if (stored !== null) {
-            application.onStored(typeof stored === 'number' ? stored : stored.position, state.snapshot());
+          const position = typeof stored === 'number' ? stored : (stored?.position ?? null);
+          if (position !== null) {
+            application.onStored(position, state.snapshot());
           }
           return stored;
         }),

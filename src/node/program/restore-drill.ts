@@ -1,7 +1,8 @@
 // Tests backup and restore while the cluster runs. A *drill* takes a backup and a snapshot, lets
 // the cluster move on, and then restores the backup twice, each time as a new one-node cluster on
 // this machine. Each restored cluster must issue higher session IDs and terms (fencing tokens) than
-// the cluster before it, because real clients would still hold the old ones.
+// the cluster before it, because real clients would still hold the old ones. Before the second
+// one starts, its node is offered a store of the first, which it must refuse.
 //
 // The workload's clients keep using the original cluster, because a restore loses newer writes by
 // design. A failed check crashes the node, which both Docker runs and simulations report.
@@ -9,10 +10,11 @@
 import { assert } from '../../base/assert.ts';
 import { errorCode } from '../../base/errors.ts';
 import { nowMs, sleep } from '../../base/ports/clock.ts';
+import type { RaftConfig } from '../../raft/config.ts';
 import { RaftError } from '../../raft/errors.ts';
 import { Raft } from '../../raft/raft.ts';
 import { recoverCluster } from '../../raft/recovery.ts';
-import type { StateMachine } from '../../raft/state-machine.ts';
+import type { StateMachine, StoredPosition } from '../../raft/state-machine.ts';
 import type { ApplicationContext } from './application-context.ts';
 import { type ChangeResult, encodeCommand } from './commands.ts';
 import { NodeState } from './node-state.ts';
@@ -29,6 +31,7 @@ const excusedCodes: readonly unknown[] = ['EIO', 'ENOSPC', 'hanging-disk'];
 
 /** The newest IDs that a cluster has handed out. */
 interface IssuedIds {
+  readonly position: number;
   readonly session: number;
   readonly term: number;
   /** The random ID that distinguishes the cluster's log from the logs of other clusters. */
@@ -81,16 +84,19 @@ async function drill(raft: Raft<ChangeResult>, context: ApplicationContext, path
 
   await sleep(clock, context.settings.timing.electionTimeoutMs[1]);
   const { id: session } = await raft.openSession();
-  const { term, logId } = raft.status();
-  const original = { session, term, logId };
+  const { position, term, logId } = raft.status();
+  const original = { position, session, term, logId };
 
   // Restore with a wall clock that clock faults cannot set back. `recoverCluster` derives the new
   // term from that clock, and guarantees increasing terms only if it moves forward.
   const originMs = clock.wallMs() - nowMs(clock);
   const steadyClock = { ...clock, wallMs: () => Math.floor(originMs + nowMs(clock)) };
   const operator = { ...context, ports: { ...context.ports, clock: steadyClock } };
-  const first = await restore(operator, backup, `${path}-a`, original);
-  await restore(operator, backup, `${path}-b`, first);
+  await recover(operator, backup, `${path}-a`);
+  const first = await checkRestored(operator, backup, `${path}-a`, original);
+  await recover(operator, backup, `${path}-b`);
+  await offerForeignStores(operator, `${path}-b`, first);
+  await checkRestored(operator, backup, `${path}-b`, first);
   log(`restored ${path} twice`);
 }
 
@@ -116,40 +122,100 @@ async function takeBackup(
   return { path, verify };
 }
 
+async function recover({ ports }: ApplicationContext, backup: Backup, path: string): Promise<void> {
+  await recoverCluster({ from: backup.path, path, self, address, clusterId: 'raft' }, ports);
+}
+
+function createNode(context: ApplicationContext, path: string, more: Partial<RaftConfig<ChangeResult>>) {
+  const { clock, disk, network, random } = context.ports;
+  const { electionTimeoutMs, heartbeatIntervalMs } = context.settings.timing;
+  const ports = { clock, disk, network, random: random?.fork(path) };
+  const params = { electionTimeoutMs, heartbeatIntervalMs };
+  const config = { peers: { [self]: address }, self, path, params, requestTimeoutMs, ...more };
+  return new Raft({ ...config, onNotice: () => {} }, ports);
+}
+
+function machineOf(state: NodeState): StateMachine<ChangeResult> {
+  return {
+    apply: (message) => state.apply(message),
+    snapshot: () => state.snapshot(),
+    restore: async (snapshot) => state.restore(await snapshot.bytes()),
+  };
+}
+
 /**
- * Starts a cluster from the backup, checks its messages and IDs, and stops it. `predecessor` has
- * the IDs that the previous cluster issued.
+ * Starts nodes with a store of another cluster, as an operator does who forgets to move it aside.
+ * It has as many messages as the recovered directory at `path`, so its position looks right.
  */
-async function restore(
+async function offerForeignStores(context: ApplicationContext, path: string, other: IssuedIds): Promise<void> {
+  const { position, logId } = other;
+  if (position > 0) {
+    // The second start is that of a supervisor.
+    await expectRefusal(context, path, position);
+    await expectRefusal(context, path, position);
+    await expectRefusal(context, `${path}-joining`, position, {
+      peers: { [self]: address, other: 'other:1' },
+      join: true,
+    });
+  }
+  await expectRefusal(context, path, { position, logId });
+}
+
+async function expectRefusal(
+  context: ApplicationContext,
+  path: string,
+  stored: number | StoredPosition,
+  more: Partial<RaftConfig<ChangeResult>> = {},
+): Promise<void> {
+  const stateMachine = { ...machineOf(new NodeState()), storedPosition: () => stored, setStoredPosition: () => {} };
+  // A failure also rejects the read.
+  const raft = createNode(context, path, { ...more, stateMachine, onFailure: () => {} });
+  try {
+    await raft.start();
+    // Nobody adds the joining node. Once it has started, it has no further way to tell.
+    if (more.join !== true) {
+      await raft.read();
+    }
+  } catch (error) {
+    const cause = error instanceof RaftError ? (error.cause ?? error) : error;
+    if (errorCode(cause) === 'cluster-mismatch') {
+      return;
+    }
+    throw restoredClusterError(error);
+  } finally {
+    await raft.stop({ graceful: false });
+  }
+  assert(false, 'a node on a new directory trusts the store of another cluster');
+}
+
+/**
+ * `runRestoreDrills` ignores every `RaftError`, but a restored cluster may fail only because of an
+ * injected disk fault. So this returns the underlying cause, whose code shows whether it is one.
+ */
+function restoredClusterError(error: unknown): unknown {
+  return error instanceof RaftError ? (error.cause ?? new Error(`a restored cluster fails: ${error.message}`)) : error;
+}
+
+/**
+ * Starts the cluster that was recovered at `path`, checks its messages and IDs, and stops it.
+ * `predecessor` has the IDs that the previous cluster issued.
+ */
+async function checkRestored(
   context: ApplicationContext,
   backup: Backup,
   path: string,
   predecessor: IssuedIds,
 ): Promise<IssuedIds> {
-  const { clock, disk, network, random } = context.ports;
-  const { electionTimeoutMs, heartbeatIntervalMs } = context.settings.timing;
-  const ports = { clock, disk, network, random: random?.fork(path) };
-  await recoverCluster({ from: backup.path, path, self, address, clusterId: 'raft' }, ports);
-
   const state = new NodeState();
-  const stateMachine: StateMachine<ChangeResult> = {
-    apply: (message) => state.apply(message),
-    snapshot: () => state.snapshot(),
-    restore: async (snapshot) => state.restore(await snapshot.bytes()),
-  };
-  const params = { electionTimeoutMs, heartbeatIntervalMs };
   const onFailure = (error: Error) => failUnlessExcused(error, context);
-  const config = { peers: { [self]: address }, self, path, params, requestTimeoutMs, stateMachine, onFailure };
-  const raft = new Raft({ ...config, onNotice: () => {} }, ports);
+  const raft = createNode(context, path, { stateMachine: machineOf(state), onFailure });
   try {
     await raft.start();
     await waitUntilLeading(raft, context);
     await raft.read(() => backup.verify(state));
     return await checkIds(raft, predecessor);
   } catch (error) {
-    // `runRestoreDrills` ignores every `RaftError`, but a restored cluster may fail only because of
-    // an injected disk fault. So throw the underlying cause, whose code shows whether it is one.
-    throw error instanceof RaftError ? (error.cause ?? new Error(`a restored cluster fails: ${error.message}`)) : error;
+    throw restoredClusterError(error);
   } finally {
     await raft.stop({ graceful: false });
   }
@@ -183,5 +249,5 @@ async function checkIds(raft: Raft<ChangeResult>, old: IssuedIds): Promise<Issue
     .broadcast(payload, { stamp })
     .catch((error: RaftError) => (error.code === 'session-expired' ? null : Promise.reject(error)));
   assert(position === null, `a restored cluster accepts session ${old.session}, which is newer than its backup`);
-  return { session, term, logId };
+  return { position: raft.status().position, session, term, logId };
 }

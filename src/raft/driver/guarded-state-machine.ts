@@ -160,7 +160,7 @@ export class GuardedStateMachine<Result> {
     const action = () => `restore the snapshot that was taken after the message at position ${position}`;
     let isUsable = true;
     let isReading = false;
-    const split = () => this.#splitChunks(chunks);
+    const source = this.#splitChunks(chunks);
     async function* iterate(): AsyncGenerator<Uint8Array> {
       if (!isUsable) {
         throw new Error('a snapshot can be read only once, and only until `restore` returns');
@@ -168,7 +168,10 @@ export class GuardedStateMachine<Result> {
       isUsable = false;
       isReading = true;
       try {
-        yield* split();
+        // `yield*` would close the source if the reader stops early, and so hide what is left.
+        for (let step = await source.next(); step.done !== true; step = await source.next()) {
+          yield step.value;
+        }
       } finally {
         isReading = false;
       }
@@ -187,8 +190,10 @@ export class GuardedStateMachine<Result> {
     await this.#guard(action, () => this.#machine.setStoredPosition?.(null, this.#context));
     await this.#guard(action, () => this.#machine.restore(reader, position, this.#context));
     isUsable = false;
-    if (isReading) {
-      this.#fail(action, 'it returned before it had read the snapshot; await `bytes`, `text` or the loop');
+    // A failed read has stopped the node, so `#guard` throws even if `restore` has caught the
+    // error.
+    if (isReading || (await this.#guard(action, () => source.next())).done !== true) {
+      this.#fail(action, 'it returned before it had read the whole snapshot; await `bytes`, `text` or the loop');
     }
     if (this.#machine.storedPosition !== undefined && (await this.storedPosition()) !== null) {
       this.#fail(action, '`storedPosition` must return null from `setStoredPosition(null)` until after `restore`');

@@ -78,6 +78,7 @@ export async function recordBoot(
   owner: DirectoryOwner,
   initialMembers: Configuration,
   random: IdSource,
+  onFirstStart?: () => void,
 ): Promise<BootInfo> {
   const previous = await readBoot(directory);
   if (previous !== null) {
@@ -106,6 +107,9 @@ export async function recordBoot(
     directoryId: previous?.directoryId ?? newId(random),
     peerDirectoryIds: previous?.peerDirectoryIds ?? new Map<NodeId, number>(),
   };
+  if (boot.count === 1) {
+    onFirstStart?.();
+  }
   await storeBoot(directory, owner, boot);
   const identity = nextIdentity(boot.count, previousIdentity, random);
   await storeIdentity(directory, identity);

@@ -44,6 +44,8 @@ export interface FileStorageOptions {
   readonly catchUpBytes?: number;
   /** Whether the caller has created and locked the directory, and will unlock it. */
   readonly isLocked?: boolean;
+  /** Called by `claim` on a directory that has never been started. If it throws, that stays so. */
+  readonly onFirstStart?: () => void;
 }
 
 export const defaultSizes = {
@@ -62,6 +64,7 @@ export class FileStorage implements Storage {
   readonly #directory: Directory;
   readonly #segmentBytes: number;
   readonly #catchUpBytes: number;
+  readonly #onFirstStart: (() => void) | undefined;
   readonly #snapshots: SnapshotFiles;
   readonly #jobs = new JobQueue();
   #unlock: (() => Promise<void>) | null = null;
@@ -79,6 +82,7 @@ export class FileStorage implements Storage {
     this.#directory = new Directory(clock, disk, directory);
     this.#segmentBytes = segmentBytes;
     this.#catchUpBytes = catchUpBytes;
+    this.#onFirstStart = options.onFirstStart;
     if (options.isLocked) {
       this.#unlock = async () => {};
     }
@@ -96,7 +100,7 @@ export class FileStorage implements Storage {
     random: Pick<Random, 'integer'>,
     done: Callback<BootInfo>,
   ): void {
-    const record = () => recordBoot(this.#directory, owner, initialMembers, random);
+    const record = () => recordBoot(this.#directory, owner, initialMembers, random, this.#onFirstStart);
     const lockAndRecordBoot = async (): Promise<BootInfo> => {
       await assertNotBackup(this.#directory);
       await this.#lock();

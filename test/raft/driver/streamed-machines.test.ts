@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Raft, RaftConfig, StateMachine } from '../../../src/raft/index.ts';
-import { bytes, configs, eventually, inMemory, started, storedAt } from '../rafts.ts';
+import { bytes, configs, eventually, inMemory, readAll, started, storedAt } from '../rafts.ts';
 
 const paddingBytes = 700_000;
 
@@ -156,7 +156,7 @@ it('followers take their snapshots before the leader, and at different times', {
         }
         return new Uint8Array(1);
       },
-      restore: () => {},
+      restore: readAll,
     };
   };
   const settings = (id: string) => ({
