@@ -127,7 +127,7 @@ describe('a copy', () => {
       expect(copy).toStrictEqual(value);
       expect(new Set(objectsIn(copy)).isDisjointFrom(new Set(objectsIn(value)))).toBe(true);
     });
-    fc.assert(property, { seed: testSeed, numRuns: scaled(200) });
+    fc.assert(property, { seed: testSeed(), numRuns: scaled(200) });
   });
 
   it('keeps buffers, named fields of arrays, and a key named `__proto__`', () => {
