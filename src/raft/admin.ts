@@ -74,7 +74,9 @@ async function recover(args: string[]): Promise<Result> {
   }
 
   const recovery = await recoverCluster({ from, path, self, address, clusterId });
-  const nextSteps = `Start ${self} on it with only itself in \`peers\`. Then add the others with \`addMember\`.`;
+  const nextSteps =
+    `Start ${self} on it with only itself in \`peers\`, and beyond loopback with \`secret\` or \`tls\`. ` +
+    'Then add the others with `addMember`.';
   return { recovery, text: `${path} has ${describeRecovery(recovery)}.\n${nextSteps}` };
 }
 

@@ -36,6 +36,7 @@ export const configKeys = [
   'requestTimeoutMs',
   'secret',
   'tls',
+  'allowUnauthenticated',
   'leaseClockDrift',
   'seed',
   'onNotice',
@@ -89,6 +90,7 @@ export function resolveConfig(config: RaftConfig) {
     compaction: resolveCompaction(config),
     sessions: resolveSessionLimits(config.sessions),
     secret: resolveSecret(config),
+    allowUnauthenticated: resolveAllowUnauthenticated(config),
     tls: config.tls === undefined ? null : loadTls(config.tls),
     leaseClockDrift: resolveDrift(config.leaseClockDrift ?? null, timing),
     seed: resolveSeed(config.seed ?? null),
@@ -108,7 +110,7 @@ function resolveSecret(config: RaftConfig): string | null {
     // not silently turn authentication off.
     const given = ['secret', 'tls'].find((name) => name in config);
     if (given !== undefined && tls === undefined) {
-      throw badConfig(given, 'undefined', 'Set it, or omit it to run without authentication.');
+      throw badConfig(given, 'undefined', 'Set it. Omit it only on loopback, or with `allowUnauthenticated`.');
     }
     return null;
   }
@@ -124,6 +126,18 @@ function resolveSecret(config: RaftConfig): string | null {
     throw badConfig('secret', 'set together with tls', 'Use only one of them.');
   }
   return secret;
+}
+
+function resolveAllowUnauthenticated({ allowUnauthenticated: isAllowed = false, secret, tls }: RaftConfig): boolean {
+  check(typeof isAllowed === 'boolean', 'allowUnauthenticated', isAllowed, 'Pass a boolean, or omit it.');
+  if (isAllowed && (secret ?? tls) !== undefined) {
+    throw badConfig(
+      'allowUnauthenticated',
+      `set together with ${secret === undefined ? 'tls' : 'secret'}`,
+      'Use only one of them. A node authenticates all its peers or none.',
+    );
+  }
+  return isAllowed;
 }
 
 /** Validates member names and addresses, which must be unique across all the given options. */

@@ -66,7 +66,8 @@ export interface RaftConfig<Result = unknown> {
   /**
    * A random string of at least 32 characters, such as the output of `openssl rand -hex 32`. Must
    * be the same on all nodes. Peers use it as a TLS pre-shared key, to authenticate each other and
-   * encrypt their traffic. With neither this nor `tls`, anyone who can reach the port is trusted.
+   * encrypt their traffic. With neither this nor `tls`, the node listens only on loopback, unless
+   * `allowUnauthenticated` is set.
    */
   readonly secret?: string;
   /**
@@ -75,6 +76,12 @@ export interface RaftConfig<Result = unknown> {
    * restart. The function may read files, but must return promptly.
    */
   readonly tls?: TlsOptions | (() => TlsOptions);
+  /**
+   * Lets the node listen beyond loopback with neither `secret` nor `tls`. Anyone who can reach its
+   * port can then read and change the log. Defaults to false, so such an address is refused with
+   * `bad-config`: an IP address by the constructor, and a host name by `start`, which resolves it.
+   */
+  readonly allowUnauthenticated?: boolean;
   /**
    * Enables lease reads, which the leader serves without contacting other nodes. The value is the
    * maximum difference in clock rate between any two nodes, such as 0.1 for 10%. A node with lease

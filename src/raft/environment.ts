@@ -8,6 +8,7 @@ import { refuseOnWindows } from '../base/real/platform.ts';
 import { preSharedKeyNetwork, tlsNetwork } from '../base/real/tls-network.ts';
 import type { ResolvedRaftConfig } from './config-validation.ts';
 import { RaftError } from './errors.ts';
+import { restrictToLoopback } from './loopback.ts';
 import type { RaftPorts } from './member.ts';
 
 /** The clock, disk and network (the *ports*) that a node runs on, either real or simulated. */
@@ -21,8 +22,12 @@ export interface Environment {
   readonly resolvePath: (path: string) => string;
 }
 
-/** Returns an environment with the given ports, or with real ones if `ports` is null. */
-export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen }: ResolvedRaftConfig): Environment {
+/**
+ * Returns an environment with the given ports, or with real ones if `ports` is null. Whoever passes
+ * a network decides who can reach it.
+ */
+export function createEnvironment(ports: RaftPorts | null, config: ResolvedRaftConfig): Environment {
+  const { tls, secret, allowUnauthenticated, listen } = config;
   if (ports !== null) {
     if (secret !== null || tls !== null) {
       const setting = secret === null ? 'tls' : 'secret';
@@ -35,10 +40,11 @@ export function createEnvironment(ports: RaftPorts | null, { tls, secret, listen
   const machine = machineEnvironment();
   const certified = tls === null ? null : tlsNetwork(tls);
   const authenticated = secret === null ? certified : preSharedKeyNetwork(secret);
+  const network = authenticated ?? (allowUnauthenticated ? tcpNetwork() : restrictToLoopback(tcpNetwork(), listen));
   return {
-    ports: { ...machine.ports, network: authenticated ?? tcpNetwork() },
+    ports: { ...machine.ports, network },
     tlsNetwork: certified,
-    isExposed: authenticated === null && !loopbackHost.test(listen.host),
+    isExposed: allowUnauthenticated,
     resolvePath: machine.resolvePath,
   };
 }
@@ -51,5 +57,3 @@ export function machineEnvironment() {
   const ids = { integer: (low: number, high: number) => randomInt(low, high + 1) };
   return { ports: { clock: realClock(), disk: realDisk('/'), ids }, resolvePath: resolve };
 }
-
-const loopbackHost = /^(localhost|127(\.\d+){3}|::1)$/;

@@ -39,7 +39,7 @@ export type NoticeCode =
   | 'stale-incarnation'
   /** A peer has another `secret`, or its certificate was rejected or belongs to another node. */
   | 'untrusted'
-  /** This node listens beyond loopback with neither `secret` nor `tls`. */
+  /** This node has started with `allowUnauthenticated`. */
   | 'unauthenticated'
   /**
    * This node's certificate expires soon (`expiring-certificate`) or has expired

@@ -34,7 +34,7 @@ function run({ program, neverEnds, routes, fields }: Subject, args: string) {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, 'main.mjs'), neverEnds ? routes + server + program : program + routes + server);
   const common = `program: './main.mjs', nodes: 3, restart: 'on-failure', command: ({ name }) => [name, '8000'],
-    environment: () => ({ PEERS: 'n1:7000,n2:7000,n3:7000', DATA: '/data' })`;
+    environment: () => ({ PEERS: 'n1:7000,n2:7000,n3:7000', DATA: '/data', RAFT_SECRET: 'ab'.repeat(16) })`;
   return createRunner('sim', folder).probe(`${common}, ${fields}`, args);
 }
 

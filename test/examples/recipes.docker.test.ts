@@ -12,7 +12,7 @@ import { createProject } from './recipe-project.ts';
 
 const fields = `program: './kv.mjs', raftLibrary: true, nodes: 3, restart: 'on-failure',
   command: ({ name }) => [name, '3000'],
-  environment: () => ({ PEERS: 'n1:7000,n2:7000,n3:7000', DATA: '/data' }),
+  environment: () => ({ PEERS: 'n1:7000,n2:7000,n3:7000', DATA: '/data', RAFT_SECRET: 'ab'.repeat(16) }),
   clients: { register: (node) => ({
     read: (key) => node.post('/get', { key }),
     write: (key, value) => node.post('/put', { key, value }),

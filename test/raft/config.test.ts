@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ChaosError, Raft, type RaftConfig, RaftError } from '../../src/raft/index.ts';
 import { recorder } from './rafts.ts';
 
-const config: RaftConfig = { peers: { n1: '10.0.0.1:7000', n2: '10.0.0.2:7000' }, self: 'n1', path: 'never-made' };
+const config: RaftConfig = { peers: { n1: '127.0.0.1:7000', n2: '127.0.0.2:7000' }, self: 'n1', path: 'never-made' };
 
 /** A configuration as untyped JavaScript might pass it. */
 function created(change: Record<string, unknown>): Raft {
@@ -123,7 +123,7 @@ describe('a configuration', () => {
   });
 
   it.each<[string, Record<string, unknown>]>([
-    ['of one node that is known by its address', { peers: ['[fd00::1]:7000'], self: '[fd00::1]:7000' }],
+    ['of one node that is known by its address', { peers: ['[::1]:7000'], self: '[::1]:7000' }],
     ['of a node with an odd name', { peers: { constructor: 'h:1' }, self: 'constructor' }],
     ['whose heartbeats just fit', { params: { heartbeatIntervalMs: 150 } }],
     ['with leases', lease(0.1, 75)],

@@ -45,6 +45,7 @@ function toRaftConfig(settings: Settings, machine: StoreMachine): RaftConfig<str
   return {
     self: id,
     peers,
+    ...(settings.secret !== null && { secret: settings.secret }),
     path: dataDirectory,
     clusterId: 'redis-kv',
     stateMachine: machine,

@@ -4,6 +4,8 @@ export interface Settings {
   readonly id: string;
   /** The addresses at which the nodes reach each other, by name. */
   readonly peers: Readonly<Record<string, string>>;
+  /** The key with which the nodes authenticate each other. Null if they are all on loopback. */
+  readonly secret: string | null;
   readonly listen: { readonly host: string; readonly port: number };
   readonly dataDirectory: string;
   readonly electionTimeoutMs: readonly [number, number] | null;
@@ -23,7 +25,8 @@ export const usage = `usage: server.js --id NAME --peers NAME=HOST:PORT,... --da
   --heartbeat          in ms (75)                             REDIS_KV_HEARTBEAT
   --command-timeout    in ms (10000)                          REDIS_KV_COMMAND_TIMEOUT
   --snapshot-every     messages, or never (50000)             REDIS_KV_SNAPSHOT_EVERY
-Each option can also be set with the environment variable next to it.`;
+Each option can also be set with the environment variable next to it.
+Unless the peers are on loopback, give all the same REDIS_KV_SECRET, from \`openssl rand -hex 32\`.`;
 
 /** An error in the program's arguments. */
 export class UsageError extends Error {}
@@ -63,6 +66,8 @@ export function parseSettings(args: readonly string[], environment: NodeJS.Proce
   return {
     id,
     peers,
+    // There is no flag for it, because other users can see a command line.
+    secret: environment['REDIS_KV_SECRET'] ?? null,
     listen: parseAddress(optional('listen') ?? '127.0.0.1:6379'),
     dataDirectory: required('data'),
     electionTimeoutMs: electionTimeout === undefined ? null : parseRange(electionTimeout),

@@ -20,6 +20,7 @@ export default defineSystem({
   environment: ({ name }, { nodes }) => ({
     REDIS_KV_ID: name,
     REDIS_KV_PEERS: nodes.map((node) => `${node.name}=${node.host}:7000`).join(','),
+    REDIS_KV_SECRET: 'only-for-tests-0123456789abcdefghij',
     REDIS_KV_LISTEN: '0.0.0.0:6379',
     REDIS_KV_DATA: '/data',
     // Shorter than the harness's own time limit, so that clients receive the node's reply.

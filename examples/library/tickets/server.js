@@ -4,13 +4,14 @@ import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { Raft } from 'raft-chaos/raft';
 
-const { NODE_NAME, NODES, PORT } = process.env;
+const { NODE_NAME, NODES, PORT, RAFT_SECRET } = process.env;
 let count = 0;
 
 const raft = new Raft({
   peers: Object.fromEntries(NODES.split(',').map((name) => [name, `${name}:7000`])),
   self: NODE_NAME,
   listen: '0.0.0.0:7000',
+  secret: RAFT_SECRET,
   path: '/data/raft',
   requestTimeoutMs: 2000,
   stateMachine: {

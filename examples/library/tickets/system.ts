@@ -12,6 +12,7 @@ export default defineSystem({
   name: 'tickets',
   program: './server.js',
   raftLibrary: true,
+  environment: () => ({ RAFT_SECRET: 'only-for-tests-0123456789abcdefghij' }),
   port: 8000,
   nodes: 3,
   survives: ['partition', 'kill', 'pause', 'power', 'network', 'transfer', 'membership'],

@@ -6,7 +6,8 @@ import { Raft } from '../../../dist/raft/index.js';
  */
 export async function startLog({ name, names, onCommit }) {
   const peers = Object.fromEntries(names.map((member) => [member, `${member}:7000`]));
-  const raft = new Raft({ self: name, peers, path: '/data/log' });
+  // The nodes run only on a test's own network.
+  const raft = new Raft({ self: name, peers, path: '/data/log', allowUnauthenticated: true });
   await raft.start();
   void deliver(raft, onCommit);
   return { leader: () => raft.status().leader, append: (entry) => raft.broadcast(Buffer.from(JSON.stringify(entry))) };

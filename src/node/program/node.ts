@@ -220,6 +220,8 @@ function raftConfig(settings: NodeSettings): Omit<RaftConfig, 'stateMachine'> {
     self: node,
     path: dataDirectory,
     listen: formatAddress({ host: wildcardAddress, port: peerPort }),
+    // The node runs only on a test's own network.
+    allowUnauthenticated: true,
     clientAddress: formatAddress({ host: localHost, port: clientPort }),
     params: { electionTimeoutMs, heartbeatIntervalMs },
     leaseClockDrift,

@@ -27,6 +27,12 @@ describe('a program with raftLibrary', () => {
     expect(json.checkers['replicas']?.valid).toBe(true);
   });
 
+  it('must still say that its port may be open', async () => {
+    const { status, stderr } = await run('open-port');
+    expect(status).not.toBe(0);
+    expect(stderr).toContain('allowUnauthenticated: true');
+  });
+
   it('takes no snapshots if it has disabled them', { tags: 'slow' }, async () => {
     const { file } = await expectVerdict(run('no-compaction'), true);
     expect(file('nodes/n1/trace.jsonl')).not.toContain('"event":"snapshot"');

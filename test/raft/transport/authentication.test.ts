@@ -112,17 +112,11 @@ describe('a secret', () => {
 });
 
 it.each([
-  ['0.0.0.0', {}, true],
-  ['0.0.0.0', { secret }, false],
-  ['127.0.0.1', {}, false],
-])(
-  'a node on %s with %j gives the notice `unauthenticated`: %s',
-  { tags: 'integration' },
-  async (host, more, expected) => {
-    const { onNotice, has } = noticeRecorder();
-    const [config] = await configs(1, () => ({ ...more, onNotice }));
-    const { port } = parseAddress(Object.values(config!.peers)[0]!);
-    await started([{ ...config!, listen: `${host}:${port}` }]);
-    expect(has('unauthenticated')).toBe(expected);
-  },
-);
+  [{ allowUnauthenticated: true }, true],
+  [{ secret }, false],
+  [{}, false],
+])('a node with %j gives the notice `unauthenticated`: %s', { tags: 'integration' }, async (more, expected) => {
+  const { onNotice, has } = noticeRecorder();
+  await started(await configs(1, () => ({ ...more, onNotice })));
+  expect(has('unauthenticated')).toBe(expected);
+});

@@ -26,7 +26,8 @@ const stateMachine = {
 };
 
 const peers = Object.fromEntries(NODES.split(',').map((name) => [name, `${name}:7000`]));
-const raft = new Raft({ peers, self: NODE_NAME, listen: '0.0.0.0:7000', path: '/data/raft', stateMachine });
+const network = { peers, listen: '0.0.0.0:7000', allowUnauthenticated: true };
+const raft = new Raft({ ...network, self: NODE_NAME, path: '/data/raft', stateMachine });
 await raft.start();
 
 async function write(key, value) {

@@ -46,8 +46,10 @@ const changes = {
   'no-compaction': { compaction: null },
   'no-state-machine': { stateMachine: undefined },
   asynchronous: { stateMachine: asynchronous },
+  'open-port': { listen: peers[NODE_NAME], allowUnauthenticated: false },
 };
-const config = { peers, self: NODE_NAME, listen: '0.0.0.0:7000', path: '/data/raft', stateMachine, ...changes[STYLE] };
+const network = { peers, listen: '0.0.0.0:7000', allowUnauthenticated: true };
+const config = { ...network, self: NODE_NAME, path: '/data/raft', stateMachine, ...changes[STYLE] };
 
 async function startRaft(overrides) {
   const raft = new Raft({ ...config, ...overrides });
