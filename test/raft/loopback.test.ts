@@ -62,7 +62,9 @@ describe.each(Object.entries(settings))('a node whose address is in `%s`', (_, a
 
 it('the constructor refuses an IP address, and shows the fix', () => {
   const config = { peers: { n1: '192.0.2.1:7000' }, self: 'n1', path: 'unused', allowUnauthenticated: false };
-  expect(() => new Raft(config)).toThrowErrorMatchingInlineSnapshot(`[RaftError: refusing to listen on 192.0.2.1:7000 without \`secret\` or \`tls\`: anyone who can reach it could read and change the log. Add \`secret: process.env.RAFT_SECRET\` to the configuration, or \`allowUnauthenticated: true\`]`);
+  expect(() => new Raft(config)).toThrowErrorMatchingInlineSnapshot(
+    `[RaftError: refusing to listen on 192.0.2.1:7000 without \`secret\` or \`tls\`: anyone who can reach it could read and change the log. Add \`secret: process.env.RAFT_SECRET\` to the configuration, or \`allowUnauthenticated: true\`]`,
+  );
 });
 
 it.each([

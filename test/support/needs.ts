@@ -61,6 +61,12 @@ export function needsCorpus(): string | false {
   );
 }
 
+/** Whether the git history has this commit. A shallow clone or a tarball lacks it, even in CI. */
+export function needsCommit(commit: string): boolean {
+  const { status } = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: import.meta.dirname });
+  return status === 0 || skip(`the commit ${commit}`, 'run the tests in a git clone, after `git fetch --unshallow`');
+}
+
 /** The path of another version of Node.js, installed from the npm registry. False if that fails. */
 export function needsNode(version: string): string | false {
   const args = ['--yes', '--package', `node@${version}`, 'node', '-p', 'process.execPath'];

@@ -12,10 +12,7 @@ import { type Codec, flag, list, oneOf, optional, record, text, u53 } from '../c
 import type { Message, NodeId } from '../protocol/messages.ts';
 import type { AdvertisedAddress, Hello } from './roster.ts';
 
-/**
- * The version of the peer protocol. Any change to a frame or message requires a new version. Other
- * versions are refused.
- */
+/** The newest version of the peer protocol. Any change to a frame or message requires a new one. */
 export const protocolVersion = 8;
 
 /**
@@ -24,9 +21,9 @@ export const protocolVersion = 8;
  *   body length (u32) | body checksum (u32) | body: kind (u8), content
  *
  * A connection carries Raft messages in one direction only, from the node that opened it:
- * 1. The connecting node sends `hello`, which names its protocol version.
+ * 1. The connecting node sends `hello` in its newest version, which is then that of the connection.
  * 2. The accepting node replies with `understands`, which names the newest version it supports. If
- *    the `hello` was too new, it then closes the connection.
+ *    the `hello` was too new, it then closes the connection, and the other starts over in that one.
  * 3. The accepting node either sends `pong`, or sends `refused` and closes the connection. A `pong`
  *    carries the members' directory ids.
  * 4. After the first `pong`, the connecting node sends messages.
@@ -35,8 +32,8 @@ export const protocolVersion = 8;
  * `pong` echoes the sequence number of the last ping received. That confirms the bytes sent before
  * the ping, so more may be sent (send-window.ts). Missing pongs indicate a dead connection.
  *
- * So that any two versions can recognize each other, `hello` and `understands` must start with the
- * same fields in all versions.
+ * So that any two versions can recognize each other, `hello` starts with its version in all of
+ * them. `understands`, `identify`, `ping`, `pong` and `fragment` are the same in all versions.
  */
 export type Frame =
   | ({ readonly kind: 'hello'; readonly version: number } & Hello)
@@ -127,12 +124,28 @@ const frameCodec = oneOf<Frame, 'kind'>('kind', {
   identify: (field) => ({ kind: 'identify', to: field(text) }),
 });
 
+/** A version of the peer protocol. Its codec translates between today's frames and its bytes. */
+export interface Protocol {
+  readonly version: number;
+  readonly codec: Codec<Frame>;
+}
+
+/** Consecutive versions, the newest first. */
+export type Protocols = readonly [Protocol, ...Protocol[]];
+
+/**
+ * The versions that this release speaks. They must include the newest of the previous release, or a
+ * rolling upgrade splits the cluster.
+ */
+export const supportedProtocols: Protocols = [{ version: protocolVersion, codec: frameCodec }];
+
 const frameWriter = new ByteWriter(64 * 1024);
 
-export function encodeFrame(frame: Frame): Uint8Array {
+/** Only the frames that are the same in all versions may be sent without a `protocol`. */
+export function encodeFrame(frame: Frame, protocol = supportedProtocols[0]): Uint8Array {
   // The two zeros reserve the header, which is filled in once the body is known.
   const writer = frameWriter.clear().u32(0).u32(0);
-  frameCodec.write(writer, frame);
+  protocol.codec.write(writer, frame);
   const bytes = writer.finish();
   writeU32(bytes, 0, bytes.length - headerBytes);
   writeU32(bytes, 4, checksum(bytes, headerBytes));
@@ -151,6 +164,8 @@ export function encodeFrame(frame: Frame): Uint8Array {
 export class FrameReader {
   /** The maximum length of a frame body. It may be changed between frames. */
   maxBodyBytes: number;
+  readonly #protocols: Protocols;
+  #protocol: Protocol;
   #chunk: Uint8Array = noBytes;
   #offset = 0;
   /**
@@ -160,8 +175,15 @@ export class FrameReader {
   #partial: Uint8Array = noBytes;
   #partialBytes = 0;
 
-  constructor(maxBodyBytes: number) {
+  constructor(maxBodyBytes: number, protocols = supportedProtocols) {
     this.maxBodyBytes = maxBodyBytes;
+    this.#protocols = protocols;
+    this.#protocol = protocols[0];
+  }
+
+  /** The version in which frames are read: that of the last hello, and before one the newest. */
+  get protocol(): Protocol {
+    return this.#protocol;
   }
 
   /** Whether a frame has arrived only in part. */
@@ -197,7 +219,7 @@ export class FrameReader {
       return null;
     }
     this.#offset += length;
-    return decodeFrame(bytes, start, start + length);
+    return this.#decode(bytes, start, start + length);
   }
 
   /**
@@ -227,7 +249,7 @@ export class FrameReader {
     const bytes = this.#partial;
     this.#partial = noBytes;
     this.#partialBytes = 0;
-    return decodeFrame(bytes, 0, length);
+    return this.#decode(bytes, 0, length);
   }
 
   /**
@@ -245,6 +267,22 @@ export class FrameReader {
     this.#partial.set(rest, this.#partialBytes);
     this.#partialBytes = bytes;
     this.#offset += rest.length;
+  }
+
+  #decode(bytes: Uint8Array, start: number, end: number): Frame {
+    const body = start + headerBytes;
+    if (checksum(bytes, body, end) !== readU32(bytes, start + 4)) {
+      throw new ChaosError('malformed', 'frame checksum mismatch');
+    }
+    const reader = new ByteReader(unpinned(bytes.subarray(body, end)));
+
+    // Read a hello's version first, because its other fields may differ between versions.
+    if (bytes[body] === helloKind && reader.remaining > 4) {
+      this.#protocol = findProtocol(this.#protocols, readU32(bytes, body + 1));
+    }
+    const frame = this.#protocol.codec.read(reader);
+    reader.finish();
+    return frame;
   }
 
   /** Returns the length, with the header, of the frame that begins at `start`. */
@@ -268,26 +306,12 @@ const noBytes = new Uint8Array(0);
 /** The first byte of a hello's body: its index in `frameCodec`. The version (u32) follows. */
 const helloKind = 0;
 
-function decodeFrame(bytes: Uint8Array, start: number, end: number): Frame {
-  const body = start + headerBytes;
-  if (checksum(bytes, body, end) !== readU32(bytes, start + 4)) {
-    throw new ChaosError('malformed', 'frame checksum mismatch');
+function findProtocol(protocols: Protocols, version: number): Protocol {
+  const found = protocols.find((protocol) => protocol.version === version);
+  if (found !== undefined) {
+    return found;
   }
-  const reader = new ByteReader(unpinned(bytes.subarray(body, end)));
-
-  // Check a hello's version first, because its other fields may differ between versions.
-  if (bytes[body] === helloKind && reader.remaining > 4) {
-    checkVersion(readU32(bytes, body + 1));
-  }
-  const frame = frameCodec.read(reader);
-  reader.finish();
-  return frame;
-}
-
-function checkVersion(version: number): void {
-  if (version === protocolVersion) {
-    return;
-  }
-  const message = `protocol version ${version}, but this program supports only ${protocolVersion}`;
-  throw new ChaosError(version > protocolVersion ? 'newer-version' : 'malformed', message);
+  const supported = protocols.map((protocol) => protocol.version).join(' and ');
+  const message = `protocol version ${version}, but this program supports only ${supported}`;
+  throw new ChaosError(version > protocols[0].version ? 'newer-version' : 'malformed', message);
 }

@@ -8,7 +8,7 @@ import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
 import type { Connection } from '../../base/ports/network.ts';
 import type { ConnectionRejection, NoticeCode } from '../notices.ts';
 import type { NodeId } from '../protocol/messages.ts';
-import { encodeFrame, type Frame, FrameReader, type KnownDirectories, protocolVersion } from './frames.ts';
+import { encodeFrame, type Frame, FrameReader, type KnownDirectories, type Protocols } from './frames.ts';
 import { handshakeTimeoutMs, maxFrameBytes, maxHelloBytes, maxPongGapMs, maxUnreadReplyBytes } from './limits.ts';
 import { type AdvertisedAddress, formatName, type Hello } from './roster.ts';
 
@@ -33,15 +33,14 @@ export interface InboundEvents {
   onClose(connection: InboundConnection): void;
 }
 
-/** Tells the remote node the newest protocol version that this node understands. */
-const versionFrame: Frame = { kind: 'understands', newest: protocolVersion };
-
 /** A connection opened by another node. It is closed on a malformed or unexpected frame. */
 export class InboundConnection {
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #events: InboundEvents;
-  readonly #reader = new FrameReader(maxHelloBytes);
+  readonly #reader: FrameReader;
+  /** Tells the remote node the newest protocol version that this node understands. */
+  readonly #versionFrame: Frame;
   readonly #handshakeTimer: Timer;
   /** The remote node's id; null until that node has sent its hello. */
   from: NodeId | null = null;
@@ -58,10 +57,12 @@ export class InboundConnection {
   #isPongDue = false;
   #lastPongMs = 0;
 
-  constructor(clock: Clock, connection: Connection, events: InboundEvents) {
+  constructor(clock: Clock, connection: Connection, events: InboundEvents, protocols: Protocols) {
     this.#clock = clock;
     this.#connection = connection;
     this.#events = events;
+    this.#reader = new FrameReader(maxHelloBytes, protocols);
+    this.#versionFrame = { kind: 'understands', newest: protocols[0].version };
     this.#handshakeTimer = clock.setTimer(handshakeTimeoutMs, () =>
       this.#closeWithNotice('handshake timed out', 'handshake-timeout'),
     );
@@ -131,7 +132,7 @@ export class InboundConnection {
       if (error.code !== 'newer-version') {
         this.#closeWithNotice(`malformed frame: ${error.message}`);
       } else {
-        this.#write(versionFrame);
+        this.#write(this.#versionFrame);
         this.close();
       }
       return null;
@@ -173,7 +174,7 @@ export class InboundConnection {
   #reassemble(stream: number, offset: number, data: Uint8Array): void {
     // Streams are numbered from 1. The first fragment of a newer frame replaces an unfinished one.
     if (offset === 0 && stream > (this.#reassembly?.stream ?? 0)) {
-      this.#reassembly = { stream, offset, reader: new FrameReader(maxFrameBytes) };
+      this.#reassembly = { stream, offset, reader: new FrameReader(maxFrameBytes, [this.#reader.protocol]) };
     }
 
     const current = this.#reassembly;
@@ -210,7 +211,7 @@ export class InboundConnection {
     }
 
     const { kind, version, ...hello } = frame;
-    this.#write(versionFrame);
+    this.#write(this.#versionFrame);
     const rejection = this.#checkCertificate(frame.from) ?? this.#events.onHello(hello, this);
     if (rejection !== null) {
       this.#events.onNotice(`rejected connection: ${rejection.description}`, rejection.code);
@@ -263,7 +264,7 @@ export class InboundConnection {
 
   #write(frame: Frame): void {
     if (!this.#ended) {
-      this.#connection.write(encodeFrame(frame));
+      this.#connection.write(encodeFrame(frame, this.#reader.protocol));
     }
   }
 

@@ -2,7 +2,7 @@ import { type Outcome, success } from '../../../src/base/errors.ts';
 import type { Clock } from '../../../src/base/ports/clock.ts';
 import { toKnownPeers } from '../../../src/raft/codec/directories.ts';
 import type { Message } from '../../../src/raft/protocol/messages.ts';
-import { encodeFrame, type Frame, protocolVersion } from '../../../src/raft/transport/frames.ts';
+import { encodeFrame, type Frame, protocolVersion, supportedProtocols } from '../../../src/raft/transport/frames.ts';
 import type { IdentityStore } from '../../../src/raft/transport/peer-identities.ts';
 import { PeerTransport } from '../../../src/raft/transport/peer-transport.ts';
 import type { MemoryWorld } from '../../../src/simulator/world/world.ts';
@@ -27,15 +27,22 @@ export interface Peer {
   outcome: Outcome<void> | null;
 }
 
-/** A node. By default, every node runs on the host with its name. */
-export function start(world: MemoryWorld, id: string, peers: readonly string[], boot = 1, host = id): Peer {
+/** A node. By default, every node runs on the host with its name, and is of this release. */
+export function start(
+  world: MemoryWorld,
+  id: string,
+  peers: readonly string[],
+  boot = 1,
+  host = id,
+  { Transport = PeerTransport, protocols = supportedProtocols } = {},
+): Peer {
   const { clock, network } = world.host(host).start();
   const listen = { host, port };
   const address = addressOf(host);
-  const transport = new PeerTransport(
+  const transport = new Transport(
     clock,
     network,
-    { clusterId: 'cluster', id, boot, listen, address },
+    { clusterId: 'cluster', id, boot, listen, address, protocols },
     directories(clock),
   );
   transport.setPeers(
