@@ -7,23 +7,24 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { delayedPort } from './delay.mjs';
 
 const host = '127.0.0.1';
 
-export async function startEtcd(directory, link) {
+export async function startEtcd(directory, link, roundTripMs) {
   const members = [];
   for (const id of ['n1', 'n2', 'n3']) {
-    members.push({ id, clientPort: await freePort(), peerPort: await freePort() });
+    members.push({ id, ...(await portsOfMember(roundTripMs)) });
   }
 
   const url = (port) => `http://${host}:${port}`;
   const peerUrl = (port) => (link === 'tls' ? `https://${host}:${port}` : url(port));
   const initial = members.map(({ id, peerPort }) => `${id}=${peerUrl(peerPort)}`).join(',');
-  const processes = members.map(({ id, clientPort, peerPort }) => {
+  const processes = members.map(({ id, clientPort, listenPort, peerPort }) => {
     const args = [
       ['--name', id, '--data-dir', join(directory, id), '--log-level', 'error', '--logger', 'zap'],
       ['--listen-client-urls', url(clientPort), '--advertise-client-urls', url(clientPort)],
-      ['--listen-peer-urls', peerUrl(peerPort), '--initial-advertise-peer-urls', peerUrl(peerPort)],
+      ['--listen-peer-urls', peerUrl(listenPort), '--initial-advertise-peer-urls', peerUrl(peerPort)],
       ['--initial-cluster', initial, '--initial-cluster-state', 'new'],
       link === 'tls' ? ['--peer-auto-tls'] : [],
     ];
@@ -52,20 +53,21 @@ export async function startEtcd(directory, link) {
 const compaction = { snapshotEvery: 100_000, keptEntries: 5000 };
 
 /** Starts the library of a built checkout, with that checkout's own server. */
-export async function startRaft(directory, link, checkout = join(import.meta.dirname, '../..')) {
+export async function startRaft(directory, link, roundTripMs, checkout = join(import.meta.dirname, '../..')) {
   const config = link === 'tls' ? { compaction, secret: randomUUID() } : { compaction };
-  return await startLibrary(directory, config, (settings) => startOurMember(checkout, settings));
+  return await startLibrary(directory, config, roundTripMs, (settings) => startOurMember(checkout, settings));
 }
 
 /** Builds the server in `directory`, and returns a function that starts a cluster of it. */
 export function buildHashicorp(directory) {
   const binary = join(directory, 'hashicorp');
   execFileSync('go', ['build', '-C', join(import.meta.dirname, 'hashicorp'), '-buildvcs=false', '-o', binary, '.']);
-  return (data) => startLibrary(data, { compaction }, (settings) => startHashicorpMember(binary, settings));
+  return (data, _link, roundTripMs) =>
+    startLibrary(data, { compaction }, roundTripMs, (settings) => startHashicorpMember(binary, settings));
 }
 
-async function startLibrary(directory, config, startMember) {
-  const members = await startMembers(directory, ['n1', 'n2', 'n3'], config, startMember);
+async function startLibrary(directory, config, roundTripMs, startMember) {
+  const members = await startMembers(directory, ['n1', 'n2', 'n3'], config, roundTripMs, startMember);
   const leaderIndex = await leaderOf(members);
   return cluster(
     members,
@@ -75,17 +77,24 @@ async function startLibrary(directory, config, startMember) {
   );
 }
 
-async function startMembers(directory, ids, config, startMember) {
+/** The other members connect to `peerPort`, which is a relay to `listenPort` if there is a delay. */
+async function portsOfMember(roundTripMs) {
+  const listenPort = await freePort();
+  const peerPort = roundTripMs > 0 ? await delayedPort(host, listenPort, roundTripMs) : listenPort;
+  return { clientPort: await freePort(), listenPort, peerPort };
+}
+
+async function startMembers(directory, ids, config, roundTripMs, startMember) {
   const ports = new Map();
   for (const id of ids) {
-    ports.set(id, { client: await freePort(), peer: await freePort() });
+    ports.set(id, await portsOfMember(roundTripMs));
   }
-  const peers = Object.fromEntries([...ports].map(([id, { peer }]) => [id, `${host}:${peer}`]));
+  const peers = Object.fromEntries([...ports].map(([id, { peerPort }]) => [id, `${host}:${peerPort}`]));
   return await Promise.all(
-    [...ports].map(([id, { client: clientPort }]) => {
+    [...ports].map(([id, { clientPort, listenPort }]) => {
       const path = join(directory, id);
       mkdirSync(path, { recursive: true });
-      return startMember({ id, peers, path, clientPort, config });
+      return startMember({ id, peers, path, clientPort, config: { ...config, listen: `${host}:${listenPort}` } });
     }),
   );
 }

@@ -5,7 +5,7 @@
  *
  *   npm run build && node bench/raft/compare.mjs [--rounds 3] [--seconds 5] [--clients 1,64]
  *     [--bytes 100,10000,100000] [--placements leader,spread] [--links tcp,tls] [--warm-up 4]
- *     [--peer etcd|hashicorp|FOLDER] [--json]
+ *     [--round-trips 0,20] [--peer etcd|hashicorp|FOLDER] [--json]
  *
  * The peer is etcd 3.4 (Debian's etcd-server), hashicorp/raft (which needs Go), or our library in
  * another built checkout. The last two have our protocol, client and state machine.
@@ -20,8 +20,10 @@
  * The bare disk is measured in every round too: one small write with its fdatasync. Elections count
  * from the first to the last message of a case.
  *
- * The load generator shares the cores with the servers, and there is no network latency. A Go node
- * can use all cores, while ours runs JavaScript on one, so more cores may favour the peer.
+ * The load generator shares the cores with the servers. A Go node can use all cores, while ours
+ * runs JavaScript on one, so more cores may favour the peer. There is no network latency, unless
+ * `--round-trips` lists milliseconds: then this process relays and delays what the members send to
+ * each other, and its CPU time counts among the others'.
  *
  * With the link `tls`, the peers of both systems encrypt their traffic, and the clients of neither.
  */
@@ -42,6 +44,7 @@ const { values } = parseArgs({
     bytes: { type: 'string', default: '100' },
     placements: { type: 'string' },
     links: { type: 'string' },
+    'round-trips': { type: 'string', default: '0' },
     'warm-up': { type: 'string', default: '4' },
     json: { type: 'boolean', default: false },
   },
@@ -62,7 +65,12 @@ const loads = values.bytes
   .flatMap((bytes) =>
     clientCounts.flatMap((clients) => placements.map((placement) => ({ bytes: Number(bytes), clients, placement }))),
   );
-const cases = links.flatMap((link) => loads.map((load) => ({ ...load, link })));
+const roundTripsMs = values['round-trips'].split(',').map(Number);
+if (!roundTripsMs.every((ms) => ms === 0 || (ms >= 2 && ms <= 200))) {
+  throw new Error(`--round-trips must list 0, or 2 to 200 milliseconds, but is ${values['round-trips']}`);
+}
+const networks = links.flatMap((link) => roundTripsMs.map((roundTripMs) => ({ link, roundTripMs })));
+const cases = networks.flatMap((network) => loads.map((load) => ({ ...load, ...network })));
 // On the file system of the checkout, which git ignores there.
 const runs = join(import.meta.dirname, '../../runs');
 mkdirSync(runs, { recursive: true });
@@ -82,9 +90,9 @@ try {
     for (const variant of ['appendMs', 'overwriteMs']) {
       disk[variant].push(...bare[variant]);
     }
-    for (const link of links) {
+    for (const network of networks) {
       for (const system of round % 2 === 0 ? systems : systems.toReversed()) {
-        await measureSystem(system, link, round);
+        await measureSystem(system, network, round);
       }
     }
   }
@@ -116,17 +124,17 @@ function preparePeer(peer) {
   if (!existsSync(join(peer, 'dist/raft/index.js'))) {
     throw new Error(`--peer must be etcd, hashicorp or the folder of a built checkout, but is ${peer}`);
   }
-  return (data, link) => startRaft(data, link, peer);
+  return (data, link, roundTripMs) => startRaft(data, link, roundTripMs, peer);
 }
 
-async function measureSystem({ name, start }, link, round) {
+async function measureSystem({ name, start }, { link, roundTripMs }, round) {
   const systemDirectory = mkdtempSync(join(directory, 'data-'));
-  const cluster = await start(systemDirectory, link);
+  const cluster = await start(systemDirectory, link, roundTripMs);
   try {
     // Warm up both systems, or the first seconds would measure the JIT compiler.
     const warmUp = { bytes: 100, clients: Math.max(...clientCounts), placement: supported.placements.at(-1) };
     await measure(name, cluster, warmUp, { warmUpSeconds, seconds: 0 });
-    for (const load of cases.filter((it) => it.link === link)) {
+    for (const load of cases.filter((it) => it.link === link && it.roundTripMs === roundTripMs)) {
       const result = await measure(name, cluster, load, { warmUpSeconds: warmUpSeconds / 4, seconds });
       measured.push({ name, load, ...result });
       process.stderr.write(`round ${round + 1}: ${name}, ${caseName(load)}: ${Math.round(result.rate)}/s\n`);
@@ -210,7 +218,8 @@ function reportCase(load) {
     const latencies = [of('p50Ms'), of('p99Ms')].map((ms) => ms.toFixed(2));
     const cpu = (metric) => of(metric).toFixed(2);
     const processors = [cpu('serversS'), Math.round(of('serversUs')), cpu('generatorS'), cpu('othersS')];
-    const { bytes, clients, placement, link } = load;
+    const { bytes, clients, placement } = load;
+    const link = linkName(load);
     const counts = [of('failed'), of('elections')];
     const row = [bytes, clients, placement, link, name, Math.round(of('rate')), ...latencies, ...processors, ...counts];
     print(`| ${row.join(' | ')} |`);
@@ -231,8 +240,12 @@ function medianOf(name, load, metric) {
   return median(found.map((it) => it[metric]));
 }
 
-function caseName({ bytes, clients, placement, link }) {
-  return `${bytes} bytes, ${clients} at ${placement}, ${link}`;
+function caseName(load) {
+  return `${load.bytes} bytes, ${load.clients} at ${load.placement}, ${linkName(load)}`;
+}
+
+function linkName({ link, roundTripMs }) {
+  return roundTripMs === 0 ? link : `${link} with a round trip of ${roundTripMs} ms`;
 }
 
 function print(line) {

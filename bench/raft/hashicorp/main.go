@@ -30,6 +30,7 @@ type settings struct {
 	Path       string
 	ClientPort int
 	Config     struct {
+		Listen     string
 		Compaction struct{ SnapshotEvery, KeptEntries uint64 }
 	}
 }
@@ -69,8 +70,9 @@ func start(given settings) *raft.Raft {
 	store := must(wal.Open(given.Path))
 	cache := must(raft.NewLogCache(4096, store))
 	snapshots := must(raft.NewFileSnapshotStore(given.Path, 1, io.Discard))
+	advertised := must(net.ResolveTCPAddr("tcp", given.Peers[given.ID]))
 	// The transport pipelines two requests by default, and its authors advise against more.
-	transport := must(raft.NewTCPTransport(given.Peers[given.ID], nil, 3, 10*time.Second, io.Discard))
+	transport := must(raft.NewTCPTransport(given.Config.Listen, advertised, 3, 10*time.Second, io.Discard))
 
 	var members raft.Configuration
 	for _, id := range slices.Sorted(maps.Keys(given.Peers)) {
