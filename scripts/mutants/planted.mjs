@@ -919,7 +919,7 @@ export const mistakes = [
     name: 'overload-not-shed',
     what: 'a node accepts messages that cannot be applied within their timeout',
     file: 'requests/admission',
-    from: 'backlog === null ||',
-    to: 'true ||',
+    from: 'const isAdmitted = forced ||',
+    to: 'const isAdmitted = true ||',
   },
 ];

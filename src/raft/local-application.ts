@@ -44,8 +44,8 @@ export class LocalApplication<Result> implements Application {
   readonly deliveries: Deliveries;
   readonly sessionResults = new SessionResults();
   readonly lock: StateLock;
-  /** Called when the position has advanced. Skipped and restored messages are not `applied`. */
-  onProgress: (applied: number) => void = () => {};
+  /** Called when the position has advanced. */
+  onProgress: () => void = () => {};
   /** Returns the ID of the cluster's log, or null while this node does not know it. */
   readLogId: () => number | null = () => null;
   readonly #batchSize = new BatchSize();
@@ -93,6 +93,11 @@ export class LocalApplication<Result> implements Application {
     return this.deliveries.position;
   }
 
+  /** The most messages that the state machine takes in one call. */
+  get batchLimit(): number {
+    return this.#machine === null ? Number.POSITIVE_INFINITY : this.#batchSize.limit;
+  }
+
   /**
    * Reads the position that the state machine has persisted in its own storage. Called at startup,
    * before any other method. Returns null if that storage is incomplete.
@@ -111,7 +116,7 @@ export class LocalApplication<Result> implements Application {
     const publish = (count: number): number => {
       this.deliveries.add(count === deliveries.length ? deliveries : deliveries.slice(0, count));
       this.#waiters.check();
-      this.onProgress(Math.max(0, Math.min(count, this.position - this.#stored.position)));
+      this.onProgress();
       return count;
     };
     if (machine === null) {
@@ -233,7 +238,7 @@ export class LocalApplication<Result> implements Application {
       }
       this.deliveries.skipTo(position);
       this.#waiters.check();
-      this.onProgress(0);
+      this.onProgress();
     });
   }
 

@@ -163,14 +163,16 @@ export class LocalMember {
     const committed = () => Math.max(this.#driver?.state?.applied.position ?? 0, this.#requests.committedPosition);
     this.admission = new Admission({
       clock,
-      requestTimeoutMs: settings.requestTimeoutMs,
       maxPendingBytes: defaultMemoryLimitBytes,
-      backlog: () => (config.stateMachine ? committed() - application.position : null),
+      application,
+      backlog: () => committed() - application.position,
+      backlogMs: () => this.#driver?.applyWaitMs ?? 0,
     });
-    application.onProgress = (applied) => this.admission.update(applied);
+    application.onProgress = () => this.admission.update();
     this.#requests = new RequestRunner({
       clock,
       admission: this.admission,
+      position: () => application.position,
       timeScale: timeScaleOf(settings.timing.electionTimeoutMs[0]),
       driver: (precedesStop) => (precedesStop ? this.#runningDriver() : this.#driverForRequest()),
       state: () => this.#driver?.state ?? null,
@@ -640,7 +642,8 @@ export class LocalMember {
   /**
    * Transfers leadership if this leader has been stuck for `maxStuckMs`. A leader is *stuck* while
    * no new entry becomes durable on it, and either its disk lacks committed entries, or it refuses
-   * new entries because its application is too far behind (`applyLag.isFull`).
+   * new entries because of its application (`applyLag.isFull`). It is also stuck while its
+   * application is far behind, which faster followers can cause.
    *
    * The transfer is tried whenever the election timer fires, which on a leader triggers
    * CheckQuorum. The successor must have stored all committed entries, and its application must not
@@ -652,7 +655,7 @@ export class LocalMember {
     events: readonly Event[],
   ): void {
     const isStuck = durableIndex === before.durableIndex && (applyLag?.isFull || durableIndex < commitIndex);
-    if (role.name !== 'leader' || !isStuck) {
+    if (role.name !== 'leader' || !(isStuck || this.#driver?.isFarBehind)) {
       this.#stuckSinceMs = null;
       return;
     }

@@ -3,10 +3,11 @@
 // Open-loop load on three nodes, on the simulated clock.
 
 import * as fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Clock, nowMs, sleep } from '../../src/base/ports/clock.ts';
-import { Raft, type RaftError, type StateMachine } from '../../src/raft/index.ts';
+import { Raft, type RaftConfig, type RaftError, type StateMachine } from '../../src/raft/index.ts';
 import { routineCodes } from '../../src/raft/notices.ts';
+import { Admission } from '../../src/raft/requests/admission.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { bytes } from './rafts.ts';
@@ -28,12 +29,13 @@ interface Cluster {
 }
 
 /** `costMs` gives the time that a node's state machine takes for a call with `count` messages. */
-function withCluster(
+function withCluster<Result>(
   kind: (typeof kinds)[number],
   costMs: (count: number, node: string) => number,
-  work: (cluster: Cluster) => Promise<void>,
+  work: (cluster: Cluster) => Promise<Result>,
   worldOptions: Parameters<typeof memoryWorld>[1] = {},
-): Promise<void> {
+  settings: Pick<RaftConfig, 'params' | 'requestTimeoutMs'> = {},
+): Promise<Result> {
   const world = memoryWorld(1, worldOptions);
   const peers = { n1: 'n1:7000', n2: 'n2:7000', n3: 'n3:7000' };
   const notices: string[] = [];
@@ -51,7 +53,7 @@ function withCluster(
       'blocking applyBatch': { ...base, applyBatch: ({ length }) => block(length) },
       'async applyBatch': { ...base, applyBatch: ({ length }) => wait(length) },
     };
-    const config = { peers, self, path: 'data', requestTimeoutMs, stateMachine: machines[kind] };
+    const config = { peers, self, path: 'data', requestTimeoutMs, stateMachine: machines[kind], ...settings };
     return new Raft({ ...config, onNotice: (_, { code }) => notices.push(code) }, ports);
   };
   const rafts = [create('n1'), create('n2'), create('n3')] as const;
@@ -65,12 +67,14 @@ function withCluster(
   };
   const run = async () => {
     await Promise.all(rafts.map((raft) => raft.start()));
-    await rafts[0].transferLeadership('n1');
-    await rafts[0].apply(bytes('first'));
-    await work({ clock: world.clock, rafts, notices, restart });
+    await rafts[0].transferLeadership('n1', { timeoutMs: 60_000 });
+    await rafts[0].apply(bytes('first'), { timeoutMs: 60_000 });
+    return await work({ clock: world.clock, rafts, notices, restart });
   };
   return world.clock.drive(run());
 }
+
+const withRoundTrip = (ms: number) => ({ network: { latency: { kind: 'constant', ns: (ms / 2) * 1e6 } } }) as const;
 
 /** Makes `count` writes, evenly spread over the time and the writers, and counts their outcomes. */
 async function offer(clock: Clock, writers: readonly Writer[], count: number, durationMs = loadMs) {
@@ -94,14 +98,18 @@ async function offer(clock: Clock, writers: readonly Writer[], count: number, du
   return tally;
 }
 
-/** Checks that the capacity is used, all nodes serve reads, and no refused write takes effect. */
-async function expectShedding({ clock, rafts }: Cluster, writers: readonly Writer[], factor: number) {
+/**
+ * Checks that the capacity is used, all nodes serve reads, and no refused write takes effect. The
+ * onset is a burst, whose results may be late, so the measurement follows it.
+ */
+async function expectShedding({ clock, rafts }: Cluster, writers: readonly Writer[], factor: number, onsetMs = loadMs) {
+  const onset = offer(clock, writers, (factor * onsetMs) / applyMs, onsetMs);
+  await sleep(clock, onsetMs);
   const reads = rafts.map((raft) => sleep(clock, 0.8 * loadMs).then(() => raft.read()));
-  const [tally] = await Promise.all([offer(clock, writers, factor * capacity), ...reads]);
+  const [first, tally] = await Promise.all([onset, offer(clock, writers, factor * capacity), ...reads]);
   expect(tally.other).toBe(0);
-  expect(tally.ok).toBeGreaterThan(capacity);
-  expect(await rafts[0].read()).toBe(1 + tally.ok);
-  return tally;
+  expect(tally.ok).toBeGreaterThan(0.9 * capacity);
+  expect(await rafts[0].read()).toBe(1 + first.ok + first.other + tally.ok);
 }
 
 const slowOn = (nodes: readonly string[]) => (count: number, node: string) =>
@@ -113,7 +121,7 @@ it.each([[2, 'blocking apply'] as const, ...kinds.map((kind) => [10, kind] as co
   (factor, kind) =>
     withCluster(kind, allSlow, async (cluster) => {
       await expectShedding(cluster, cluster.rafts, factor);
-      expect(cluster.notices).not.toContain('slow-apply');
+      expect(cluster.rafts[0].metrics().isLeader).toBe(1);
     }),
 );
 
@@ -169,20 +177,22 @@ it('reports a committed message as committed, although it is not applied in time
       const session = await n1.openSession();
       const options = { timeoutMs: 500 };
       costMs = 3000;
-      expect(await n1.broadcast(bytes('x'), options)).toBe(2);
-      await expect(n1.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'result-unknown', position: 3 });
-      await expect(session.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'timeout', position: 4 });
+      await Promise.all([
+        expect(n1.broadcast(bytes('x'), options)).resolves.toBe(2),
+        expect(n1.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'result-unknown', position: 3 }),
+        expect(session.apply(bytes('x'), options)).rejects.toMatchObject({ code: 'timeout', position: 4 }),
+      ]);
     },
   );
 });
 
 it.each([
-  [20_000, { ok: 90, refused: 0 }],
+  [20_000, { ok: expect.toSatisfy((count) => count > 100) }],
   [2800, { refused: expect.toSatisfy((count) => count > 0) }],
 ])('a stop with a timeout of %i ms leaves no outcome unknown', (timeoutMs, expected) =>
   withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
-    const tally = offer(clock, [n1], 90, 0);
-    await sleep(clock, 50);
+    const tally = offer(clock, [n1], 150, 500);
+    await sleep(clock, 520);
     await n1.stop({ timeoutMs });
     expect(await tally).toMatchObject({ ...expected, other: 0 });
   }),
@@ -234,12 +244,34 @@ it.each([
   );
 });
 
-it('serves a light caller while another node is overloaded', () =>
+it('serves a light caller no worse than the node that is overloaded', () =>
   withCluster('async apply', allSlow, async ({ clock, rafts: [n1, n2] }) => {
-    const light = { apply: (payload: Uint8Array) => n2.apply(payload, { timeoutMs: 0.8 * requestTimeoutMs }) };
-    const [, tally] = await Promise.all([offer(clock, [n1], 3 * capacity), offer(clock, [light], 10)]);
-    expect(tally.ok).toBe(10);
+    const [heavy, light] = await Promise.all([offer(clock, [n1], 3 * capacity), offer(clock, [n2], 20)]);
+    expect(light.ok / 20).toBeGreaterThan(heavy.ok / (3 * capacity));
   }));
+
+/** Runs a job that writes until its leadership ends, and counts its starts and its writes. */
+function runJob({ rafts }: Cluster) {
+  const job = { starts: 0, writes: 0 };
+  for (const raft of rafts) {
+    void raft.whileLeading(async ({ signal, apply }) => {
+      for (job.starts++; !signal.aborted; job.writes++) {
+        await apply(bytes('job'));
+      }
+    });
+  }
+  return job;
+}
+
+it.each([3, 10])("does not fail a leader's job at %i times the capacity", (factor) =>
+  withCluster('async apply', allSlow, async (cluster) => {
+    const job = runJob(cluster);
+    const { refused } = await offer(cluster.clock, cluster.rafts, 2 * factor * capacity, 2 * loadMs);
+    expect(refused).toBeGreaterThan(capacity);
+    expect(cluster.notices).not.toContain('job-failed');
+    expect(job).toEqual({ starts: 1, writes: expect.toSatisfy((count) => count > 8) });
+  }),
+);
 
 it('lets batches grow again if their fixed cost rises under load', () => {
   let syncMs = 1;
@@ -277,17 +309,34 @@ it('a stop waits for the messages that wait for a place in their session', () =>
     },
   ));
 
-it('refuses the end of a sudden burst', () =>
-  withCluster('async apply', allSlow, async ({ clock, rafts: [n1] }) => {
-    const { ok, other } = await offer(clock, [n1], 1500, 0);
-    expect(other).toBe(0);
-    expect(ok).toBeGreaterThan(requestTimeoutMs / 2 / applyMs);
-  }));
-
 describe('refuses nothing', () => {
   it('on other nodes because one follower is slow', () =>
     withCluster('async apply', slowOn(['n3']), async ({ clock, rafts }) => {
       expect(await offer(clock, rafts.slice(0, 2), 400, 1000)).toMatchObject({ ok: 400 });
+    }));
+
+  it('of a burst at an idle follower that is far from its leader', () =>
+    withCluster(
+      'blocking apply',
+      () => 0,
+      async ({ clock, rafts: [, n2] }) => {
+        const startMs = nowMs(clock);
+        const hurried = { apply: (payload: Uint8Array) => n2.apply(payload, { timeoutMs: 1000 }) };
+        expect(await offer(clock, [hurried], 200, 0)).toMatchObject({ ok: 200 });
+        expect(nowMs(clock) - startMs).toBeLessThan(3 * 80);
+      },
+      withRoundTrip(80),
+    ));
+
+  it('of a bulk load that limits its broadcasts in flight', () =>
+    withCluster('async apply', allSlow, async ({ rafts: [n1] }) => {
+      const send = async () => {
+        for (let count = 0; count < 30; count++) {
+          await n1.broadcast(bytes('x'));
+        }
+      };
+      await Promise.all(Array.from({ length: 16 }, send));
+      expect(await n1.read()).toBe(1 + 16 * 30);
     }));
 
   it('of a burst that larger batches absorb', () =>
@@ -312,7 +361,7 @@ describe('refuses nothing', () => {
       },
     ));
 
-  it('because commits take longer than the time that counts as recent', () =>
+  it('because commits are slow', () =>
     withCluster(
       'async apply',
       () => 0,
@@ -347,15 +396,11 @@ describe('refuses nothing', () => {
   });
 });
 
-it('leaves no outcome unknown in sessions if the leader answers late', () => {
+it('sheds the excess of sessions after the leader has answered late', () => {
   let calls = 0;
   const costMs = (count: number, node: string) => (node === 'n1' && ++calls === 60 ? 280 : count * applyMs);
-  return withCluster('blocking applyBatch', costMs, async ({ clock, rafts }) => {
-    const sessions = await Promise.all(rafts.map((raft) => raft.openSession()));
-    const { ok, other } = await offer(clock, sessions, 5 * capacity);
-    expect(ok).toBeGreaterThan(0.8 * capacity);
-    expect(other).toBe(0);
-    expect(await rafts[0].read()).toBe(1 + ok);
+  return withCluster('blocking applyBatch', costMs, async (cluster) => {
+    await expectShedding(cluster, await Promise.all(cluster.rafts.map((raft) => raft.openSession())), 5, 2 * loadMs);
   });
 });
 
@@ -421,13 +466,147 @@ describe('whatever the costs, the bursts, and the times of snapshots and stops',
       }),
       { seed: testSeed(), numRuns: scaled(30), endOnFailure: true },
     ));
+});
 
-  it('under 1 % of the outcomes are unknown at any load', async () =>
+describe('compared with the same cluster without admission', () => {
+  const setting = fc
+    .record({
+      kind: fc.constantFrom(...kinds),
+      roundTripMs: fc.oneof(fc.constantFrom(1, 200), fc.integer({ min: 1, max: 200 })),
+      timeoutMs: fc.constantFrom(1000, 2000, 4000, 10_000),
+      /** How many messages the state machine applies in a timeout, apart from its fixed costs. */
+      messagesPerTimeout: fc.constantFrom(40, 100, 250),
+      batchMs: fc.constantFrom(0, 5, 30, 100),
+    })
+    .map(({ messagesPerTimeout, ...drawn }) => {
+      // With longer blocking calls, a node misses its pings, which is a fault.
+      const maxCallMs = { 'async applyBatch': 100, 'blocking applyBatch': 30, 'async apply': 0, 'blocking apply': 0 };
+      const messageMs = Math.min(drawn.timeoutMs / messagesPerTimeout, drawn.kind.startsWith('async') ? 100 : 25);
+      return { ...drawn, messageMs, batchMs: Math.min(drawn.batchMs, maxCallMs[drawn.kind]) };
+    });
+  type Setting = typeof setting extends fc.Arbitrary<infer Value> ? Value : never;
+
+  function run<Result>(drawn: Setting, work: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+    const { kind, roundTripMs, timeoutMs, messageMs, batchMs } = drawn;
+    const settings = { requestTimeoutMs: timeoutMs, params: { electionTimeoutMs: [1500, 3000] } } as const;
+    return withCluster(kind, (count) => batchMs + count * messageMs, work, withRoundTrip(roundTripMs), settings);
+  }
+
+  async function runWithoutAdmission<Result>(drawn: Setting, work: (cluster: Cluster) => Promise<Result>) {
+    using _ = vi.spyOn(Admission.prototype, 'tryAdmit').mockReturnValue(true);
+    return await run(drawn, work);
+  }
+
+  /** Returns a writer that adds each call to `calls` when it ends. */
+  function recorded(clock: Clock, raft: Raft, calls: { outcome: string; startMs: number; endMs: number }[]): Writer {
+    return {
+      async apply(payload) {
+        const startMs = nowMs(clock);
+        const applying = raft.apply(payload);
+        const outcome = await applying.then(
+          () => 'ok',
+          ({ code }: RaftError) => code,
+        );
+        calls.push({ outcome, startMs, endMs: nowMs(clock) });
+        return await applying;
+      },
+    };
+  }
+
+  it('a load that completes there within half its timeout is not refused', async () => {
+    const share = (max: number) => fc.integer({ min: 0, max: 100 * max }).map((percent) => percent / 100);
+    // Times are in timeouts. `speedUp` makes the messages cheaper, and the bursts larger.
+    const burst = fc.record({ node: fc.nat(2), at: share(1), duration: fc.constantFrom(0, 0.1, 1), work: share(0.6) });
+    const load = fc.record({ bursts: fc.array(burst, { minLength: 1, maxLength: 4 }), speedUp: fc.constantFrom(1, 5) });
+    let comparedCount = 0;
     await fc.assert(
-      fc.property(setting, fc.constantFrom(0.5, 1, 3), async (drawn, timeouts) => {
-        const { ok, refused, other } = await tallyOf(drawn, timeouts * requestTimeoutMs);
-        expect(other / (ok + refused + other)).toBeLessThan(0.01);
+      fc.property(setting, load, async (slow, { bursts, speedUp }) => {
+        const drawn = { ...slow, messageMs: slow.messageMs / speedUp };
+        const { timeoutMs, messageMs } = drawn;
+        const callsOf = async ({ clock, rafts }: Cluster) => {
+          const calls: Parameters<typeof recorded>[2] = [];
+          const offers = bursts.map(async ({ node, at, duration, work }) => {
+            await sleep(clock, at * timeoutMs);
+            const count = Math.ceil((work * timeoutMs) / messageMs);
+            await offer(clock, [recorded(clock, rafts[node]!, calls)], count, duration * timeoutMs);
+          });
+          await Promise.all(offers);
+          return calls;
+        };
+        const reference = await runWithoutAdmission(drawn, callsOf);
+        if (reference.every(({ outcome, startMs, endMs }) => outcome === 'ok' && endMs - startMs <= timeoutMs / 2)) {
+          comparedCount++;
+          expect((await run(drawn, callsOf)).filter(({ outcome }) => outcome !== 'ok')).toEqual([]);
+        }
       }),
-      { seed: testSeed(), numRuns: scaled(15), endOnFailure: true },
+      { seed: testSeed(), numRuns: scaled(16), endOnFailure: true },
+    );
+    expect(comparedCount).toBeGreaterThanOrEqual(scaled(2));
+  });
+
+  it('lasting overload is refused definitely, while the capacity is used and a job goes on', async () =>
+    await fc.assert(
+      fc.property(
+        setting,
+        fc.constantFrom(2, 10),
+        fc.subarray([0, 1, 2], { minLength: 1 }),
+        async (drawn, factor, nodes) => {
+          const { kind, timeoutMs, roundTripMs, messageMs, batchMs } = drawn;
+          // A message that has waited for half its timeout needs time for its commit and its batch.
+          // A commit through a follower takes two round trips, and many turns of blocked event loops.
+          const callsPerBatch = {
+            'async applyBatch': 5,
+            'blocking applyBatch': 2,
+            'async apply': 1,
+            'blocking apply': 1,
+          };
+          const callMs = callsPerBatch[kind] * (batchMs + messageMs);
+          const commitMs = 2 * roundTripMs + (kind.startsWith('blocking') ? 20 * callMs : 0);
+          fc.pre(commitMs + callMs <= timeoutMs / 6);
+          const perTimeout = await runWithoutAdmission(drawn, async ({ clock, rafts: [n1] }) => {
+            const count = Math.ceil((2 * timeoutMs) / messageMs);
+            const last = Math.max(
+              ...(await Promise.all(Array.from({ length: count }, () => n1.broadcast(bytes('x'))))),
+            );
+            const startMs = nowMs(clock);
+            await n1.applied(last, { timeoutMs: 10 * timeoutMs });
+            return (count * timeoutMs) / (nowMs(clock) - startMs);
+          });
+
+          await run(drawn, async (cluster) => {
+            const { clock, rafts, notices } = cluster;
+            const calls: Parameters<typeof recorded>[2] = [];
+            const writers = nodes.map((node) => recorded(clock, rafts[node]!, calls));
+            // What arrives before the first commits come back is a burst, whose results may be late.
+            const onsetMs = 2 * timeoutMs + factor * 4 * roundTripMs;
+            const measuredMs = 2 * timeoutMs;
+            const durationMs = onsetMs + measuredMs;
+            const offering = offer(
+              clock,
+              writers,
+              Math.ceil((factor * perTimeout * durationMs) / timeoutMs),
+              durationMs,
+            );
+            await sleep(clock, onsetMs);
+
+            const job = runJob(cluster);
+            const fromMs = nowMs(clock);
+            while (nowMs(clock) < fromMs + measuredMs) {
+              await sleep(clock, timeoutMs / 10);
+              const metrics = rafts.map((raft) => raft.metrics());
+              expect(Math.max(...metrics.map((each) => each.unappliedMessages))).toBeLessThan(perTimeout);
+              expect(Math.max(...metrics.map((each) => each.pendingRequests))).toBeLessThan(factor * perTimeout);
+            }
+            const ended = calls.filter(({ endMs }) => endMs > fromMs);
+            const completed = job.writes + ended.filter(({ outcome }) => outcome === 'ok').length;
+            expect(completed).toBeGreaterThanOrEqual((0.9 * perTimeout * measuredMs) / timeoutMs);
+            expect(new Set(ended.map(({ outcome }) => outcome))).toEqual(new Set(['ok', 'overloaded']));
+            expect(job).toEqual({ starts: 1, writes: expect.toSatisfy((count) => count >= 3) });
+            await offering;
+            expect(notices).not.toContain('job-failed');
+          });
+        },
+      ),
+      { seed: testSeed(), numRuns: scaled(3), endOnFailure: true },
     ));
 });

@@ -613,7 +613,7 @@ export class AvailabilityMonitor {
     const isExpected =
       hasTimedOutInQueue ||
       (error.code === 'leadership-lost' && followsLargeMessage) ||
-      (error.code === 'overloaded' && !route.startsWith('GET') && this.#followsSlowApply(node, startMs));
+      (error.code === 'overloaded' && !route.startsWith('GET') && this.#overlapsSlowApply(node, startMs));
     if ((wasAlwaysServing && !isExpected) || (isLate && error.definite)) {
       const problem = `${route} on ${node} ${describeFailure(error)} after ${elapsedMs} ms`;
       this.#reportWhileStable('spurious-error', node, problem);
@@ -621,12 +621,11 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Whether the application of this node or its leader was slow shortly before a call. The library
-   * predicts a message's wait from that pace for about a request timeout, and may refuse a burst.
+   * Whether the application of this node or its leader was slow during a call. A write may be
+   * refused only while work really waits.
    */
-  #followsSlowApply(node: NodeId, startMs: number): boolean {
-    const sinceMs = startMs - this.#requestTimeoutMs - this.#maxCallLatencyMs;
-    return [node, this.#leader?.node ?? node].some((each) => this.#lastEventsOf(each).slowApplyMs >= sinceMs);
+  #overlapsSlowApply(node: NodeId, startMs: number): boolean {
+    return [node, this.#leader?.node ?? node].some((each) => this.#lastEventsOf(each).slowApplyMs >= startMs);
   }
 
   /**

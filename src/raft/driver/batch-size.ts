@@ -17,6 +17,11 @@ export class BatchSize {
   /** The duration of the last call with a single message, or of a shorter call since. */
   #fixedCostMs = 0;
 
+  /** The size of a batch that is no probe. It is 1 until a call is recorded. */
+  get limit(): number {
+    return this.#size;
+  }
+
   get next(): number {
     return this.#fullBatches === batchesPerProbe ? 1 : this.#size;
   }

@@ -1,45 +1,35 @@
-// The rule for overload: a node lets a message into the log only while fewer are ahead of it than
-// its state machine has recently applied. The others wait here, in order, and one that has waited
-// for half its time is refused. It has then had no effect.
+// The rule for overload: while the state machine is behind, a new message waits here until twice as
+// many have been applied since its call as are still ahead of it. After half its timeout it is
+// refused, and has had no effect. ../README.md has the reasons.
 //
-// *Ahead* are the committed messages that this node has yet to apply, and its own uncommitted ones.
-// *Recently* means in about a tenth of the timeout, so that is how long an admitted message waits
-// for the state machine. The count is no estimate of a capacity. A count that is too low only
-// delays messages, and doubles with each round, as in TCP's slow start.
-//
-// Other nodes' messages may fill that room for good, and so may messages that were lost on their
-// way to the leader. So a node also has a small share of its own: 8 messages in each such period,
-// while the backlog is less than twice as long.
-//
-// For example, `apply` takes 10 ms, the timeout is 10 s, and 1,500 messages arrive at an idle node:
-//
-// 1. The first 8 are admitted.
-// 2. Each one that is applied makes room for two, until about 100 are ahead: a second's worth.
-// 3. From then on, one is admitted for each that is applied.
-// 4. After 5 s, about 600 have been admitted, and the other 900 are refused.
+// The state machine is *behind* if more committed messages wait than it takes in one call, or if it
+// hangs. *Ahead* are those messages, and the uncommitted ones. For example, `apply` takes
+// 10 ms, and a message has waited for almost 5 s, in which 500 were applied. It is admitted if at
+// most 250 are ahead, and has its result 2.5 s later.
 
-import { type Clock, nowMs, type Timer } from '../../base/ports/clock.ts';
+import type { Clock, Timer } from '../../base/ports/clock.ts';
 import { setDeadline } from '../deadline.ts';
 import { abortedError, RaftError } from '../errors.ts';
 import { maxQueuedBytes } from '../transport/limits.ts';
-import { notAdmittedCode } from './retry.ts';
+import { maxQueuedShare, notAdmittedCode } from './retry.ts';
 
-/** So many messages may be ahead even if the state machine has been idle. */
-const minWindow = 8;
-/** The share of the timeout that counts as recent. */
-const recentShare = 0.1;
 /** Uncommitted messages may fill half of the leader's send queue. Raft's own need the rest. */
 const maxAdmittedBytes = maxQueuedBytes / 2;
 /** The memory of a pending request apart from its message: its timer, promises and records. */
 const requestOverheadBytes = 1024;
+/** A refusal would fail a leader's job. So its message is admitted after this share of the wait. */
+const jobWaitShare = 0.2;
 
 export interface AdmissionDeps {
   readonly clock: Clock;
-  readonly requestTimeoutMs: number;
   /** The limit for the memory of all pending requests. */
   readonly maxPendingBytes: number;
-  /** How many committed messages the state machine has yet to apply. Null if there is none. */
-  backlog(): number | null;
+  /** The last position that the state machine has applied, and the most it takes in one call. */
+  readonly application: { readonly position: number; readonly batchLimit: number };
+  /** How many committed messages the state machine has yet to apply. */
+  backlog(): number;
+  /** How long the oldest of them has waited, in milliseconds. */
+  backlogMs(): number;
 }
 
 /** A message that asks for admission. */
@@ -47,10 +37,13 @@ export interface Candidate {
   readonly bytes: number;
   /** The time that its call has left, in milliseconds. */
   readonly remainingMs: number;
+  /** The state machine's position when the call began to wait, perhaps in its session. */
+  readonly startPosition: number;
+  readonly isOfJob: boolean;
 }
 
-interface Waiter extends Candidate {
-  readonly refusalMs: number;
+interface Waiter {
+  readonly candidate: Candidate;
   readonly timer: Timer;
   readonly resolve: () => void;
   readonly reject: (error: RaftError) => void;
@@ -60,15 +53,14 @@ interface Waiter extends Candidate {
 export class Admission {
   /** All pending requests, including reads, and their approximate memory. */
   readonly pending = { requests: 0, bytes: 0 };
+  /** How long this node's last message took to commit, in milliseconds. */
+  commitMs = 0;
   readonly #deps: AdmissionDeps;
   readonly #queue = new Set<Waiter>();
   /** The messages that were admitted, and have no response yet. */
   readonly #admitted = { count: 0, bytes: 0 };
-  /** The messages that were recently applied and admitted. The counts shrink as time passes. */
-  readonly #recent = { applied: 0, admitted: 0 };
-  #updatedMs = 0;
-  /** Whether messages wait although the state machine has nothing to do. */
-  #isStarved = false;
+  /** Whether a message was refused since the queue was last empty. */
+  #isShedding = false;
   #isScheduled = false;
 
   constructor(deps: AdmissionDeps) {
@@ -97,12 +89,15 @@ export class Admission {
   }
 
   /**
-   * Admits a message if there is room, and returns whether it did. A retry of a message that may be
-   * in the log already is `forced`, because a refusal would leave its outcome unknown.
+   * Admits a message if it need not wait, and returns whether it did. A retry of a message that may
+   * be in the log already is `forced`, because a refusal would leave its outcome unknown.
    */
   tryAdmit(candidate: Candidate, forced: boolean): boolean {
-    this.update();
-    const isAdmitted = forced || (this.#queue.size === 0 && this.#hasRoom(candidate));
+    // A backlog that is shorter than a commit would be gone before a waiting message could follow.
+    const isBrief = this.#deps.backlogMs() <= Math.min(this.commitMs, candidate.remainingMs / 20);
+    this.#isShedding &&= this.#queue.size > 0;
+    const isAdmitted =
+      forced || (this.#queue.size === 0 && (isBrief || this.#isDue(candidate)) && this.#fits(candidate));
     if (isAdmitted) {
       this.#admit(candidate);
     }
@@ -113,16 +108,21 @@ export class Admission {
   wait(candidate: Candidate, maxWaitMs: number, signal?: AbortSignal): Promise<void> {
     const { clock, backlog } = this.#deps;
     return clock.promise((resolve, reject) => {
-      const timer = setDeadline(clock, maxWaitMs, signal, () => {
+      const timer = setDeadline(clock, candidate.isOfJob ? jobWaitShare * maxWaitMs : maxWaitMs, signal, () => {
         this.#queue.delete(waiter);
         this.update();
-        const ahead = `${this.#admitted.count} messages were not committed yet, and ${backlog() ?? 0} not applied`;
+        if (candidate.isOfJob && !signal?.aborted) {
+          this.#admit(candidate);
+          resolve();
+          return;
+        }
+        this.#isShedding ||= !signal?.aborted;
+        const ahead = `${this.#admitted.count} messages were not committed yet, and ${backlog()} not applied`;
         const message = `the message waited ${maxWaitMs} ms for its turn; ${ahead}`;
         reject(signal?.aborted ? abortedError(signal, true) : new RaftError(notAdmittedCode, message, true));
       });
-      const waiter = { ...candidate, refusalMs: nowMs(clock) + maxWaitMs, timer, resolve, reject };
+      const waiter = { candidate, timer, resolve, reject };
       this.#queue.add(waiter);
-      this.update();
     });
   }
 
@@ -133,22 +133,12 @@ export class Admission {
     this.update();
   }
 
-  /** Must be called after each step, and when `applied` messages have left the backlog. */
-  update(applied = 0): void {
-    const { clock, backlog, requestTimeoutMs } = this.#deps;
-    const timeMs = nowMs(clock);
-    const keptShare = Math.max(0, 1 - (timeMs - this.#updatedMs) / (recentShare * requestTimeoutMs));
-    this.#recent.admitted *= keptShare;
-    // This count does not shrink while it is itself what keeps the state machine idle. Otherwise it
-    // could not grow on a cluster that takes long to commit.
-    this.#recent.applied = this.#recent.applied * (this.#isStarved ? 1 : keptShare) + applied;
-    this.#updatedMs = timeMs;
-    this.#isStarved = this.#queue.size > 0 && !backlog();
-
+  /** Must be called whenever the state machine's position has advanced. */
+  update(): void {
     // The next turn comes after the forced retry of an attempt that has just released its place.
     if (this.#queue.size > 0 && !this.#isScheduled) {
       this.#isScheduled = true;
-      clock.soon(() => this.#admitWaiters());
+      this.#deps.clock.soon(() => this.#admitWaiters());
     }
   }
 
@@ -163,34 +153,35 @@ export class Admission {
 
   #admitWaiters(): void {
     this.#isScheduled = false;
-    const timeMs = nowMs(this.#deps.clock);
     for (const waiter of this.#queue) {
-      // After a stall of the event loop, the timer that refuses a waiter may be yet to fire.
-      if (timeMs > waiter.refusalMs || !this.#hasRoom(waiter)) {
+      if (!this.#isDue(waiter.candidate) || !this.#fits(waiter.candidate)) {
         return;
       }
       this.#queue.delete(waiter);
-      this.#admit(waiter);
+      this.#admit(waiter.candidate);
       waiter.timer.cancel();
       waiter.resolve();
     }
-    this.#isStarved = false;
   }
 
-  #hasRoom({ bytes, remainingMs }: Candidate): boolean {
-    const admitted = this.#admitted;
-    const backlog = this.#deps.backlog();
-    // Reads wait behind the same backlog, so more time than usual does not allow a longer one.
-    const applied = Math.floor(this.#recent.applied * Math.min(1, remainingMs / this.#deps.requestTimeoutMs));
-    const keepsUp =
-      backlog === null ||
-      backlog + admitted.count < minWindow + applied ||
-      (this.#recent.admitted + 1 < minWindow && backlog < minWindow + 2 * applied);
-    return keepsUp && (admitted.count === 0 || admitted.bytes + bytes <= maxAdmittedBytes);
+  #isDue({ remainingMs, startPosition }: Candidate): boolean {
+    const { application, backlog, backlogMs } = this.#deps;
+    const applied = application.position - startPosition;
+    const isBehind = backlog() > application.batchLimit || backlogMs() > maxQueuedShare * remainingMs;
+    const uncommitted = this.#admitted.count;
+    if (isBehind) {
+      // Other nodes see the same room, and their uncommitted messages are unknown here.
+      return 2 * (backlog() + 2 * uncommitted) <= applied;
+    }
+    // In lasting overload, a short gap must not let the whole queue in.
+    return !this.#isShedding || backlog() + uncommitted <= applied;
+  }
+
+  #fits({ bytes }: Candidate): boolean {
+    return this.#admitted.count === 0 || this.#admitted.bytes + bytes <= maxAdmittedBytes;
   }
 
   #admit({ bytes }: Candidate): void {
-    this.#recent.admitted++;
     this.#admitted.count++;
     this.#admitted.bytes += bytes;
   }

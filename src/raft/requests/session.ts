@@ -16,13 +16,17 @@ import { Waiters } from './waiters.ts';
 
 export type SessionRequestOptions = RequestOptions & { readonly restamp: () => SessionStamp };
 /** The limits of one call for a message that has a sequence number. */
-type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs' | 'precedesStop'>;
+type SendLimits = Pick<RequestOptions, 'timeoutMs' | 'signal' | 'queuedMs' | 'precedesStop'> & {
+  readonly startPosition: number;
+};
 
 /** The methods of the Raft node that a client session calls. */
 export interface SessionDeps<Result> {
   readonly clock: Clock;
   readonly defaultTimeoutMs: number;
   readonly maxPendingMessages: number;
+  /** The last position that this node has applied. */
+  position(): number;
   /**
    * Makes a graceful stop wait until the returned function is called. Returns null if the stop has
    * already begun.
@@ -122,6 +126,7 @@ export class Session<Result = unknown> {
       takeSequence,
       reserveSequence: (timeoutMs, signal) => this.#reserveSequence(takeSequence, copy.length, timeoutMs, signal),
       delayStop: this.#ports.delayStop,
+      position: this.#ports.position,
       send: (sequence, limits, mayBeDelivered) => this.#sendInOrder(copy, sequence, limits, mayBeDelivered),
       broadcastAndApply: (broadcast, timeoutMs, signal) => this.#ports.broadcastAndApply(broadcast, timeoutMs, signal),
       release: (sequence) => this.#release(sequence),
@@ -137,7 +142,7 @@ export class Session<Result = unknown> {
   async #sendInOrder(
     payload: Uint8Array,
     sequence: number,
-    { timeoutMs, signal, queuedMs = 0, precedesStop = false }: SendLimits,
+    { timeoutMs, signal, queuedMs = 0, startPosition, precedesStop = false }: SendLimits,
     wasUncertain: boolean,
   ): Promise<number> {
     const { clock } = this.#ports;
@@ -161,6 +166,7 @@ export class Session<Result = unknown> {
             signal,
             isIdempotent: true,
             queuedMs,
+            startPosition,
             precedesStop,
             restamp,
             mayBeInLog: mayBeDelivered,
@@ -259,7 +265,7 @@ export class Session<Result = unknown> {
 }
 
 /** The session operations that a `SessionMessage` depends on. */
-interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply' | 'delayStop'> {
+interface SessionHandle<Result> extends Pick<SessionDeps<Result>, 'broadcastAndApply' | 'delayStop' | 'position'> {
   takeSequence(): number | null;
   reserveSequence(
     timeoutMs: number,
@@ -363,6 +369,7 @@ export class SessionMessage<Result = unknown> {
   }
 
   async #send(timeoutMs: number, signal: AbortSignal | undefined, precedesStop: boolean): Promise<number> {
+    const startPosition = this.#session.position();
     this.#sequence ??= this.#session.takeSequence();
     let queuedMs = 0;
     if (this.#sequence === null) {
@@ -377,7 +384,7 @@ export class SessionMessage<Result = unknown> {
     }
 
     try {
-      const limits = { timeoutMs: timeoutMs - queuedMs, signal, queuedMs, precedesStop };
+      const limits = { timeoutMs: timeoutMs - queuedMs, signal, queuedMs, startPosition, precedesStop };
       this.#position = await this.#session.send(this.#sequence, limits, this.#mayBeDelivered);
     } catch (error) {
       this.#mayBeDelivered = !(error instanceof RaftError && error.definite);

@@ -1,22 +1,40 @@
 import { expect, it } from 'vitest';
-import { nowMs, sleep } from '../../../src/base/ports/clock.ts';
+import { nowMs } from '../../../src/base/ports/clock.ts';
 import { Admission } from '../../../src/raft/requests/admission.ts';
 import { virtualClock } from '../../../src/simulator/world/clock.ts';
 
 const MiB = 1024 * 1024;
-const message = (bytes = 0, remainingMs = 10_000) => ({ bytes, remainingMs });
+const message = (bytes = 0, isOfJob = false) => ({ bytes, remainingMs: 10_000, startPosition: 0, isOfJob });
 
-function admissionWith(backlog: () => number | null) {
+function admissionWith(backlog = 0, backlogMs = 0) {
   const clock = virtualClock();
-  const admission = new Admission({ clock, requestTimeoutMs: 10_000, maxPendingBytes: 2 * 1024 + 10, backlog });
-  /** Offers messages until one must wait, and returns how many were admitted. */
-  const fill = (bytes = 0): number => (admission.tryAdmit(message(bytes), false) ? 1 + fill(bytes) : 0);
-  return { clock, admission, fill };
+  const application = { position: 0, batchLimit: 1, backlog, backlogMs };
+  const admission = new Admission({
+    clock,
+    maxPendingBytes: 2 * 1024 + 10,
+    application,
+    backlog: () => application.backlog,
+    backlogMs: () => application.backlogMs,
+  });
+  /** Offers up to 1,000 messages until one must wait, and returns how many were admitted. */
+  const fill = (bytes = 0, count = 0): number =>
+    count < 1000 && admission.tryAdmit(message(bytes), false) ? fill(bytes, count + 1) : count;
+  const outcomeOf = (maxWaitMs: number, candidate = message(), signal?: AbortSignal) =>
+    admission.wait(candidate, maxWaitMs, signal).then(
+      () => `admitted at ${nowMs(clock)}`,
+      ({ code, definite }) => `${code} at ${nowMs(clock)}, definite: ${definite}`,
+    );
+  const changeAt = (timeMs: number, change: Partial<typeof application>) =>
+    clock.setTimer(timeMs, () => {
+      Object.assign(application, change);
+      admission.update();
+    });
+  return { clock, application, admission, fill, outcomeOf, changeAt };
 }
 
 it('bounds the memory of pending requests, and always accepts one if no other is pending', async () => {
   // Each request counts with a kibibyte in addition to its message.
-  const { admission } = admissionWith(() => null);
+  const { admission } = admissionWith();
   const overloaded = { code: 'overloaded', definite: true };
   await admission.track(5000, async () => {
     await expect(admission.track(0, async () => {})).rejects.toMatchObject(overloaded);
@@ -28,43 +46,48 @@ it('bounds the memory of pending requests, and always accepts one if no other is
   expect(admission.pending).toEqual({ requests: 0, bytes: 0 });
 });
 
-it('bounds the bytes on the way to the leader, also without a state machine', () => {
-  const { admission, fill } = admissionWith(() => null);
+it('bounds the bytes on the way to the leader', () => {
+  const { admission, fill } = admissionWith();
   expect(fill(MiB)).toBe(4);
   admission.release(message(MiB));
   expect(fill(MiB)).toBe(1);
 });
 
-it('admits eight messages more than were applied recently, less the backlog', async () => {
-  let backlog = 0;
-  const { clock, admission, fill } = admissionWith(() => backlog);
-  expect(fill()).toBe(8);
-  backlog = 30;
-  admission.update(100);
-  expect(admission.tryAdmit(message(0, 1000), false)).toBe(false);
-  expect(fill()).toBe(70);
-
-  await clock.drive(sleep(clock, 1000));
-  expect(fill()).toBe(0);
+it.each([
+  ['is idle', 1000, {}],
+  ['takes its backlog in one call', 1000, { backlog: 50, backlogMs: 300, batchLimit: 50 }],
+  ['has been behind for less than a commit takes', 1000, { backlog: 50, backlogMs: 80 }],
+  ['is behind', 0, { backlog: 50, backlogMs: 81 }],
+  ['hangs', 0, { backlog: 1, backlogMs: 5001 }],
+  ['has applied twice its backlog since the call', 1, { backlog: 50, backlogMs: 81, position: 100 }],
+])('if the state machine %s, %i messages go in at once', (_, count, state) => {
+  const { admission, application, fill } = admissionWith();
+  admission.commitMs = 80;
+  Object.assign(application, state);
+  expect(fill()).toBe(count);
   expect(admission.tryAdmit(message(), true)).toBe(true);
 });
 
-it('is not blocked by messages that get no response', async () => {
-  const { clock, fill } = admissionWith(() => 0);
-  fill();
-  await clock.drive(sleep(clock, 1000));
-  expect(fill()).toBe(7);
+it('admits in order, and refuses a message that has waited too long', async () => {
+  const { clock, outcomeOf, changeAt } = admissionWith(30, 100);
+  changeAt(10, { position: 19, backlog: 11 });
+  changeAt(20, { position: 20, backlog: 10 });
+  const outcomes = await clock.drive(Promise.all([outcomeOf(50), outcomeOf(50)]));
+  expect(outcomes).toEqual(['admitted at 20', 'not-admitted at 50, definite: true']);
 });
 
-it('admits in order, and refuses a message that has waited too long', async () => {
-  const { clock, admission, fill } = admissionWith(() => 0);
-  fill();
-  const outcomes = [0, 1].map(() =>
-    admission.wait(message(), 50).then(
-      () => `admitted at ${nowMs(clock)}`,
-      ({ definite }) => `refused at ${nowMs(clock)}, definite: ${definite}`,
-    ),
-  );
-  clock.setTimer(10, () => admission.release(message()));
-  expect(await clock.drive(Promise.all(outcomes))).toEqual(['admitted at 10', 'refused at 50, definite: true']);
+it.each([
+  ['all', 100, 10],
+  ['after a refusal only as many as were applied', 5, 4],
+])('when the state machine has caught up, admits %s', async (_, firstWaitMs, count) => {
+  const { clock, outcomeOf, changeAt } = admissionWith(3, 100);
+  changeAt(10, { position: 3, backlog: 0, backlogMs: 0 });
+  const outcomes = Array.from({ length: 10 }, (_, index) => outcomeOf(index === 0 ? firstWaitMs : 100));
+  expect((await clock.drive(Promise.all(outcomes))).filter((each) => each === 'admitted at 10')).toHaveLength(count);
+});
+
+it("admits a job's message after a fifth of the wait, unless it is aborted", async () => {
+  const { clock, outcomeOf } = admissionWith(30, 100);
+  const outcomes = [outcomeOf(50, message(0, true)), outcomeOf(50, message(0, true), AbortSignal.abort())];
+  expect(await clock.drive(Promise.all(outcomes))).toEqual(['admitted at 10', 'aborted at 0, definite: true']);
 });

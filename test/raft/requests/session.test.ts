@@ -35,6 +35,7 @@ function scene() {
     clock,
     defaultTimeoutMs: 10_000,
     maxPendingMessages: 100,
+    position: () => 0,
     delayStop: () => () => {},
     trackPending: (_, wait) => wait(),
     send: (_, { restamp, timeoutMs }) =>
