@@ -57,6 +57,13 @@ export const mistakes = [
     to: 'false',
   },
   {
+    name: 'majority-forms-cluster',
+    what: 'a majority with empty directories forms a new cluster, without hearing from the other members',
+    file: 'driver/driver',
+    from: 'isFoundingRequest(message) ? this.formationObstacle : null',
+    to: 'null',
+  },
+  {
     name: 'learner-campaigns',
     what: 'a node that is not a voter starts elections',
     file: 'protocol/election',

@@ -65,9 +65,9 @@ export const raftOptions = {
   },
   settings: {
     summary:
-      'equal or uneven; with uneven, a node gets different timeouts, compaction settings, session limit and peers each time it starts',
+      'equal, uneven or wrong-path; with uneven, a node gets different timeouts, compaction settings, session limit and peers each time it starts; with wrong-path, all nodes but n1 briefly run without their data when they restart',
     default: 'equal',
-    values: ['equal', 'uneven'],
+    values: ['equal', 'uneven', 'wrong-path'],
   },
   bug: {
     summary: 'a planted bug, as with --bug',
@@ -85,6 +85,7 @@ export type RaftSettings = Pick<
   | 'applyDelayMs'
   | 'streamDelayMs'
   | 'isUneven'
+  | 'triesWrongPath'
   | 'compaction'
   | 'limits'
 >;
@@ -125,6 +126,7 @@ export function raftSettings(options: SystemOptions): RaftSettings {
     applyDelayMs: rawValue('apply-delay') === 'none' ? 0 : parse('apply-delay', intervalType),
     streamDelayMs: rawValue('stream-delay') === 'none' ? 0 : parse('stream-delay', intervalType),
     isUneven: parse('settings', settingsType) === 'uneven',
+    triesWrongPath: parse('settings', settingsType) === 'wrong-path',
     // Some entries are kept, so that a follower that is slightly behind can catch up without the
     // snapshot.
     compaction: snapshotEvery === null ? null : { snapshotEvery, keptEntries: Math.floor(snapshotEvery / 5) },

@@ -167,6 +167,16 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     },
     // A follower restarts on an earlier copy of its disk, which ordinary Raft does not survive.
     { name: 'old-directory', weight: 2, faults: [[rollback(5, 12), rollback(7, 8), rollback(10, 4)]] },
+    // A majority restarts without its directories, while n1, which has the data, is up or is not.
+    {
+      name: 'lost-directories',
+      weight: bug === null ? 2 : 0,
+      faults: [
+        ['kill:target=all', 'power:target=all'],
+        ['partition:shape=isolate-one', 'kill:target=one'],
+      ],
+      options: { settings: 'wrong-path' },
+    },
     // Clients retry messages in sessions, which filter out duplicates. Only this workload opens
     // more sessions than the nodes can keep.
     {

@@ -30,6 +30,7 @@ export const configKeys = [
   'listen',
   'clientAddress',
   'join',
+  'assumeNew',
   'stateMachine',
   'compaction',
   'sessions',
@@ -84,6 +85,7 @@ export function resolveConfig(config: RaftConfig) {
     timing,
     clusterId,
     join,
+    assumeNew: resolveAssumedNew(config, Object.keys(addresses)),
     requestTimeoutMs,
     listen: parseAddressOption('listen', config.listen ?? address),
     clientAddress: config.clientAddress ?? null,
@@ -283,6 +285,15 @@ function resolveAddresses({ peers, self, join }: RaftConfig): Readonly<Record<No
     );
   }
   return addresses;
+}
+
+function resolveAssumedNew({ assumeNew = [], join }: RaftConfig, names: readonly NodeId[]): readonly NodeId[] {
+  const isValid = Array.isArray(assumeNew) && assumeNew.every((id) => names.includes(id));
+  check(isValid, 'assumeNew', assumeNew, `Pass a list of names from \`peers\`: ${names.join(', ')}.`);
+  if (join && assumeNew.length > 0) {
+    throw badConfig('assumeNew', 'set together with join', 'Omit it: a joining node forms no cluster.');
+  }
+  return [...assumeNew];
 }
 
 function addressesFromList(peers: readonly string[]): Record<NodeId, string> {

@@ -10,7 +10,8 @@ export interface RaftConfig<Result = unknown> {
    * The cluster's initial members, as either a list of `host:port` addresses or an object that maps
    * names to addresses. All initial members must list the same names, or they reject each other's
    * connections. A node with `join` set only needs to list itself. The names are persisted on first
-   * start, so changing them here later has no effect.
+   * start, so changing them here later has no effect. A new cluster forms once all of them have
+   * started.
    */
   readonly peers: readonly string[] | Readonly<Record<NodeId, string>>;
   /** This node's name in `peers`, or its address if `peers` is a list of addresses. */
@@ -43,6 +44,13 @@ export interface RaftConfig<Result = unknown> {
    * the cluster's nodes.
    */
   readonly join?: boolean;
+  /**
+   * The initial members that a new cluster does not wait for. With this, you vouch that they have
+   * never been part of it. Set it on the nodes that start without them, which must be a majority.
+   * Omit it once the cluster has formed, or nodes that lose their directories can form a second
+   * one.
+   */
+  readonly assumeNew?: readonly NodeId[];
   /**
    * The state machine that applies messages. If omitted, read messages from `deliveries` instead;
    * in that case, there are no snapshots, and the whole log stays in memory and on disk.

@@ -177,7 +177,8 @@ export class LocalMember {
       driver: (precedesStop) => (precedesStop ? this.#runningDriver() : this.#driverForRequest()),
       state: () => this.#driver?.state ?? null,
       exclusion: () => this.#exclusion,
-      connectionProblems: () => this.#transport?.connectionProblems ?? [],
+      connectionProblems: () =>
+        [this.#driver?.formationObstacle ?? [], this.#transport?.connectionProblems ?? []].flat(),
     });
   }
 
@@ -242,6 +243,10 @@ export class LocalMember {
       if (difference !== null) {
         this.#callbacks.onNotice(difference, 'peers-mismatch', 1);
       }
+    }
+    if (this.#settings.assumeNew.length > 0 && transport.logId !== null) {
+      const risk = 'with it, nodes that lose their directories can form a second cluster';
+      this.#callbacks.onNotice(`the cluster has formed, so omit \`assumeNew\`: ${risk}`, 'already-formed', 1);
     }
     if (this.#isExposed) {
       const risk = `anyone who can reach ${formatAddress(this.#settings.listen)} can read and change the log`;

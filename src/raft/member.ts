@@ -221,10 +221,10 @@ function seedFromClock(clock: Clock): number {
 }
 
 function transportSettings(config: ResolvedRaftConfig, boot: number): PeerTransportSettings {
-  const { self: id, clusterId, listen, address, addresses, clientAddress } = config;
+  const { self: id, clusterId, listen, address, addresses, clientAddress, assumeNew } = config;
   const { electionTimeoutMs } = config.timing;
   const configuredAddresses = new Map(Object.entries(addresses).filter(([name]) => name !== id));
-  return { clusterId, id, boot, listen, address, configuredAddresses, clientAddress, electionTimeoutMs };
+  return { clusterId, id, boot, listen, address, configuredAddresses, clientAddress, electionTimeoutMs, assumeNew };
 }
 
 /**

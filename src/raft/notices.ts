@@ -22,6 +22,13 @@ export type NoticeCode =
   | 'too-many-connections'
   /** A peer was rejected because its settings would make lease reads unsafe. */
   | 'lease-mismatch'
+  /**
+   * For 5 seconds, this node has had an empty log and no leader. It forms no new cluster, because
+   * some of its peers have not said that they are new.
+   */
+  | 'awaiting-peers'
+  /** At startup, `assumeNew` was still set, although the cluster has formed. */
+  | 'already-formed'
   /** This node was removed from the cluster. */
   | 'removed'
   /** A removed node is still trying to connect. */

@@ -28,6 +28,21 @@ class Recipes {
     child.stderr.on('data', (text) => this.lines.push(`error of ${node}: ${text}`));
   }
 
+  /** Runs all nodes once, without any message, so that a majority is enough afterwards. */
+  async formCluster(): Promise<void> {
+    const addresses = await freeAddresses(nodes.length);
+    for (const [index, node] of nodes.entries()) {
+      this.start('ready.mjs', node, addresses[index]!.split(':')[1]!);
+    }
+    for (const address of addresses) {
+      while (!(await fetch(`http://${address}`).catch(() => null))?.ok) {
+        await sleep(20);
+      }
+    }
+    await Promise.all(nodes.map((node) => this.kill(node)));
+    this.lines.length = 0;
+  }
+
   async kill(node: string): Promise<void> {
     const child = this.#processes.get(node)!;
     if (child.kill('SIGKILL')) {
@@ -143,6 +158,7 @@ describe('the recipe for', { tags: 'slow' }, () => {
 
   it('a readiness probe fails without a quorum, and succeeds with one', async () => {
     recipes = await Recipes.create();
+    await recipes.formCluster();
     const [address = '', other = ''] = await freeAddresses(2);
     const probe = () =>
       fetch(`http://${address}`).then(async (response) => `${response.status} ${await response.text()}`);
@@ -163,6 +179,7 @@ describe('the recipe for', { tags: 'slow' }, () => {
 
   it('LevelDB lets one of many concurrent writers win, and keeps its value through a kill', async () => {
     recipes = await Recipes.create();
+    await recipes.formCluster();
     const [address = '', other = ''] = await freeAddresses(2);
     const post = (path: string, body: object) =>
       fetch(`http://${address}${path}`, { method: 'POST', body: JSON.stringify(body) }).then((reply) => reply.json());
@@ -206,6 +223,7 @@ describe('the recipe for', { tags: 'slow' }, () => {
 
   it('SQLite applies each change exactly once, even after a kill or a snapshot install', async () => {
     recipes = await Recipes.create();
+    await recipes.formCluster();
     for (const node of ['n1', 'n2']) {
       recipes.start('sqlite.mjs', node);
     }

@@ -25,6 +25,7 @@ export class Nodes {
       applyDelayMs: 0,
       streamDelayMs: 0,
       isUneven: false,
+      triesWrongPath: false,
       compaction: null,
       limits: {},
       dataDirectory: 'data',

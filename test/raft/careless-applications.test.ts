@@ -15,7 +15,7 @@ import {
   recoverCluster,
   type StateMachine,
 } from '../../src/raft/index.ts';
-import { bytes, configs, eventually, newDirectory, received, started } from './rafts.ts';
+import { bytes, configs, eventually, newDirectory, received, started, startedWithoutThird } from './rafts.ts';
 
 type Three = [Raft, Raft, Raft];
 const empty = new Uint8Array();
@@ -62,7 +62,7 @@ it('every node and every reader gets a payload of its own', async () => {
 describe('a retry in a session', () => {
   it('gets the first result on another node, from a snapshot, and after a restart', async () => {
     const all = await configs(3, () => ({ stateMachine: counter(), compaction }));
-    const [n1, n2] = (await started(all.slice(0, 2))) as Three;
+    const [n1, n2] = (await startedWithoutThird(all)) as Three;
     const { id } = await n1.openSession();
     const take = (raft: Raft) => raft.apply(empty, { stamp: stamp(id, 1) });
     const first = { position: 1, result: { count: 1 } };
@@ -208,7 +208,7 @@ it('a read that waits behind a backlog does not see the restore that follows it'
   const all = await configs(3, () => ({ params, compaction, stateMachine: new Counter() }));
   const [listen = ''] = await freeAddresses(1);
   const setCut = proxy(Object.values(all[2]!.peers)[2]!, listen);
-  const [n1] = (await started(all.slice(0, 2))) as [Raft];
+  const [n1] = (await startedWithoutThird(all)) as [Raft];
   await n1.read();
   const slow = Object.assign(new Counter(), { applyMs: 10 });
   const [n3] = (await started([{ ...all[2]!, listen, stateMachine: slow }])) as [Raft];

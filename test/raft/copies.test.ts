@@ -15,6 +15,7 @@ async function broadcast(raft: Raft | undefined, count: number, description: str
   }
 }
 
+const withoutThird = { assumeNew: ['n3'] };
 const noLeader = { code: 'no-leader', definite: true };
 
 describe('one log', () => {
@@ -68,11 +69,12 @@ describe('one log', () => {
   });
 
   scenario('is kept if one member has lost its directory and the third one starts late', async (nodes) => {
-    const [n1] = [await nodes.start('n1', peers), await nodes.start('n2', peers)];
+    const [n1] = [await nodes.start('n1', peers, withoutThird), await nodes.start('n2', peers, withoutThird)];
     await broadcast(n1, 3, 'old');
     await nodes.stop('n1', 'n2');
     await nodes.copy('nobody', 'n2');
-    const second = [await nodes.start('n2', peers), await nodes.start('n3', peers)];
+    const falseWord = { assumeNew: ['n1'] };
+    const second = [await nodes.start('n2', peers, falseWord), await nodes.start('n3', peers, falseWord)];
     await broadcast(second[0], 2, 'new');
     await second[0]?.transferLeadership('n3');
 
@@ -84,7 +86,7 @@ describe('one log', () => {
   });
 
   scenario('continues if the late member connects to the one that has lost its directory first', async (nodes) => {
-    const [n1] = [await nodes.start('n1', peers), await nodes.start('n2', peers)];
+    const [n1] = [await nodes.start('n1', peers, withoutThird), await nodes.start('n2', peers, withoutThird)];
     await broadcast(n1, 3, 'old');
     await nodes.stop('n1', 'n2');
     await nodes.copy('nobody', 'n2');

@@ -3,7 +3,18 @@
 import { describe, expect, it } from 'vitest';
 import { defaultCompaction } from '../../src/raft/config.ts';
 import type { RaftConfig } from '../../src/raft/index.ts';
-import { aloneInMemory, bytes, configs, eventually, newDirectory, node, received, recorder, started } from './rafts.ts';
+import {
+  aloneInMemory,
+  bytes,
+  configs,
+  eventually,
+  newDirectory,
+  node,
+  received,
+  recorder,
+  started,
+  startedWithoutThird,
+} from './rafts.ts';
 
 describe('messages', () => {
   it('are delivered on all nodes in the same order, and again after a restart', async () => {
@@ -20,7 +31,7 @@ describe('messages', () => {
 
   it('do not change if the caller reuses their bytes', async () => {
     const all = await configs(3);
-    const [first, second] = await started(all.slice(0, 2));
+    const [first, second] = await startedWithoutThird(all);
     const message = bytes('pay 100 to A');
     await first?.broadcast(message);
     message.fill(120);

@@ -68,6 +68,11 @@ export async function started(all: readonly RaftConfig[]): Promise<Raft[]> {
   return rafts;
 }
 
+/** Forms a cluster from n1 and n2. The first start of n3 comes later, if at all. */
+export function startedWithoutThird(all: readonly RaftConfig[]): Promise<Raft[]> {
+  return started(all.slice(0, 2).map((config) => ({ ...config, assumeNew: ['n3'] })));
+}
+
 /**
  * The result of `work` with nodes in a world in memory, which it has to start. Time there is
  * virtual, so a busy machine makes no request time out and deposes no leader.

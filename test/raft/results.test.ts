@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Raft, RaftConfig, RaftError, StateMachine } from '../../src/raft/index.ts';
 import { LocalApplication } from '../../src/raft/local-application.ts';
 import { virtualClock } from '../../src/simulator/world/clock.ts';
-import { bytes, configs, started } from './rafts.ts';
+import { bytes, configs, started, startedWithoutThird } from './rafts.ts';
 
 /** Adds up numbers, and reports what the sum was and is. */
 function adder(): StateMachine<{ readonly was: number; readonly is: number }> {
@@ -96,7 +96,7 @@ describe('the result of a message', () => {
 describe('applied', () => {
   it('waits until this node has applied the message', { tags: 'integration' }, async () => {
     const all = await configs(3, () => ({ stateMachine: adder() }));
-    const [first, second] = (await started(all.slice(0, 2))) as [Raft, Raft];
+    const [first, second] = (await startedWithoutThird(all)) as [Raft, Raft];
     const position = await first.broadcast(bytes('1'));
     await second.applied(position);
     expect(second.status().position).toBe(position);

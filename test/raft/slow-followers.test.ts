@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { freeAddresses } from '../../examples/library/addresses.ts';
 import type { Raft, SnapshotReader, StateMachine } from '../../src/raft/index.ts';
-import { bytes, configs, eventually, node, started } from './rafts.ts';
+import { bytes, configs, eventually, node, started, startedWithoutThird } from './rafts.ts';
 
 const params = { electionTimeoutMs: [1500, 3000] } as const;
 const timeoutMs = 120_000;
@@ -92,7 +92,7 @@ it(
   async () => {
     const compaction = { snapshotEvery: 50, keptEntries: 5 };
     const [first, second, third] = await configs(3, () => ({ params, compaction, stateMachine: largeMachine(2e6) }));
-    const [n1] = (await started([first!, second!])) as [Raft];
+    const [n1] = (await startedWithoutThird([first!, second!])) as [Raft];
     await lead(n1);
     await broadcastMany(n1, 50, 1);
     await eventually(() => n1.status().snapshotIndex > 0);
@@ -118,7 +118,7 @@ it(
   async () => {
     const compaction = { snapshotEvery: 20, keptEntries: 0 };
     const [first, second, third] = await configs(3, () => ({ params, compaction, stateMachine: largeMachine(20e6) }));
-    const [n1] = (await started([first!, second!])) as [Raft];
+    const [n1] = (await startedWithoutThird([first!, second!])) as [Raft];
     await lead(n1);
     await broadcastMany(n1, 100, 1);
     await eventually(() => n1.status().snapshotIndex > 0);

@@ -42,7 +42,9 @@ function cluster(count: number, seed: number) {
   };
   /** Starts n1 and n2, which compact 12 messages, so that n3 will need a snapshot. */
   const startAhead = async (machine: () => StateMachine) => {
-    const [n1] = await Promise.all(['n1', 'n2'].map((self) => start(self, { compaction, stateMachine: machine() })));
+    const [n1] = await Promise.all(
+      ['n1', 'n2'].map((self) => start(self, { compaction, stateMachine: machine(), assumeNew: ['n3'] })),
+    );
     await write(n1!, 12);
     await wait(200);
   };

@@ -75,7 +75,7 @@ async function busyWith(name: string, cluster: Cluster): Promise<Raft> {
       },
     },
   };
-  const [leader] = await cluster.start([cluster.create('n1'), cluster.create('n2')]);
+  const [leader] = await cluster.start(['n1', 'n2'].map((self) => cluster.create(self, {}, { assumeNew: ['n3'] })));
   for (let count = 0; count < 20; count++) {
     await leader.broadcast(bytes('x'));
   }

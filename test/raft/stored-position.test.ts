@@ -85,8 +85,8 @@ describe.each(mismatches)('a database %s', (_, stored) => {
     scenario(`is never used by a founding member that gets the leader's ${source}`, async (nodes) => {
       const peers = at('n1', 'n2', 'n3');
       const [n1] = await Promise.all([
-        nodes.start('n1', peers, withMachine()),
-        nodes.start('n2', peers, withMachine()),
+        nodes.start('n1', peers, { ...withMachine(), assumeNew: ['n3'] }),
+        nodes.start('n2', peers, { ...withMachine(), assumeNew: ['n3'] }),
       ]);
       await fill(n1);
       await expectRefusals(nodes, peers, more);

@@ -8,6 +8,7 @@ import { bytes, recorder } from './rafts.ts';
 
 const three = at(...names);
 const five = at(...names, 'n4', 'n5');
+const withoutThird = { assumeNew: ['n3'] };
 
 // The library refuses keys that are not in these lists, so a new setting cannot bypass them.
 it("every setting has exactly one class in the guide's table", () => {
@@ -21,8 +22,8 @@ it("every setting has exactly one class in the guide's table", () => {
 
 describe('a founder with other names in `peers`', () => {
   scenario('is rejected, until it starts afresh with the right ones in any order', async (nodes) => {
-    const n1 = await nodes.start('n1', three);
-    await nodes.start('n2', three);
+    const n1 = await nodes.start('n1', three, withoutThird);
+    await nodes.start('n2', three, withoutThird);
     await n1.broadcast(bytes('first'));
     const wrong = await nodes.start('n3', five);
     await expect(wrong.read()).rejects.toThrow('different initial members');
@@ -34,8 +35,8 @@ describe('a founder with other names in `peers`', () => {
   });
 
   scenario('is also rejected by a node that joined later and has restarted', async (nodes) => {
-    const n1 = await nodes.start('n1', three);
-    await nodes.start('n2', three);
+    const n1 = await nodes.start('n1', three, withoutThird);
+    await nodes.start('n2', three, withoutThird);
     await nodes.start('n4', at('n4'), { join: true });
     await n1.addMember('n4', five['n4']!);
     await nodes.stop('n1', 'n2', 'n4');
@@ -83,11 +84,12 @@ describe('lease reads', () => {
 scenario('without leases, nodes with different timeouts and compaction work together', async (nodes) => {
   const compaction = { snapshotEvery: 2, keptEntries: 0 };
   const n1 = await nodes.start('n1', three, {
+    ...withoutThird,
     params: { electionTimeoutMs: [1000, 2000] },
     compaction,
     stateMachine: recorder().machine,
   });
-  const n2 = await nodes.start('n2', three, { compaction: null, stateMachine: recorder().machine });
+  const n2 = await nodes.start('n2', three, { ...withoutThird, compaction: null, stateMachine: recorder().machine });
   await n1.broadcast(bytes('first'));
   expect(await n2.read()).toBe(1);
 });

@@ -228,8 +228,8 @@ export class AvailabilityMonitor {
       ...protocol,
       onConfigured: () => {
         // To test misconfiguration, a node may first run with settings that its peers refuse (see
-        // uneven-settings.ts), which delays its real start. The peers have backed off in the
-        // meantime, so give them time to reconnect.
+        // uneven-settings.ts and wrong-path.ts), which delays its real start. The peers have backed
+        // off in the meantime, so give them time to reconnect.
         const delayMs = this.#nowMs() - startMs;
         const isLate = delayMs > this.#maxElectionTimeoutMs;
         this.#busyUntilMs.set(node, isLate ? this.#nowMs() + delayMs + this.#recoveryMs : 0);

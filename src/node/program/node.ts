@@ -29,6 +29,7 @@ import type { StateAccess } from './state-access.ts';
 import { withSlowBackups } from './stream-delays.ts';
 import { planAtomically } from './transaction-plan.ts';
 import { unevenSettings } from './uneven-settings.ts';
+import { runOnWrongPath } from './wrong-path.ts';
 
 /**
  * A node's I/O interfaces, such as its clock, disk and network. They are real in a container and
@@ -83,6 +84,9 @@ export async function startNode(settings: NodeSettings, ports: NodeDeps): Promis
   const given = { ...settings, members };
   // With `isUneven`, the node varies its settings at each start, in random but harmless ways.
   const own = settings.isUneven ? await unevenSettings(given, ports, raftConfig) : given;
+  if (settings.triesWrongPath) {
+    await runOnWrongPath(own, ports, raftConfig(own));
+  }
   observer?.onConfigured(own);
   const config = {
     ...raftConfig(own),

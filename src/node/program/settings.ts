@@ -118,6 +118,8 @@ export interface NodeSettings {
    * cluster are configured differently (see uneven-settings.ts).
    */
   readonly isUneven: boolean;
+  /** Whether a node that restarts first runs on another directory (see wrong-path.ts). */
+  readonly triesWrongPath: boolean;
   /** The log compaction settings. Null disables compaction. */
   readonly compaction: Compaction | null;
   /** Overrides for the Raft library's default limits, such as the maximum message size. */

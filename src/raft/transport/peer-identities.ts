@@ -165,6 +165,11 @@ export class PeerIdentities {
     return this.#cluster.peers.has(id);
   }
 
+  /** Whether this node has ever admitted the member, and does not merely know it from others. */
+  hasMet(id: NodeId): boolean {
+    return (this.#cluster.peers.get(id)?.start ?? null) !== null;
+  }
+
   /** Returns the directory id that this node remembers for another, or null. */
   idOf(id: NodeId): number | null {
     return this.#cluster.peers.get(id)?.directoryId ?? null;

@@ -1,6 +1,7 @@
 import type { Callback } from '../../base/errors.ts';
 import type { NoticeCode } from '../notices.ts';
 import type { Message, NodeId } from '../protocol/messages.ts';
+import type { ConnectionProblem } from './outage.ts';
 
 /**
  * The transport interface for messages between members. It may lose and reorder messages, but never
@@ -24,6 +25,10 @@ export interface Transport {
    * in which case the id announced by `leader` is used. Returns whether the log id is now known.
    */
   joinLog(logId: number | null, leader: NodeId | null): boolean;
+  /**
+   * Returns why this node must not help to form a new cluster with its peers, or null if it may.
+   */
+  formationObstacle(): ConnectionProblem | null;
   /**
    * Sends a message, or drops it if the other node is neither a peer nor connected to this one.
    *

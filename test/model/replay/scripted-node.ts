@@ -77,6 +77,7 @@ export class ScriptedNode {
         setPeers: () => undefined,
         backloggedPeers: () => [],
         joinLog: () => true,
+        formationObstacle: () => null,
         send,
         stop: () => undefined,
       },

@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Raft, RaftConfig, StateMachine } from '../../../src/raft/index.ts';
-import { bytes, configs, eventually, inMemory, readAll, started, storedAt } from '../rafts.ts';
+import { bytes, configs, eventually, inMemory, readAll, started, startedWithoutThird, storedAt } from '../rafts.ts';
 
 const paddingBytes = 700_000;
 
@@ -84,7 +84,7 @@ describe('a state machine whose snapshots come in chunks', () => {
       stateMachine: machines[index]?.machine as StateMachine,
       compaction,
     }));
-    const [first, second] = (await started(all.slice(0, 2))) as [Raft, Raft];
+    const [first, second] = (await startedWithoutThird(all)) as [Raft, Raft];
     await broadcast(first, 1, 60);
     await eventually(() => [first, second].every((raft) => raft.status().snapshotIndex > 10));
     const [third] = (await started(all.slice(2))) as [Raft];

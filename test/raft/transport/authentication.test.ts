@@ -69,7 +69,9 @@ describe.each([
 describe('a secret', () => {
   it('lets the nodes that share it work, and the others say what is wrong', { tags: 'integration' }, async () => {
     const { notices, onNotice, has } = noticeRecorder();
-    const all = await configs(3, (index) => (index < 2 ? { secret } : { secret: `${secret}!`, onNotice }));
+    const all = await configs(3, (index) =>
+      index < 2 ? { secret, assumeNew: ['n3'] } : { secret: `${secret}!`, onNotice },
+    );
     const [first, second, stranger] = await started(all);
 
     await first!.broadcast(bytes('hello'));

@@ -31,7 +31,7 @@ describe('a member that cannot be reached', () => {
       (async () => {
         const n1 = await startNode('n1');
         const message =
-          'no leader is currently known; this node cannot reach n2 at n2:7001: connection refused, and cannot reach n3 at elsewhere:7000: host not found';
+          'no leader is currently known; this node forms no new cluster until it has heard from n2 and n3, and cannot reach n2 at n2:7001: connection refused, and cannot reach n3 at elsewhere:7000: host not found';
         const remedy = expect.stringContaining('Start that node, or correct its address.');
         const noLeader = { code: 'no-leader', definite: true, message, remedy };
         await expect(n1.read({ timeoutMs: 3000 })).rejects.toMatchObject(noLeader);
@@ -40,6 +40,7 @@ describe('a member that cannot be reached', () => {
         expect(notices).toEqual([
           'unreachable: cannot reach n2 at n2:7001: connection refused. Start that node, or correct its address.',
           'unreachable: cannot reach n3 at elsewhere:7000: host not found. Correct the name, or add it to the DNS.',
+          expect.stringMatching(/^awaiting-peers: .* n2 and n3/),
         ]);
       })(),
     );
