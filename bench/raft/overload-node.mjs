@@ -44,7 +44,7 @@ const commands = {
   capacity: async (count) => {
     await raft.apply(payload);
     const startMs = performance.now();
-    await Promise.all(Array.from({ length: count }, () => raft.apply(payload)));
+    await Promise.all(Array.from({ length: count }, () => raft.apply(payload, { timeoutMs: 120_000 })));
     return (1000 * count) / (performance.now() - startMs);
   },
   offer: async (rate, seconds) => {
