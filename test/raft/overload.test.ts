@@ -577,8 +577,8 @@ describe('compared with the same cluster without admission', () => {
             const { clock, rafts, notices } = cluster;
             const calls: Parameters<typeof recorded>[2] = [];
             const writers = nodes.map((node) => recorded(clock, rafts[node]!, calls));
-            // What arrives before the first commits come back is a burst, whose results may be late.
-            const onsetMs = 2 * timeoutMs + factor * 4 * roundTripMs;
+            // What arrives until the first commits and batches are over is a burst, with late results.
+            const onsetMs = 2 * timeoutMs + factor * (4 * roundTripMs + 3 * callMs);
             const measuredMs = 2 * timeoutMs;
             const durationMs = onsetMs + measuredMs;
             const offering = offer(
