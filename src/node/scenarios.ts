@@ -167,15 +167,14 @@ export function raftScenarios(options: SystemOptions): readonly ScenarioDefiniti
     },
     // A follower restarts on an earlier copy of its disk, which ordinary Raft does not survive.
     { name: 'old-directory', weight: 2, faults: [[rollback(5, 12), rollback(7, 8), rollback(10, 4)]] },
-    // A majority restarts without its directories, while n1, which has the data, is up or is not.
+    // A majority restarts without its directories, while n1 has the data. That happens only once,
+    // because it is a long outage, and a run needs operations that succeed.
     {
       name: 'lost-directories',
       weight: bug === null ? 2 : 0,
-      faults: [
-        ['kill:target=all', 'power:target=all'],
-        ['partition:shape=isolate-one', 'kill:target=one'],
-      ],
+      faults: [['kill', 'power'].map((name) => `${name}:target=all:at=${8 * electionMs}ms:for=${electionMs}ms`)],
       options: { settings: 'wrong-path' },
+      ...steadyLoad(10),
     },
     // Clients retry messages in sessions, which filter out duplicates. Only this workload opens
     // more sessions than the nodes can keep.
