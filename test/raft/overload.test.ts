@@ -8,6 +8,7 @@ import { type Clock, nowMs, sleep } from '../../src/base/ports/clock.ts';
 import { Raft, type RaftConfig, type RaftError, type StateMachine } from '../../src/raft/index.ts';
 import { routineCodes } from '../../src/raft/notices.ts';
 import { Admission } from '../../src/raft/requests/admission.ts';
+import { timeSliceMs } from '../../src/raft/time-slice.ts';
 import { memoryWorld } from '../../src/simulator/world/world.ts';
 import { scaled, testSeed } from '../support/scale.ts';
 import { bytes } from './rafts.ts';
@@ -560,7 +561,7 @@ describe('compared with the same cluster without admission', () => {
             'async apply': 1,
             'blocking apply': 1,
           };
-          const callMs = callsPerBatch[kind] * (batchMs + messageMs);
+          const callMs = Math.max(timeSliceMs, callsPerBatch[kind] * (batchMs + messageMs));
           const commitMs = 2 * roundTripMs + (kind.startsWith('blocking') ? 20 * callMs : 0);
           fc.pre(commitMs + callMs <= timeoutMs / 6);
           const perTimeout = await runWithoutAdmission(drawn, async ({ clock, rafts: [n1] }) => {
