@@ -137,8 +137,8 @@ export const mistakes = [
     what: 'frames are queued for a peer that is down, and each keeps a shared buffer alive',
     like: 'camunda/camunda#2375',
     file: 'transport/peer-link',
-    from: 'this.#isDown = true;\n        this.#queue.reportDropped();\n        this.#queue = this.#createQueue();',
-    to: 'if (!handshakeFailed) this.#queue = this.#createQueue();',
+    from: 'this.#isDown = true;\n        this.#discardConnection();',
+    to: 'const kept = this.#queue; this.#queue = this.#createQueue(); this.#discardConnection(); if (handshakeFailed) this.#queue = kept;',
     also: { file: 'transport/peer-link', from: 'unpinned(frame.bytes)', to: 'frame.bytes' },
   },
   {
