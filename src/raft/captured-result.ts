@@ -3,7 +3,7 @@
 //
 // Plain data is copied. An instance of another class cannot be, because its private fields are out
 // of reach: `structuredClone` would silently drop them and its methods. The caller gets the
-// instance itself, provided that its public fields are still the same.
+// instance itself, provided that its public fields are still the same, at any depth.
 
 import { Buffer } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
@@ -36,11 +36,13 @@ class CapturedObject {
 
   constructor(value: object) {
     try {
-      // An instance within an instance is compared by identity. It may be a connection pool, whose
-      // fields change all the time.
-      this.copy = copyPlainData(value, (instance) => {
-        this.#instances.push({ instance, fields: copyPlainData(fieldsOf(instance), () => {}) });
-      });
+      const found = new Set<object>();
+      const onInstance = (instance: object) => found.add(instance);
+      this.copy = copyPlainData(value, onInstance);
+      // This loop also visits the instances within instances, which it adds meanwhile.
+      for (const instance of found) {
+        this.#instances.push({ instance, fields: copyPlainData(fieldsOf(instance), onInstance) });
+      }
     } catch (error) {
       this.#failure = unreadable(error);
     }
@@ -129,6 +131,10 @@ function beginCopy(value: object): object {
       return new Set();
     case Date.prototype:
       return new Date(value as Date);
+    case DataView.prototype: {
+      const { buffer, byteOffset, byteLength } = value as DataView;
+      return new DataView(buffer.slice(byteOffset, byteOffset + byteLength));
+    }
     case Buffer.prototype:
       return Buffer.from(value as Buffer);
     default:

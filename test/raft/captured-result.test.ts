@@ -70,6 +70,25 @@ describe('the result of `apply`', () => {
     expect(results).toMatchObject([unknown, unknown, unknown, unknown, { account: { balance: 5 } }]);
   });
 
+  it('is unknown if an instance within an instance has changed', async () => {
+    class Bank {
+      readonly itself = this;
+      readonly accounts = new Map([['a', new Account()]]);
+    }
+    const bank = new Bank();
+    const results = await applyFive({ apply: () => deposit(bank.accounts.get('a')!) && bank });
+    const unknown = { code: 'result-unknown', message: expect.stringContaining('Account') };
+    expect(results.slice(0, 4)).toMatchObject([unknown, unknown, unknown, unknown]);
+    expect(results[4]).toBe(bank);
+  });
+
+  it("may be a view of the state's bytes", async () => {
+    const state = new Uint8Array(3);
+    const view = new DataView(state.buffer, 1, 1);
+    const results = await applyFive({ apply: ({ position }) => state.fill(position, 1, 2) && view });
+    expect((results as DataView[]).map((each) => each.getUint8(0))).toEqual([1, 2, 3, 4, 5]);
+  });
+
   it('fails only its own call if it cannot be read', async () => {
     const { proxy, revoke } = Proxy.revocable({}, {});
     revoke();
