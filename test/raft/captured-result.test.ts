@@ -131,7 +131,7 @@ describe('a copy', () => {
     return [value, ...children.flatMap(objectsIn)];
   };
 
-  it('equals any plain data, and shares no object with it', () => {
+  it('equals any plain data, and shares no object with it', async () => {
     const anything = fc.anything({
       withBigInt: true,
       withDate: true,
@@ -141,12 +141,12 @@ describe('a copy', () => {
       withSparseArray: true,
       withTypedArray: true,
     });
-    const property = fc.property(anything, (value) => {
+    const property = fc.asyncProperty(anything, async (value) => {
       const copy = copyOf(value);
       expect(copy).toStrictEqual(value);
       expect(new Set(objectsIn(copy)).isDisjointFrom(new Set(objectsIn(value)))).toBe(true);
     });
-    fc.assert(property, { seed: testSeed(), numRuns: scaled(200) });
+    await fc.assert(property, { seed: testSeed(), numRuns: scaled(200) });
   });
 
   it('keeps buffers, named fields of arrays, and a key named `__proto__`', () => {
