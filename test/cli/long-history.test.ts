@@ -1,6 +1,5 @@
-// @module-tag slow
-
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, it, vi } from 'vitest';
@@ -10,7 +9,7 @@ import { run, withDirectory, writeFiles } from './command-line.ts';
 const generator = join(import.meta.dirname, '../../bench/checker/soak-history.mjs');
 const heapOf = (mebibytes: number) => `--max-old-space-size=${mebibytes}`;
 
-it('a long history is valid in a small heap, and unknown in one that is too small', async () => {
+it('a long history is valid in a small heap, and unknown in one that is too small', { tags: 'slow' }, async () => {
   await withDirectory(async (directory) => {
     const path = join(directory, 'soak.jsonl');
     writeFiles(directory, { 'soak.jsonl': execFileSync(process.execPath, [generator, '100000'], { maxBuffer: 1e8 }) });
@@ -26,14 +25,23 @@ it('a long history is valid in a small heap, and unknown in one that is too smal
   });
 });
 
-it('a small compressed file that does not fit into the heap is unknown too', async () => {
-  await withDirectory(async (directory) => {
-    const calls =
-      '{"type":"invoke","process":0,"f":"write","value":1}\n{"type":"ok","process":0,"f":"write","value":1}\n';
-    writeFiles(directory, { 'history.gz': gzipSync(calls.repeat(500_000)) });
+it('a small compressed file that does not fit into the heap is unknown too', () =>
+  withDirectory(async (directory) => {
+    const write = (value: string) =>
+      ['invoke', 'ok'].map((type) => `${JSON.stringify({ type, process: 0, f: 'write', value })}\n`).join('');
+    const compressed = gzipSync(Array.from({ length: 40 }, (_, n) => write(`${n}`.padEnd(200_000, 'x'))).join(''));
+    writeFiles(directory, {
+      'history.gz': compressed,
+      'as-large.jsonl': write('x'.repeat(compressed.length / 2)),
+      'count.cjs': "require('node:fs').appendFileSync('processes', '.');",
+    });
 
-    const { status, stdout } = await run(['check', join(directory, 'history.gz')], { NODE_OPTIONS: heapOf(16) });
+    // Its size alone would not get it a subprocess.
+    const plain = await run(['check', 'as-large.jsonl'], { NODE_OPTIONS: `${heapOf(16)} -r ./count.cjs` }, directory);
+    expect(plain.status, plain.stdout + plain.stderr).toBe(0);
+    expect(readFileSync(join(directory, 'processes'), 'utf8')).toBe('.');
+
+    const { status, stdout } = await run(['check', 'history.gz'], { NODE_OPTIONS: heapOf(16) }, directory);
     expect(status).toBe(2);
     expect(stdout).toMatch(/UNKNOWN.*--max-old-space-size/);
-  });
-});
+  }));
