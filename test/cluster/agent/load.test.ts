@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,6 +49,37 @@ test('handles threads that exit, and kernels without statistics', () => {
   const meter = loadMeter(() => [join(proc, 'ended')]);
   meter.takeSample();
   expect(meter.takeSample().processorWaitMs).toBeNull();
+});
+
+test('throws nothing when a meter with an open file is garbage collected', () => {
+  const program = `
+    import { once } from 'node:events';
+    import { setImmediate as turn } from 'node:timers/promises';
+    import { loadMeter } from '${new URL('../../../src/cluster/agent/load.ts', import.meta.url)}';
+    // Its timer would keep the meter alive.
+    globalThis.setTimeout = () => ({ unref() {} });
+    let listThreads = () => [];
+    const weak = new WeakRef(listThreads);
+    let meter = loadMeter(listThreads);
+    const idle = () => once(process, 'beforeExit');
+
+    meter.takeSample();
+    await idle();
+    console.log('written:', meter.takeSample().diskWriteMs > 0);
+    await idle();
+    meter = listThreads = null;
+    gc();
+    console.log('collected:', weak.deref() === undefined);
+    await turn();`;
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    ['--expose-gc', '--input-type=module', '-e', program],
+    {
+      encoding: 'utf8',
+      env: { ...process.env, TMPDIR: proc },
+    },
+  );
+  expect({ status, stdout, stderr }).toEqual({ status: 0, stdout: 'written: true\ncollected: true\n', stderr: '' });
 });
 
 test('measures late timers and slow writes', { tags: 'integration' }, async () => {
