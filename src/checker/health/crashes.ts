@@ -6,7 +6,7 @@ import { eventsOf, type HarnessEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { mask } from '../mask.ts';
 import { type Anomaly, type CheckerResult, type FaultRecord, lastOutputLine, type Results } from '../verdict.ts';
-import { indexFaults, noticedFaults } from './timeline.ts';
+import { indexFaults, noticedFaults } from './excuses.ts';
 
 /**
  * The place in the source code where a simulated program crashed. It is kept out of the history,

@@ -9,10 +9,10 @@ import type { FailingOperation, Gap } from '../../history/settlement.ts';
 import { mask } from '../mask.ts';
 import type { Anomaly, FaultRecord } from '../verdict.ts';
 import { crashMessage } from './crashes.ts';
+import { noticedFaults } from './excuses.ts';
 import { type Request, requestsOf } from './failed-requests.ts';
 import { extractFaults, mayHaveEffect } from './faults.ts';
 import { finalRestartIndex } from './final-restart.ts';
-import { noticedFaults } from './timeline.ts';
 
 /**
  * Advice for users whose client threw `Refused` without an error code. The checker cannot tell

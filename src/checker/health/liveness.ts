@@ -23,6 +23,7 @@ import type { Operation } from '../../history/operation.ts';
 import type { SettleCheck } from '../../history/settlement.ts';
 import { inconclusiveWaits } from '../invariants/convergence.ts';
 import type { CheckerResult, Results } from '../verdict.ts';
+import { grace } from './excuses.ts';
 import { requestsOf } from './failed-requests.ts';
 import { finalRestartIndex } from './final-restart.ts';
 import { toAnomaly } from './gaps.ts';
@@ -44,12 +45,6 @@ export const minFailures = 3;
 
 /** How many elections a failover may need, because votes can split. */
 export const electionsPerFailover = 5;
-
-/**
- * How long after a stall of the host a failure may still be due to that stall. For example, a stall
- * can cause an election, during which later requests time out.
- */
-const stallAftermathNs = 5e9;
 
 /** The condition without which a check has no verdict. After a final restart, it is due again. */
 const requiredConditions: Partial<Record<SettleCheck, { readonly name: string; readonly reason: string }>> = {
@@ -120,7 +115,7 @@ function mayBeStall({ index, time = 0, value }: Wait, history: readonly Operatio
       return requestsOf(history.slice(0, index))
         .filter(({ outcome }) => outcome === 'failed')
         .slice(-minFailures)
-        .some(({ beginNs, endNs }) => machine.stalledNs(beginNs - stallAftermathNs, endNs) > 0);
+        .some(({ beginNs, endNs }) => machine.stalledNs(beginNs - grace.stallAftermathNs, endNs) > 0);
     case 'certain':
       return false;
   }

@@ -3,6 +3,7 @@ import type { IntervalIndex } from '../../base/interval-index.ts';
 import type { MachineLoadValue } from '../../history/event-values.ts';
 import { isEvent, isEventEnd } from '../../history/events.ts';
 import { type Operation, pairOperations } from '../../history/operation.ts';
+import { grace, type Period } from './excuses.ts';
 import { indexPeriods } from './timeline.ts';
 
 /**
@@ -72,6 +73,20 @@ export class MachineLoad {
       totalNs += lost * (Math.min(endNs, untilNs) - Math.max(beginNs, fromNs));
     }
     return totalNs;
+  }
+
+  /**
+   * The periods after a stall in which a system may still be backing off, as from the elections
+   * that the stall made fail. Stalls that begin within such a period extend it.
+   */
+  backoffs(): Period[] {
+    let untilNs = 0;
+    return this.#busy
+      .filter(({ lost }) => lost === 1)
+      .map(({ beginNs, endNs }) => {
+        untilNs = Math.max(untilNs, beginNs) + (1 + grace.backoffFactor) * (endNs - beginNs);
+        return { beginNs: endNs, endNs: untilNs };
+      });
   }
 
   /**

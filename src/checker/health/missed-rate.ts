@@ -2,8 +2,9 @@ import { formatCount } from '../../base/format.ts';
 import { episodesOf, eventsOf } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed, traitsOf } from '../../history/operation-traits.ts';
+import type { Period } from './excuses.ts';
 import type { MachineLoad } from './machine.ts';
-import { between, healthyWindows, loadPauses, type Period, timeUnderLoad, withoutPeriods } from './timeline.ts';
+import { between, healthyWindows, loadPauses, timeUnderLoad, withoutPeriods } from './timeline.ts';
 
 /**
  * The rate is measured only over periods in which at least this many operations are expected.

@@ -16,9 +16,10 @@ import { eventsOf, isEventStart } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { nameIncidents } from '../incidents.ts';
 import type { FaultRecord, Finding, Outage, Results } from '../verdict.ts';
+import { grace, indexFaults, type Period as Span } from './excuses.ts';
 import type { Request } from './failed-requests.ts';
 import { mayHaveEffect } from './faults.ts';
-import { affectedNodes, indexFaults, preserveQuorum, type Period as Span } from './timeline.ts';
+import { affectedNodes, preserveQuorum } from './timeline.ts';
 
 /** Times of the clients' requests, in nanoseconds. Each list may be in any order. */
 export interface RequestTimes {
@@ -47,11 +48,6 @@ const maxIdleNs = 2e9;
 const maxServedShare = 0.1;
 /** If requests are served for longer than this between two gaps, the gaps are not joined. */
 const maxReliefNs = 0.5e9;
-/**
- * How long after its end a fault is still associated with what happens, such as an election that
- * its healing causes.
- */
-export const aftermathNs = 2e9;
 
 /**
  * Returns the indices of the faults that were active at any of `timesNs`, except those known to
@@ -66,7 +62,7 @@ export function faultsAt(
   const blamed = timesNs.flatMap((timeNs) => {
     const since = (fromNs: number) => byTime.indices(fromNs, timeNs).filter((index) => mayHaveEffect(faults[index]!));
     const active = since(timeNs);
-    return active.length > 0 ? active : since(timeNs - aftermathNs);
+    return active.length > 0 ? active : since(timeNs - grace.reportAftermathNs);
   });
   return [...new Set(blamed)].sort((a, b) => a - b);
 }
@@ -81,7 +77,7 @@ export function disruptionTest(
 ): (request: Request) => boolean {
   const periods = faults
     .filter(mayHaveEffect)
-    .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + aftermathNs }));
+    .map((fault) => ({ fromNs: fault.startTime, toNs: endOf(fault) + grace.reportAftermathNs }));
   const byTime = indexFaults(faults);
   for (const outage of outages.filter(({ fromNs }) => faultsAt(faults, [fromNs + longWaitNs], byTime).length > 0)) {
     periods.push(outage);

@@ -8,19 +8,13 @@ import { eventsOf, isEvent } from '../../history/events.ts';
 import { clientPairs, type Operation, type Pair } from '../../history/operation.ts';
 import { type CallOutcome, isServed, type TraitTable, traitsOf } from '../../history/operation-traits.ts';
 import { AnomalyCollector, type CheckerResult } from '../verdict.ts';
+import type { Period } from './excuses.ts';
 import { describeRole } from './fault-coverage.ts';
 import { electionsPerFailover, minFailures } from './liveness.ts';
 import type { MachineLoad } from './machine.ts';
 import { minFailedAttempts } from './min-successes.ts';
 import { describeSlowness, slownessTest } from './slow-operations.ts';
-import {
-  type HealthyWindow,
-  healthyWindows,
-  indexPeriods,
-  loadPauses,
-  type Period,
-  withoutPeriods,
-} from './timeline.ts';
+import { type HealthyWindow, healthyWindows, indexPeriods, loadPauses, withoutPeriods } from './timeline.ts';
 
 /**
  * The default time, in milliseconds, that a cluster with a healthy majority may go without a
@@ -63,10 +57,10 @@ type AttemptsIn = (period: Period) => Attempt[];
  * that time, the set of active faults must have been unchanged, a majority must have been healthy,
  * and clients must have been sending requests to that majority.
  *
- * Time lost to an overloaded machine is not counted, and neither are operations that were never
- * sent. If an outage exceeds the limit only when they are counted, the verdict is `unknown`. So it
- * is if the leader had slow links, or the operation may be slow by design. A restarted node may
- * take `startMs` to respond before it counts as healthy. With `hasLinearizableReads`, reads are
+ * Time lost to an overloaded machine or to the backoff from it is not counted, nor are unsent
+ * operations. If an outage exceeds the limit only when they are counted, the verdict is `unknown`.
+ * So it is if the leader had slow links, or the operation may be slow by design. A restarted node
+ * may take `startMs` to respond before it counts as healthy. With `hasLinearizableReads`, reads are
  * owed even while clients send no writes.
  */
 export function checkProgress(
@@ -313,8 +307,10 @@ function outagesIn(
   const within = attempts.filter(({ beginNs, endNs }) => beginNs < window.endNs && endNs > window.beginNs);
   const reachedHealthyNode = ({ invocation, hungAt }: Attempt): boolean =>
     !isFaulted(window, invocation.node) && !isFaulted(window, hungAt);
-  const isTooLong = ({ beginNs, endNs }: Period): boolean =>
-    endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0) > maxOutageNs;
+  const usableNs = ({ beginNs, endNs }: Period) => endNs - beginNs - (machine?.stalledNs(beginNs, endNs) ?? 0);
+  const isTooLong = (gap: Period): boolean =>
+    usableNs(gap) > maxOutageNs &&
+    withoutPeriods([gap], machine?.backoffs() ?? []).reduce((sum, part) => sum + usableNs(part), 0) > maxOutageNs;
 
   const outages: Outage[] = [];
   for (const [f, ofKind] of Map.groupBy(within, ({ invocation }) => invocation.f)) {

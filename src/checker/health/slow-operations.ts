@@ -7,8 +7,8 @@ import { formatList } from '../../base/format.ts';
 import { lastEvent } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { isServed } from '../../history/operation-traits.ts';
+import { noticedFaults } from './excuses.ts';
 import { requestsOf } from './failed-requests.ts';
-import { noticedFaults } from './timeline.ts';
 
 /** Returns a test of whether the operation `f`, as seen at a time, may be slow by design. */
 export function slownessTest(history: readonly Operation[]): (f: string, timeNs: number) => boolean {

@@ -5,8 +5,8 @@ import { quantile } from '../../base/numbers.ts';
 import { type HarnessEvent, waitsFor } from '../../history/events.ts';
 import type { Operation } from '../../history/operation.ts';
 import { traitsOf } from '../../history/operation-traits.ts';
+import { noticedFaults } from './excuses.ts';
 import { requestsOf } from './failed-requests.ts';
-import { noticedFaults } from './timeline.ts';
 
 const slowConvergenceNs = 120e9;
 const slowConvergenceWarning =

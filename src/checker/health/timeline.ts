@@ -1,5 +1,5 @@
-// Computes when the system had to be available, from the recorded effects of faults. A fault that
-// provably affected nothing is ignored, so it cannot excuse a failure.
+// Computes when the system had to be available, from the faults that excuse anything
+// (`excuses.ts`).
 //
 // A system must make some progress in every *healthy window*: the run is split wherever a fault
 // starts or ends, and a piece is a healthy window if its faults together leave a healthy majority.
@@ -15,12 +15,7 @@ import { eventsOf, type HarnessEvent, isEvent, isEventEnd, lastEvent } from '../
 import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { FaultRecord } from '../verdict.ts';
-import { extractFaults } from './faults.ts';
-
-export interface Period {
-  readonly beginNs: number;
-  readonly endNs: number;
-}
+import { excusingFaults, indexFaults, type Period } from './excuses.ts';
 
 export function overlap(a: Period, b: Period): boolean {
   return a.beginNs <= b.endNs && b.beginNs <= a.endNs;
@@ -28,11 +23,6 @@ export function overlap(a: Period, b: Period): boolean {
 
 export function indexPeriods<Item extends Period>(periods: readonly Item[]): IntervalIndex<Item> {
   return new IntervalIndex(periods, ({ beginNs, endNs }) => [beginNs, endNs]);
-}
-
-/** A fault without a recorded end lasts forever. */
-export function indexFaults(faults: readonly FaultRecord[]): IntervalIndex<FaultRecord> {
-  return new IntervalIndex(faults, ({ startTime, endTime = Infinity }) => [startTime, endTime]);
 }
 
 /** Returns the operations in a period, both ends included. They must be in order of time. */
@@ -68,14 +58,6 @@ export function loadPauses(history: readonly Operation[]): Period[] {
     beginNs: time - value.durationNs,
     endNs: time,
   }));
-}
-
-/**
- * Returns all faults except those that provably affected nothing. `number` counts all faults from
- * 1, as reports do when they name them F1, F2 and so on.
- */
-export function noticedFaults(history: readonly Operation[]): (FaultRecord & { readonly number: number })[] {
-  return extractFaults(history).flatMap((fault, index) => (fault.unnoticed ? [] : { ...fault, number: index + 1 }));
 }
 
 /**
@@ -124,34 +106,6 @@ export function healthyWindows(history: readonly Operation[], minDurationNs: num
     }
     return [{ beginNs: fromNs, endNs: toNs, faults: active, hit: affectedNodes(active) }];
   });
-}
-
-/** Returns the faults that can excuse unavailability. */
-export function excusingFaults(history: readonly Operation[]) {
-  const faults = noticedFaults(history);
-  const all = indexFaults(faults);
-  return faults.filter((fault) => mayExcuse(fault, all));
-}
-
-const slowActionNs = 1e9;
-
-/**
- * Whether a fault record can excuse unavailability. A real fault always can. But an operator's
- * action, such as a snapshot, has a record too, even if no fault was injected during it. If all
- * those counted, frequent actions would cut every healthy window short. So an action counts only if
- * it took long, which suggests that it blocked its node, and no fault on that node explains why.
- * One that is still running may yet take long.
- */
-function mayExcuse(
-  { action, startTime, injectedTime = Infinity }: FaultRecord,
-  all: IntervalIndex<FaultRecord>,
-): boolean {
-  if (action === undefined || action.fault !== undefined) {
-    return true;
-  }
-  const delayedIt = (other: FaultRecord) =>
-    other.hit?.includes(action.node) && other.startTime < injectedTime && (other.endTime ?? Infinity) > startTime;
-  return injectedTime - startTime >= slowActionNs && !all.overlapping(startTime, injectedTime).some(delayedIt);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { isPlainAction } from '../../checker/health/actions.ts';
+import { excuseOf, unconfirmedNodes } from '../../checker/health/excuses.ts';
 import {
   declarationOf,
   evidenceOf,
@@ -8,17 +8,18 @@ import {
 } from '../../history/fault-events.ts';
 import type { NewOperation } from '../../history/operation.ts';
 
-/** Healthy networks have delays up to this long too, so they do not excuse a lack of progress. */
-const maxMildDelayMs = 20;
-
 type ActiveFault = FaultDeclaration & { readonly nemesis: string };
 
 /** Tracks which faults are active, and whose data they may have damaged. */
 export class FaultMonitor {
   /** The faults whose healing has not ended, oldest first. */
   readonly active = new Map<string, ActiveFault>();
-  /** The nodes of each fault that `disturbs` the cluster. They stay if the healing fails. */
-  readonly #disturbed = new Map<string, readonly string[]>();
+  /** The nodes that a healed fault may yet remove from the cluster. */
+  readonly unconfirmed = new Set<string>();
+  /** The faults that excuse failures. They stay if the healing fails. */
+  readonly #disturbed = new Map<string, ActiveFault>();
+  /** The active faults whose injection took effect. */
+  readonly #effective = new Set<string>();
   #disturbanceCount = 0;
   #hasSeenFault = false;
   readonly #damaged = new Set<string>();
@@ -44,7 +45,9 @@ export class FaultMonitor {
 
   /** Whether a fault disturbs the node now, or may have damaged its data. */
   affects(node: string): boolean {
-    return [...this.#disturbed.values()].some((nodes) => nodes.includes(node)) || this.damagedNodes.has(node);
+    return (
+      this.#disturbed.values().some((fault) => excuseOf(fault, [node]) === 'failure') || this.damagedNodes.has(node)
+    );
   }
 
   /** Returns a function that says whether a fault has disturbed the cluster since this call. */
@@ -61,15 +64,22 @@ export class FaultMonitor {
       this.active.set(event.fault, fault);
       this.#hasSeenFault = true;
       this.#noteDamage(fault);
-      if (disturbs(fault)) {
-        const slowed = nodesWith(fault, 'slow-disk', 'degraded', 'paused', 'custom');
-        this.#disturbed.set(event.fault, [...(fault.hit ?? []), ...slowed]);
+      if (excuseOf(fault) === 'failure') {
+        this.#disturbed.set(event.fault, fault);
         this.#disturbanceCount++;
       }
     } else if (event?.phase === 'injected') {
-      this.#noteDamage(evidenceOf(operation));
+      const evidence = evidenceOf(operation);
+      this.#noteDamage(evidence);
+      if (evidence.effective) {
+        this.#effective.add(event.fault);
+      }
     } else if (event?.phase === 'healed') {
       const evidence = evidenceOf(operation);
+      const tookEffect = this.#effective.delete(event.fault) || evidence.effective === true;
+      for (const node of unconfirmedNodes(this.active.get(event.fault) ?? {}, tookEffect)) {
+        this.unconfirmed.add(node);
+      }
       this.active.delete(event.fault);
       this.#noteDamage(evidence);
       if (!evidence.stillActive) {
@@ -86,14 +96,4 @@ export class FaultMonitor {
       }
     }
   }
-}
-
-/**
- * Whether a fault may hold up a healthy cluster. A mild network delay may not. Neither may an
- * operator's action, such as a snapshot, unless it is combined with a fault that interrupts it.
- */
-function disturbs(active: ActiveFault): boolean {
-  const { fault, delayMs } = active.target ?? {};
-  const isMildDelay = active.nemesis === 'network' && fault === 'delay' && Number(delayMs) <= maxMildDelayMs;
-  return !isPlainAction(active) && !isMildDelay;
 }

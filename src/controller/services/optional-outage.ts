@@ -6,6 +6,7 @@
 // A dependency is *optional* if the service must keep working without it, as with a cache.
 
 import { formatCount, formatList, plural } from '../../base/format.ts';
+import { withBackoff } from '../../checker/health/excuses.ts';
 import {
   type FailedRequest,
   failedRequests,
@@ -20,7 +21,7 @@ import { nodesWith } from '../../history/fault-events.ts';
 import type { Operation } from '../../history/operation.ts';
 import type { DiagramRow } from '../../system/explanation.ts';
 import type { TraceExplainer } from '../../system/observer.ts';
-import { type Disruption, disruptionsOf, excuseFinder, withBackoff } from './checks/disruptions.ts';
+import { type Disruption, disruptionsOf, excuseFinder } from './checks/disruptions.ts';
 import type { ServiceRun } from './checks/errors.ts';
 import type { ServiceSpec } from './inputs.ts';
 

@@ -18,6 +18,7 @@ import { minUsableShare } from '../../checker/health/liveness.ts';
 import { recordEvent } from '../../history/events.ts';
 import type { Excuse, Observation, SettleCheck, Settlement } from '../../history/settlement.ts';
 import type { Run } from '../run-state.ts';
+import { undoLateRemoval } from './late-removal.ts';
 import { maxDecidedWaitMs, maxPauseMsAfter, maxTimeoutsWithProgress } from './timeouts.ts';
 
 /** Something that must become true in a cluster without faults. It serves for one wait. */
@@ -78,7 +79,9 @@ export async function settle(
   for (const condition of conditions) {
     const { name, subject, check, timeoutMs } = condition;
     const startNs = clock.nowNs();
-    const { awaited, progress, isLast, ...observation } = await pollUntilDecided(run, condition, onGaps);
+    const poll = await pollUntilDecided(run, condition, onGaps);
+    const removal = outcomeOf(poll) === 'stuck' ? await undoLateRemoval(run) : null;
+    const { awaited, progress, isLast, ...observation }: Poll = { ...poll, ...removal };
     const outcome = outcomeOf(observation);
     run.context.onWait?.('');
 

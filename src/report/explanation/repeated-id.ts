@@ -8,8 +8,9 @@
 // - No id in the run repeats without a restart in between. This rules out races and coarse clocks.
 
 import { formatElapsed, formatList } from '../../base/format.ts';
+import { noticedFaults, type Period } from '../../checker/health/excuses.ts';
 import { type Request, requestsOf } from '../../checker/health/failed-requests.ts';
-import { indexPeriods, noticedFaults, type Period } from '../../checker/health/timeline.ts';
+import { indexPeriods } from '../../checker/health/timeline.ts';
 import { displayValue, type Identity, identityOf } from '../../checker/invariants/values.ts';
 import type { Anomaly } from '../../checker/verdict.ts';
 import { eventsOf, isEventStart } from '../../history/events.ts';

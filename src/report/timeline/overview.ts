@@ -3,8 +3,9 @@
 // imported history whose timestamps have an unknown unit.
 
 import { formatDuration, truncateText } from '../../base/format.ts';
+import { grace } from '../../checker/health/excuses.ts';
 import { describeEffect, mayHaveEffect } from '../../checker/health/faults.ts';
-import { aftermathNs, describeOutage, longWaitNs, onNodes } from '../../checker/health/outages.ts';
+import { describeOutage, longWaitNs, onNodes } from '../../checker/health/outages.ts';
 import { preserveQuorum } from '../../checker/health/timeline.ts';
 import type { Outage } from '../../checker/verdict.ts';
 import { type Content, type Html, html } from '../html.ts';
@@ -119,10 +120,10 @@ function linkedFaultBar(band: FaultSpan, height: number, endNs: number): Bar {
 /** Says what the test was doing in the middle of an outage, unless that explains only a part. */
 function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeline): string {
   const related = faults.flatMap((index) => bands[index] ?? []).filter(({ fault }) => mayHaveEffect(fault));
-  if (related.length > 0 && related.every((band) => band.fromNs - fromNs > aftermathNs)) {
+  if (related.length > 0 && related.every((band) => band.fromNs - fromNs > grace.reportAftermathNs)) {
     return 'beginning before the faults';
   }
-  if (related.length > 0 && related.every((band) => toNs - band.toNs > aftermathNs)) {
+  if (related.length > 0 && related.every((band) => toNs - band.toNs > grace.reportAftermathNs)) {
     return 'outlasting the faults';
   }
 
@@ -134,14 +135,14 @@ function outageCause({ fromNs, toNs, faults }: Outage, { bands, phases }: Timeli
 
   // A short fault, such as a kill with an immediate restart, ends long before the outage it causes.
   const ended = related.filter((band) => band.toNs <= middleNs);
-  if (ended.some((band) => band.fromNs - fromNs <= longWaitNs && toNs - band.toNs <= aftermathNs)) {
+  if (ended.some((band) => band.fromNs - fromNs <= longWaitNs && toNs - band.toNs <= grace.reportAftermathNs)) {
     const lastStartNs = Math.max(...ended.map((band) => band.fromNs));
     const together = ended.filter((band) => band.toNs > lastStartNs || band.fromNs === lastStartNs);
     return hitMajority(together) ? 'just after faults hit a majority' : 'just after a fault';
   }
 
   const phase = phases.find((period) => period.fromNs <= middleNs && middleNs < period.toNs);
-  const kind = phase !== undefined && phase.fromNs - fromNs <= aftermathNs ? phase.kind : 'load';
+  const kind = phase !== undefined && phase.fromNs - fromNs <= grace.reportAftermathNs ? phase.kind : 'load';
   const inLoad = faults.length > 0 ? 'around a fault' : 'while no fault was active';
   return phaseKinds[kind][0] === 'load' ? inLoad : `during the ${kind}`;
 }

@@ -134,6 +134,23 @@ describe('an overloaded machine excuses lack of progress', () => {
     }
   });
 
+  test.each([
+    [4, 14, 'unknown'],
+    [4, 17, false],
+    [0, 14, false],
+  ])(
+    'elections may back off for twice as long as a stall of %i s: an outage of %i s is %s',
+    (stalledS, endS, valid) => {
+      const script = new NemesisScript().success().start('kill-1', { reach });
+      for (let second = 0; second < endS; second++) {
+        script.at(second).client('broadcast', 'info', 'n2');
+        measured(script, second, [second < stalledS ? starved : idleLoad]);
+      }
+      const { history } = script.stop('kill-1').success();
+      expect(checkProgress(history, 3000, loadOf(script)).valid).toBe(valid);
+    },
+  );
+
   test('an outage that the machine may explain stays unknown, whatever succeeded at other times', () => {
     const script = outage(starved).start('kill-2', { reach });
     for (let second = 9; second < 15; second++) {

@@ -33,7 +33,7 @@ export function fakeRun(changes: object = {}, clusterChanges: object = {}) {
     options: { recoveryTimeoutMs: 1000 },
     interrupt: { requested: false },
     crashes: new CrashMonitor(cluster),
-    faults: { track: () => () => false },
+    faults: { track: () => () => false, unconfirmed: new Set() },
     rethrowWorkloadFailure: async () => {},
     requiredNodes: nodes,
     workload: { probe: () => ({ f: 'write', key: 'k1', value: 1 }) },

@@ -2,7 +2,8 @@
 // computes which requests each of them excuses, from its recorded effects.
 
 import { IntervalIndex } from '../../../base/interval-index.ts';
-import { excusingFaults, overlap, type Period } from '../../../checker/health/timeline.ts';
+import { excusingFaults, grace, type Period, withBackoff } from '../../../checker/health/excuses.ts';
+import { overlap } from '../../../checker/health/timeline.ts';
 import type { FaultRecord } from '../../../checker/verdict.ts';
 import { eventsOf, lastEvent } from '../../../history/events.ts';
 import { type FaultEffect, hasOnly, nodesWith } from '../../../history/fault-events.ts';
@@ -34,12 +35,6 @@ export function recoveryNsOf({ system, recoveryTimeoutMs }: ServiceSpec): number
   return Math.max(recoveryTimeoutMs, system.failoverMs ?? 0) * 1e6;
 }
 
-/**
- * A crash excuses failures from this long before it was recorded. A process fails requests while it
- * goes down, and Docker reports its exit later still.
- */
-const crashNoticeNs = 10e9;
-
 export function disruptionsOf(history: readonly Operation[], spec: ServiceSpec): Disruption[] {
   const { dependencies, fallbackMs } = spec.system;
   const recoveryNs = recoveryNsOf(spec);
@@ -68,7 +63,7 @@ export function disruptionsOf(history: readonly Operation[], spec: ServiceSpec):
   });
 
   const crashes = eventsOf(history, 'node-crash').map(({ time = 0, value: { node, restart } }): Disruption => {
-    const period = { beginNs: time - crashNoticeNs, endNs: restart === undefined ? Infinity : time };
+    const period = { beginNs: time - grace.crashNoticeNs, endNs: restart === undefined ? Infinity : time };
     const name = `the crash of ${node}`;
     const excuses = (request: Period) => overlap(withBackoff(period, recoveryNs), request);
     return {
@@ -99,14 +94,6 @@ function kindOf(fault: FaultRecord, { nodes, system }: ServiceSpec): Disruption[
     return 'optional-outage';
   }
   return hasOnly(fault, isSigterm) ? 'sigterm' : 'fault';
-}
-
-/**
- * Extends a fault's period by twice its length, plus `extraNs`, to allow for exponential backoff. A
- * client that triples its delay after each attempt may sleep that long after the fault ends.
- */
-export function withBackoff({ beginNs, endNs }: Period, extraNs = 0): Period {
-  return { beginNs, endNs: endNs + 2 * (endNs - beginNs) + extraNs };
 }
 
 /** Returns a function that finds the last disruption that excuses a request. Crashes come first. */

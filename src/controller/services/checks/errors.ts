@@ -9,6 +9,7 @@
 
 import { binarySearch } from '../../../base/binary-search.ts';
 import { abbreviate, formatCount, formatElapsed, formatList, plural } from '../../../base/format.ts';
+import { withBackoff } from '../../../checker/health/excuses.ts';
 import {
   describeError,
   type FailedRequest,
@@ -21,7 +22,7 @@ import { indexPeriods, overlap } from '../../../checker/health/timeline.ts';
 import { type Anomaly, AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
 import { isEvent, lastEvent } from '../../../history/events.ts';
 import type { Operation } from '../../../history/operation.ts';
-import { type Disruption, excuseFinder, withBackoff } from './disruptions.ts';
+import { type Disruption, excuseFinder } from './disruptions.ts';
 
 /** A run of a service, as the checks of its errors and shutdowns see it. */
 export interface ServiceRun {

@@ -1,14 +1,14 @@
 import { binarySearch } from '../../../base/binary-search.ts';
 import { formatDuration, formatElapsed, formatList, plural } from '../../../base/format.ts';
+import { excusingFaults, type Period, withBackoff } from '../../../checker/health/excuses.ts';
 import { isTimeoutExpected } from '../../../checker/health/failed-requests.ts';
 import type { Checks } from '../../../checker/health/recorded-run.ts';
-import { excusingFaults, indexPeriods, type Period, withoutPeriods } from '../../../checker/health/timeline.ts';
+import { indexPeriods, withoutPeriods } from '../../../checker/health/timeline.ts';
 import { AnomalyCollector, type CheckerResult } from '../../../checker/verdict.ts';
 import { type HarnessEvent, lastEvent } from '../../../history/events.ts';
 import { clientPairs, type Operation } from '../../../history/operation.ts';
 import { traitsOf } from '../../../history/operation-traits.ts';
 import type { ServiceSpec } from '../inputs.ts';
-import { withBackoff } from './disruptions.ts';
 
 type ExpectedErrors = ServiceSpec['system']['expectedErrors'];
 type Hang = HarnessEvent<'hangs'>['value']['hangs'][number] & { readonly startNs: number };
